@@ -7,8 +7,9 @@
     reason = "it writes and runs a project"
 )]
 
+use cover::coverage::Coverage;
 use cover::mutants::trial::{Outcome, Trials};
-use cover::mutants::{self, Journal, Score};
+use cover::mutants::{self, Finds, Journal, Judgement, Mutant, ProbedSample, Score, Suite};
 use cover::probes::Kind;
 use cover::project::{Project, Scope};
 use std::fs;
@@ -37,7 +38,35 @@ pub fn unused(flag: &mut bool) {
 }
 "#;
 
+/// Only `sets_the_flag` may count. `broken` fails without a mutant too.
+const TESTS: &str = r#"#[test]
+fn broken() {
+    panic!();
+}
+
+#[test]
+fn fails_the_second_time() {
+    let marker = concat!(env!("CARGO_TARGET_TMPDIR"), "/runs");
+    let runs = std::fs::read_to_string(marker).unwrap_or_default() + "x";
+    std::fs::write(marker, &runs).unwrap();
+    assert_ne!(runs, "xx");
+}
+
+#[test]
+fn sets_the_flag() {
+    let mut flag = false;
+    shop::unused(&mut flag);
+    assert!(flag && std::path::Path::new("src/lib.rs").exists());
+}
+"#;
+
 const PROGRAM: &str = r##"fn main() {
+    if std::env::args().any(|it| it == "vacuous.toml") {
+        let new = if shop::total(&["x"; 100]).is_ok() { r#", "new""# } else { "" };
+        let old = format!("old in {} runs", std::process::id());
+        let swept = r#""scenario": "vacuous.toml", "verdict": "vacuous", "runs": 9"#;
+        return println!(r#"{{"scenarios": [{{{swept}, "why": ["{old}"{new}]}}]}}"#);
+    }
     let is_right = shop::total(&["3", "4"]) == Ok(7);
     match std::env::args().nth(1).as_deref() {
         None => for count in probe::totals() { print!("{count} ") },
@@ -68,6 +97,7 @@ fn a_project_gets_probes_and_mutants_and_stays_as_it_is() {
         ),
         ("shop/src/lib.rs", LIBRARY.to_owned()),
         ("shop/src/orphan.rs", "fn never_compiled() { a(); }".to_owned()),
+        ("shop/tests/flags.rs", TESTS.to_owned()),
         ("shop/tool/Cargo.toml", package("tool", &tool)),
         ("shop/tool/src/main.rs", PROGRAM.to_owned()),
     ] {
@@ -102,12 +132,16 @@ fn check_equipment(project: &Project) {
     assert_eq!(sources("src/testing"), ["src/testing/oracles.rs"]);
 }
 
-fn check_coverage(project: &Project, scope: &Scope) {
-    let (program, mut coverage) = cover::coverage::build(project, scope, &mut |_| {}).unwrap();
+fn counts(program: &Path, coverage: &Coverage) -> Vec<u64> {
     let mut command = Command::new(program);
     coverage.arm(&mut command);
     let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
-    coverage.add_counts(&printed.split_whitespace().map(|count| count.parse().unwrap()).collect::<Vec<u64>>(), 1);
+    printed.split_whitespace().map(|count| count.parse().unwrap()).collect()
+}
+
+fn check_coverage(project: &Project, scope: &Scope) {
+    let (program, mut coverage) = cover::coverage::build(project, scope, &mut |_| {}).unwrap();
+    coverage.add_counts(&counts(&program, &coverage), 1);
     let gaps: Vec<_> = coverage.gaps().iter().map(|gap| (gap.kind, gap.file, gap.line)).collect();
     assert_eq!(
         gaps,
@@ -116,7 +150,10 @@ fn check_coverage(project: &Project, scope: &Scope) {
 }
 
 fn check_mutants(project: &Project, scope: &Scope, folder: &Path) {
-    let sample = mutants::build(project, scope, 0, 100, &mut |_| {}).unwrap();
+    let ProbedSample { sample, coverage, .. } =
+        mutants::build_with_probes(project, scope, 0, 100, &mut |_| {}).unwrap();
+    let percentages = coverage.percentages(&counts(&sample.program, &coverage));
+    assert_eq!(percentages["src/lib.rs"].round(), 85.0, "`total` has 11 of the 13 lines of functions");
     let trials = Trials {
         program: &sample.program,
         root: project.root(),
@@ -141,4 +178,35 @@ fn check_mutants(project: &Project, scope: &Scope, folder: &Path) {
         journal("a").add(outcome).unwrap();
     }
     assert_eq!(["a", "b"].map(|basis| journal(basis).read().unwrap().len()), [outcomes.len(), 0]);
+
+    let paths = ["vacuous.toml".to_owned()];
+    let judgements = check_reports_and_tests(project, &Trials { paths: &paths, ..trials }, &sample.mutants);
+    for judgement in &judgements {
+        journal("a").add_judgement(judgement).unwrap();
+    }
+    let stored = journal("a").judgements().unwrap();
+    assert!(judgements.iter().all(|it| stored[&it.outcome.id].tests == it.tests), "the last line counts");
+}
+
+/// No run fails here. The sweep has one complaint anyway, and another if a hundred words are accepted.
+fn check_reports_and_tests(project: &Project, trials: &Trials<'_>, mutants: &[Mutant]) -> Vec<Judgement> {
+    let mut judgements: Vec<Judgement> = mutants.iter().map(|mutant| trials.judge(mutant, None).unwrap()).collect();
+    let _ = fs::remove_file(project.scratch("target/tmp/runs"));
+    let package = project.package_of("src/lib.rs");
+    let suite = Suite::build(project, &package, trials.time, trials.interrupted, &mut |_| {}).unwrap();
+    assert_eq!(suite.left_out(), ["flags: broken fails without a mutant"]);
+    let mut found = Vec::new();
+    for (mutant, judgement) in mutants.iter().zip(&mut judgements) {
+        judgement.tests = Some(suite.run(mutant).unwrap());
+        let why = judgement.reported.as_deref().or(judgement.failed_test());
+        found.extend(why.map(|why| format!("{} {why}", judgement.outcome.line)));
+    }
+    found.sort();
+    assert_eq!(
+        found,
+        ["11 vacuous.toml: new", "17 flags: sets_the_flag", "17 flags: sets_the_flag", "7 vacuous.toml: new"]
+    );
+    let Finds { found_by_sweeps, reported, found_by_tests, survived, untested, .. } = Finds::of(&judgements);
+    assert_eq!([found_by_sweeps, reported, found_by_tests, survived, untested], [2, 2, 2, 2, 0]);
+    judgements
 }

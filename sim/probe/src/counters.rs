@@ -86,6 +86,11 @@ pub fn totals() -> Vec<u64> {
     (0..PROBES.load(Relaxed)).map(total).collect()
 }
 
+/// The counts of the calling thread, which begin at zero again. [`totals`] no longer includes them.
+pub fn take() -> Vec<u64> {
+    of_this_thread().iter().map(|counter| u64::from(counter.swap(0, Relaxed))).collect()
+}
+
 #[cold]
 pub(crate) fn of_this_thread() -> &'static [AtomicU32] {
     if let Some(host) = HOST.get() {
@@ -111,5 +116,6 @@ mod tests {
         std::thread::scope(|scope| _ = scope.spawn(|| [1, 1, 2, 99].map(hit)));
         assert_eq!((tried(Some(7), 0), tried(None::<u8>, 2)), (Some(7), None));
         assert_eq!(totals(), [0, 2, 2]);
+        assert_eq!([take(), take(), totals()], [[0, 0, 1], [0, 0, 0], [0, 2, 1]]);
     }
 }

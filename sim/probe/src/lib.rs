@@ -6,7 +6,7 @@
 mod counters;
 mod switch;
 
-pub use counters::{COUNT, Tried, hit, start, totals, tried};
+pub use counters::{COUNT, Tried, hit, start, take, totals, tried};
 pub use switch::{MUTANT, REACHED, is_on};
 
 use std::sync::OnceLock;

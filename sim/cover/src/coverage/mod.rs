@@ -1,7 +1,10 @@
 //! Which lines and branches some runs have reached.
 
+mod functions;
 mod lcov;
 mod page;
+
+pub(crate) use functions::Functions;
 
 use crate::probes::{self, Kind, Probe};
 use crate::project::{Project, Scope, Texts};
@@ -91,6 +94,12 @@ pub fn build(project: &Project, scope: &Scope, note: &mut dyn FnMut(&str)) -> Re
     Ok((built.program, coverage))
 }
 
+/// What the calling thread has counted since the last call, by the numbers of the probes. [`Coverage::collect`] no longer
+/// sees it.
+pub fn take_counts() -> Vec<u64> {
+    probe::take()
+}
+
 impl Coverage {
     fn instrument(sources: Texts) -> anyhow::Result<(Coverage, Texts)> {
         let mut coverage = Coverage { format: FORMAT, runs: 0, probes: 0, files: Vec::new() };
@@ -159,6 +168,19 @@ impl Coverage {
                 probe.count += count;
             }
         }
+    }
+
+    /// For each file, the percentage of its lines that these counts reach. It is above zero if any of its code ran.
+    pub fn percentages(&self, counts: &[u64]) -> BTreeMap<String, f64> {
+        let mut percentages = BTreeMap::new();
+        for file in &self.files {
+            let ran = |probe: usize| counts.get(file.first + probe).is_some_and(|count| *count > 0);
+            let lines = file.lines.values().filter(|probe| ran(**probe)).count();
+            // An empty function has a probe and no line.
+            let lines = lines.max(usize::from((0..file.probes.len()).any(ran)));
+            percentages.insert(file.path.clone(), 100.0 * lines as f64 / file.lines.len().max(1) as f64);
+        }
+        percentages
     }
 
     /// Adds the counts of another shard.

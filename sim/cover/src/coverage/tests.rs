@@ -32,6 +32,12 @@ fn gaps(coverage: &Coverage) -> Vec<(Kind, u32, usize)> {
 }
 
 #[test]
+fn the_percentage_of_a_file_comes_from_the_given_counts_alone() {
+    let percentage = |counts: &[u64]| usual().percentages(counts)["a/src/lib.rs"];
+    assert_eq!([percentage(&[]), percentage(&[0, 0, 0, 0, 0, 0, 9]), percentage(&[1; 7])], [0.0, 20.0, 100.0]);
+}
+
+#[test]
 fn a_gap_stands_for_all_that_lies_behind_it() {
     assert_eq!(gaps(&usual()), [(Kind::Limit, 2, 2), (Kind::Exit, 7, 0), (Kind::Function, 9, 1)]);
     let Totals { lines, branches, written_branches } = usual().totals();

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-const POLL: Duration = Duration::from_millis(20);
+pub const POLL: Duration = Duration::from_millis(20);
 /// How long to wait for the streams to close. A process that the child has started may keep them open.
 const DRAIN: Duration = Duration::from_secs(2);
 /// A sweep on one thread needs a few hundred megabytes.
-const MEMORY_KIB_MAX: u64 = 4 << 20;
+pub const MEMORY_KIB_MAX: u64 = 4 << 20;
 /// Linux reports processor time in these ticks on every common architecture.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -36,6 +36,8 @@ pub struct Ended {
     pub took: Duration,
     /// What it printed on standard error.
     pub notes: Vec<String>,
+    /// The last line of JSON that it printed after it was asked to stop.
+    pub last: Option<serde_json::Value>,
 }
 
 enum Line {
@@ -53,6 +55,7 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
     let mut notes = Vec::new();
     let mut took = Duration::ZERO;
     let mut is_stopping = false;
+    let mut last = None;
     let end = loop {
         let line = lines.recv_timeout(POLL);
         took = processor_time(child.id()).unwrap_or_else(|| begun.elapsed()).max(took);
@@ -61,10 +64,11 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
                 Ok(value) => break End::Printed(value),
                 Err(_) => continue,
             },
+            Ok(Line::Out(line)) => last = serde_json::from_str(&line).ok().or(last),
             Ok(Line::Err(line)) => notes.push(line),
             Err(RecvTimeoutError::Disconnected) if is_stopping => break End::Stopped,
             Err(RecvTimeoutError::Disconnected) => break End::Exited(child.wait()?.code()),
-            Ok(Line::Out(_)) | Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Timeout) => {}
         }
         if interrupted.load(Relaxed) {
             break End::Stopped;
@@ -85,7 +89,7 @@ pub fn run(command: &mut Command, time: Duration, grace: Duration, interrupted: 
             notes.push(note);
         }
     }
-    Ok(Ended { end, took, notes })
+    Ok(Ended { end, took, notes, last })
 }
 
 fn forward(from: Option<impl io::Read + Send + 'static>, wrap: fn(String) -> Line, to: mpsc::Sender<Line>) {
@@ -110,7 +114,7 @@ fn processor_time(process: u32) -> Option<Duration> {
     Some(TICK * ticks.sum::<Option<u32>>()?)
 }
 
-fn memory_kib(process: u32) -> Option<u64> {
+pub fn memory_kib(process: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()
 }

@@ -1,16 +1,22 @@
 //! Measures how many random mistakes sweeps find, and how often `explain` names their line.
 //!
 //! A sample is drawn from all places of the sources, whether or not any run reaches them. One build holds all its
-//! mutants, each behind a switch, and each gets a [`trial`].
+//! mutants, each behind a switch, and each gets a [`trial`]. Those that survive it face their crate's own tests, the [`Suite`].
 
 mod child;
+mod harness;
+mod judgement;
 mod places;
 mod score;
+mod suite;
 pub mod trial;
 
+pub use judgement::{Finds, Judgement};
 pub use places::{Kind, Mutant};
 pub use score::{Journal, Score};
+pub use suite::{Suite, Tested};
 
+use crate::coverage::{Coverage, Functions};
 use crate::project::{CompileError, Failure, Project, Scope, Texts};
 use crate::source::{Insertions, syntax_error};
 use std::collections::BTreeSet;
@@ -43,7 +49,31 @@ pub fn build(
     count: usize,
     note: &mut dyn FnMut(&str),
 ) -> Result<Sample, String> {
+    build_with_probes(project, scope, seed, count, note).map(|built| built.sample)
+}
+
+/// A sample whose program can also count which functions of the mutated files run.
+#[non_exhaustive]
+pub struct ProbedSample {
+    /// The program and its mutants.
+    pub sample: Sample,
+    /// The probes of the mutated files, without any run.
+    pub coverage: Coverage,
+}
+
+/// Like [`build`], and also returns the program's probes.
+///
+/// # Errors
+/// If a file is not Rust, or the build fails for another reason than a mutant.
+pub fn build_with_probes(
+    project: &Project,
+    scope: &Scope,
+    seed: u64,
+    count: usize,
+    note: &mut dyn FnMut(&str),
+) -> Result<ProbedSample, String> {
     let sources = project.sources(scope)?;
+    let functions = Functions::find(&sources)?;
     let mut all = Vec::new();
     for (path, text) in &sources {
         all.extend(places::find(path, text).map_err(|error| syntax_error(path, &error))?);
@@ -53,7 +83,7 @@ pub fn build(
     let mut rejected = BTreeSet::new();
     loop {
         let candidates: Vec<&Mutant> = all.iter().take(taken).filter(|it| !rejected.contains(&it.number)).collect();
-        match project.build(&switched(&sources, &candidates), note) {
+        match project.build(&switched(&sources, &functions, &candidates), note) {
             Ok(built) => {
                 let usable = by_turns(candidates.into_iter().filter(|it| built.has(&it.file)).cloned().collect());
                 let mutants: Vec<Mutant> = usable.into_iter().take(count).collect();
@@ -61,7 +91,8 @@ pub fn build(
                     Kind::ALL.iter().all(|kind| mutants.iter().filter(|it| it.kind == *kind).count() >= count / 3);
                 if mutants.len() == count && is_even || taken >= all.len() {
                     let places = all.iter().filter(|it| built.has(&it.file)).count();
-                    return Ok(Sample { program: built.program, mutants, places });
+                    let coverage = functions.coverage(|file| mutants.iter().any(|it| it.file == file));
+                    return Ok(ProbedSample { sample: Sample { program: built.program, mutants, places }, coverage });
                 }
                 taken = taken.saturating_mul(2);
             }
@@ -95,12 +126,13 @@ fn by_turns(mut all: Vec<Mutant>) -> Vec<Mutant> {
     all
 }
 
-/// The files that have mutants, with their switches.
-fn switched(sources: &Texts, mutants: &[&Mutant]) -> Texts {
+/// The files that have mutants, with their switches and probes.
+fn switched(sources: &Texts, functions: &Functions, mutants: &[&Mutant]) -> Texts {
     let of_file = |(path, text): (&String, &String)| {
         let mut own: Vec<&&Mutant> = mutants.iter().filter(|it| it.file == *path).collect();
         own.sort_by_key(|it| (it.bytes.start, std::cmp::Reverse(it.bytes.end)));
         let mut insertions = Insertions::default();
+        functions.insert(path, &mut insertions);
         // Inner switches close first, and all close before the next one opens.
         for mutant in own.iter().rev() {
             insertions.add(mutant.bytes.end, mutant.closing());
@@ -135,11 +167,12 @@ mod tests {
     #[test]
     fn switches_nest_and_keep_the_lines() {
         let all = places::find("a.rs", TEXT).unwrap();
-        let changed = switched(&[("a.rs".to_owned(), TEXT.to_owned())].into(), &all.iter().collect::<Vec<_>>());
+        let sources = [("a.rs".to_owned(), TEXT.to_owned())].into();
+        let changed = switched(&sources, &Functions::find(&sources).unwrap(), &all.iter().collect::<Vec<_>>());
         let short = all.iter().fold(changed["a.rs"].clone(), |text, it| {
             text.replace(&format!("::stormproof_probe::switch!({}, ", it.number), "(")
         });
-        let expected = "fn a() {\n    if (false, (b <= c + 1, b < (c, c + 1))) {\n        ({}, { d((false, true)); });({}, { e(); });\n    }\n}\n";
+        let expected = "fn a() {\n    ::stormproof_probe::hit(0); if (false, (b <= c + 1, b < (c, c + 1))) {\n        ({}, { d((false, true)); });({}, { e(); });\n    }\n}\n";
         assert_eq!(short, expected);
     }
 

@@ -1,5 +1,6 @@
 //! Keeps the outcomes of mutants, so that a measurement can be resumed, and adds them up.
 
+use super::Judgement;
 use super::trial::Outcome;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ pub struct Journal {
 struct Line {
     basis: String,
     #[serde(flatten)]
-    outcome: Outcome,
+    judgement: Judgement,
 }
 
 impl Journal {
@@ -27,12 +28,23 @@ impl Journal {
     /// # Errors
     /// If the file exists and cannot be read.
     pub fn read(&self) -> Result<BTreeMap<String, Outcome>, String> {
+        Ok(self.judgements()?.into_iter().map(|(id, judgement)| (id, judgement.outcome)).collect())
+    }
+
+    /// Like [`Journal::read`], with reports and tests. A mutant's last line counts.
+    ///
+    /// # Errors
+    /// If the file exists and cannot be read.
+    pub fn judgements(&self) -> Result<BTreeMap<String, Judgement>, String> {
         let bytes = match input::bytes(&self.file, 1 << 30) {
             Err(error) if error.is_missing() => Vec::new(),
             bytes => bytes.map_err(|why| format!("cannot read {why}"))?,
         };
         let lines = bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice::<Line>(line).ok());
-        Ok(lines.filter(|line| line.basis == self.basis).map(|it| (it.outcome.id.clone(), it.outcome)).collect())
+        Ok(lines
+            .filter(|line| line.basis == self.basis)
+            .map(|it| (it.judgement.outcome.id.clone(), it.judgement))
+            .collect())
     }
 
     /// Adds an outcome.
@@ -40,7 +52,15 @@ impl Journal {
     /// # Errors
     /// If the file cannot be written.
     pub fn add(&self, outcome: &Outcome) -> Result<(), String> {
-        let line = serde_json::json!(Line { basis: self.basis.clone(), outcome: outcome.clone() });
+        self.add_judgement(&Judgement { outcome: outcome.clone(), reported: None, tests: None })
+    }
+
+    /// Adds a judgement, which replaces any earlier one of its mutant.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn add_judgement(&self, judgement: &Judgement) -> Result<(), String> {
+        let line = serde_json::json!(Line { basis: self.basis.clone(), judgement: judgement.clone() });
         let is_cut = std::fs::read(&self.file).is_ok_and(|bytes| bytes.last().is_some_and(|last| *last != b'\n'));
         let file = std::fs::OpenOptions::new().create(true).append(true).open(&self.file);
         let written =

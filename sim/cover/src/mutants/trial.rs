@@ -1,9 +1,12 @@
 //! Treats one mutant as a user would treat a change: sweeps for its file, shrinks the first failure, and explains it.
 
 use super::child::{self, End, Ended};
-use super::{Kind, Mutant};
+use super::{Judgement, Kind, Mutant};
 use anyhow::{Context, Result, bail};
+use scenario::panics::without_numbers;
+use search::sweep::{changed, ran};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -15,6 +18,8 @@ pub const NEAR: u32 = 5;
 const RUN_LIMIT: Duration = Duration::from_secs(10);
 /// The most processor time for one `shrink`, `explain` or `replay`.
 const STEP_MAX: Duration = Duration::from_secs(60);
+/// Without its mutant, a scenario may take so many times the whole sweep's time for the same runs. A mutant may skip the work.
+const CONTROL_TIMES: u32 = 3;
 
 /// The settings of all trials.
 pub struct Trials<'a> {
@@ -78,11 +83,32 @@ impl Trials<'_> {
     /// # Errors
     /// If the program cannot run, or also fails without the mutant.
     pub fn run(&self, mutant: &Mutant) -> Result<Outcome, String> {
-        self.try_mutant(mutant).map_err(crate::describe)
+        self.judge(mutant, None).map(|judgement| judgement.outcome)
     }
 
-    fn try_mutant(&self, mutant: &Mutant) -> Result<Outcome> {
-        let Ended { end, took, notes } = self.sweep(mutant)?;
+    /// Like [`Trials::run`], and also counts the sweep's reports. `record` is a `ran.txt` to use in place of the project's.
+    ///
+    /// # Errors
+    /// If the program cannot run, or also fails without the mutant.
+    pub fn judge(&self, mutant: &Mutant, record: Option<&Path>) -> Result<Judgement, String> {
+        self.try_mutant(mutant, record).map_err(crate::describe)
+    }
+
+    fn try_mutant(&self, mutant: &Mutant, record: Option<&Path>) -> Result<Judgement> {
+        let mut sweep = self.sweep(mutant, record, u64::MAX);
+        sweep.env(probe::MUTANT, mutant.number.to_string()).args(self.paths);
+        let ended = self.finish(&mut sweep, self.time)?;
+        let summary = summary(&ended).cloned();
+        let outcome = self.outcome(mutant, ended)?;
+        let reported = match summary {
+            Some(summary) if outcome.reached && outcome.found.is_none() => self.report(mutant, record, &summary)?,
+            _ => None,
+        };
+        Ok(Judgement { outcome, reported, tests: None })
+    }
+
+    fn outcome(&self, mutant: &Mutant, ended: Ended) -> Result<Outcome> {
+        let Ended { end, took, notes, .. } = ended;
         let mut scenario = None;
         let mut places = Vec::new();
         let found = match end {
@@ -120,15 +146,35 @@ impl Trials<'_> {
         })
     }
 
-    fn sweep(&self, mutant: &Mutant) -> Result<Ended> {
-        let mut sweep = self.command(Some(mutant), "sweep");
-        // The time limit is ours, because the sweep's own also counts the time in which it waits for a processor.
-        sweep.args(self.paths).args(["--json", "--jobs=1", "--time=1000h"]);
-        sweep.arg(format!("--run-limit={}s", RUN_LIMIT.as_secs()));
-        if self.knows_reach {
+    /// A sweep for the mutant's file, so far without the mutant and without scenarios.
+    fn sweep(&self, mutant: &Mutant, record: Option<&Path>, runs_max: u64) -> Command {
+        let mut sweep = self.command(None, "sweep");
+        sweep.env(changed::TRIAL_RUNS, runs_max.to_string()).envs(record.map(|file| (ran::ELSEWHERE, file)));
+        if self.knows_reach || record.is_some() {
             sweep.arg("--changed").arg(self.root.join(&mutant.file));
         }
-        self.finish(&mut sweep, self.time)
+        // The time limit is ours, because the sweep's own also counts the time in which it waits for a processor.
+        sweep.args(["--json", "--jobs=1", "--time=1000h"]).arg(format!("--run-limit={}s", RUN_LIMIT.as_secs()));
+        sweep
+    }
+
+    /// The first reason for which a scenario is vacuous with the mutant, and not in the same runs without it.
+    fn report(&self, mutant: &Mutant, record: Option<&Path>, with_mutant: &Value) -> Result<Option<String>> {
+        for swept in list(&with_mutant["scenarios"]).filter(|it| it["verdict"] == "vacuous") {
+            let (Some(path), Some(runs @ 1..)) = (swept["scenario"].as_str(), swept["runs"].as_u64()) else { continue };
+            let ended = self.finish(self.sweep(mutant, record, runs).arg(path), self.time * CONTROL_TIMES)?;
+            let Some(control) = summary(&ended).map(|it| &it["scenarios"][0]) else { continue };
+            // Fewer runs might not yet show what is also wrong without the mutant.
+            if control["runs"].as_u64() < Some(runs) {
+                continue;
+            }
+            let usual: Vec<String> = list(&control["why"]).filter_map(Value::as_str).map(without_numbers).collect();
+            let mut reasons = list(&swept["why"]).filter_map(Value::as_str);
+            if let Some(reason) = reasons.find(|it| !usual.contains(&without_numbers(it))) {
+                return Ok(Some(format!("{path}: {reason}")));
+            }
+        }
+        Ok(None)
     }
 
     /// A failure that the mutant did not cause must not count for it.
@@ -155,14 +201,14 @@ impl Trials<'_> {
         else {
             return Ok(Vec::new());
         };
-        let shown = |place: &serde_json::Value| {
+        let shown = |place: &Value| {
             let file = place["file"].as_str()?;
             let line = place["line"].as_u64()? as u32;
             let file = file.rsplit_once("instrumented/source/").map_or(file, |(_, inside)| inside);
             let near = mutant.lines.start().saturating_sub(NEAR)..=mutant.lines.start() + NEAR;
             Some(Shown { file: file.to_owned(), line, right: file == mutant.file && near.contains(&line) })
         };
-        Ok(report["places"].as_array().into_iter().flatten().filter_map(shown).collect())
+        Ok(list(&report["places"]).filter_map(shown).collect())
     }
 
     fn command(&self, mutant: Option<&Mutant>, name: &str) -> Command {
@@ -176,4 +222,14 @@ impl Trials<'_> {
         let ended = child::run(command, time, 2 * RUN_LIMIT, self.interrupted);
         ended.with_context(|| format!("cannot run {}", self.program.display()))
     }
+}
+
+/// The summary that a sweep printed, when it ended by itself or was asked to.
+fn summary(ended: &Ended) -> Option<&Value> {
+    let printed = if let End::Printed(value) = &ended.end { Some(value) } else { ended.last.as_ref() };
+    printed.filter(|it| it["scenarios"].is_array())
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
 }

@@ -1,4 +1,4 @@
-//! Runs `cargo build` on the copy, and reads its messages.
+//! Runs Cargo on the copy, and reads its messages.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -61,11 +61,47 @@ pub fn run(
     arguments: &[String],
     note: &mut dyn FnMut(&str),
 ) -> Result<Built, Failure> {
+    let programs = compile(Goal::Program, manifest, target, arguments, note)?;
+    let own = std::env::current_exe().unwrap_or_default();
+    let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
+    let unclear = || Failure::Other("cargo built several programs, or none: add `-- --bin NAME`".to_owned());
+    let program = program.ok_or_else(unclear)?.clone();
+    Ok(Built { inputs: inputs(&program, copy)?, program, copy: copy.to_owned() })
+}
+
+/// Builds the unit and integration tests, and returns their programs.
+pub fn tests(
+    manifest: &Path,
+    target: &Path,
+    arguments: &[String],
+    note: &mut dyn FnMut(&str),
+) -> Result<Vec<PathBuf>, Failure> {
+    compile(Goal::Tests, manifest, target, arguments, note)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Program,
+    Tests,
+}
+
+fn compile(
+    goal: Goal,
+    manifest: &Path,
+    target: &Path,
+    arguments: &[String],
+    note: &mut dyn FnMut(&str),
+) -> Result<Vec<PathBuf>, Failure> {
+    let command: &[&str] = match goal {
+        Goal::Program => &["build", "--keep-going"],
+        Goal::Tests => &["test", "--no-run", "--tests"],
+    };
     let broken = |why| Failure::Other(format!("cannot run cargo: {why}"));
     let (messages, writer) = std::io::pipe().map_err(broken)?;
     // It runs in the current folder, so that the project's toolchain and configuration apply.
     let mut cargo = Command::new("cargo")
-        .args(["build", "--keep-going", "--color=never", "--message-format=json", "--manifest-path"])
+        .args(command)
+        .args(["--color=never", "--message-format=json", "--manifest-path"])
         .args([manifest, Path::new("--target-dir"), target])
         .args(arguments)
         .stdin(Stdio::null())
@@ -79,6 +115,8 @@ pub fn run(
     for line in BufReader::new(messages).lines().map_while(Result::ok) {
         match serde_json::from_str::<Value>(&line) {
             Ok(it) if it["message"]["level"] == "error" => errors.push(compile_error(&it["message"])),
+            // Integration tests also need the package's own programs built.
+            Ok(it) if goal == Goal::Tests && it["profile"]["test"] != true => {}
             Ok(it) => programs.extend(it["executable"].as_str().map(PathBuf::from)),
             Err(_) if line.trim_start().starts_with("Compiling") => {
                 note(line.split(" (").next().unwrap_or_default().trim());
@@ -90,11 +128,7 @@ pub fn run(
         let why = format!("cargo cannot build the instrumented copy:\n{}", other_lines.join("\n"));
         return Err(if errors.is_empty() { Failure::Other(why) } else { Failure::Compiler(errors) });
     }
-    let own = std::env::current_exe().unwrap_or_default();
-    let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
-    let unclear = || Failure::Other("cargo built several programs, or none: add `-- --bin NAME`".to_owned());
-    let program = program.ok_or_else(unclear)?.clone();
-    Ok(Built { inputs: inputs(&program, copy)?, program, copy: copy.to_owned() })
+    Ok(programs)
 }
 
 /// Reads the rule for `make` that Cargo writes beside a program.

@@ -22,6 +22,7 @@ pub struct Metadata {
 }
 
 pub struct Package {
+    pub name: String,
     pub folder: PathBuf,
     pub is_framework: bool,
 }
@@ -49,7 +50,11 @@ impl Metadata {
         let probe = probe.context("this project does not use the feature `cover` of the crate `stormproof`: add it")?;
         let framework = framework(&packages);
         let is_local = |it: &&&Value| it["source"].is_null() && it["name"] != PROBE && folder(it).starts_with(&root);
-        let package = |it: &&Value| Package { folder: folder(it), is_framework: framework.contains(text(&it["name"])) };
+        let package = |it: &&Value| Package {
+            name: text(&it["name"]).to_owned(),
+            folder: folder(it),
+            is_framework: framework.contains(text(&it["name"])),
+        };
         Ok(Metadata {
             target: PathBuf::from(text(&data["target_directory"])),
             manifest: canonical(&located["root"]),

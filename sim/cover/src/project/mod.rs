@@ -6,10 +6,12 @@
 mod build;
 mod manifest;
 mod metadata;
+mod test_programs;
 mod tree;
 
 pub use build::{Built, CompileError, Failure};
 pub use metadata::root;
+pub(crate) use test_programs::TestPrograms;
 
 use crate::describe;
 use anyhow::Context;

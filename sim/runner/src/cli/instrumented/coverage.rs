@@ -1,7 +1,7 @@
 //! `stormproof cover`: sweeps with counters, and reports what no run reached.
 
 use super::super::progress::Progress;
-use super::{BuildArgs, Outcome, Session};
+use super::{BuildArgs, Outcome, Session, learn};
 use crate::cli::{Error, check_folder, listen_for_interrupt, write_file};
 use crate::console::Tone;
 use clap::Args;
@@ -10,7 +10,7 @@ use scenario::units::counted;
 use scenario::{Exit, Scenario, units};
 use search::checkout::{self, Changes};
 use search::sweep::tally::{Counts, Tally};
-use search::sweep::{self, Options, Shard};
+use search::sweep::{self, Options, Shard, ran};
 use serde_json::json;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -38,6 +38,9 @@ pub struct CoverArgs {
     /// Adds up earlier results. Nothing is built or run.
     #[arg(long, conflicts_with_all = ["seeds", "time", "shard", "jobs", "only", "skip", "cargo"])]
     merge: bool,
+    /// Writes how much of each source file each scenario ran to ran.txt beside it, for `sweep --changed`.
+    #[arg(long, conflicts_with_all = ["time", "shard", "merge"])]
+    learn: bool,
     /// Reports only the lines that have changed since this commit.
     #[arg(long, value_name = "COMMIT")]
     diff: Option<String>,
@@ -62,8 +65,11 @@ pub fn cover(session: &mut Session<'_, '_>, args: &CoverArgs) -> Outcome {
         return report(session, args, &merged(&args.paths)?, changes.as_ref(), &[]);
     }
     let scenarios = session.load_all(&args.paths)?;
+    if args.learn {
+        ran::check(scenarios.iter().map(|it| &*it.path)).map_err(Error::usage)?;
+    }
     args.build.with_probes(session, |session, mut coverage| {
-        let tallies = sweep(session, args, &scenarios)?;
+        let tallies = sweep(session, args, &scenarios, &mut coverage)?;
         coverage.collect(Counts::sum(&tallies).runs);
         report(session, args, &coverage, changes.as_ref(), &tallies)
     })
@@ -82,11 +88,19 @@ fn merged(paths: &[String]) -> Result<Coverage, Error> {
     Ok(coverage)
 }
 
-fn sweep(session: &mut Session<'_, '_>, args: &CoverArgs, scenarios: &[Scenario]) -> Result<Vec<Tally>, Error> {
+fn sweep(
+    session: &mut Session<'_, '_>,
+    args: &CoverArgs,
+    scenarios: &[Scenario],
+    coverage: &mut Coverage,
+) -> Result<Vec<Tally>, Error> {
     let interrupt = listen_for_interrupt()?;
     let &CoverArgs { ref seeds, time, shard, jobs, .. } = args;
     let interrupted = interrupt.asked.clone();
     let options = Options { seeds: seeds.clone(), time, shard, jobs, interrupted, recheck: 0, ..Options::default() };
+    if args.learn {
+        return learn::sweep(session, scenarios, &options, coverage);
+    }
     let mut progress = Progress::new(session.console);
     sweep::sweep(scenarios, session.registry, &options, None, &mut progress).map_err(Error::infrastructure)
 }

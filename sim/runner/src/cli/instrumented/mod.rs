@@ -1,7 +1,9 @@
 //! The commands that build an instrumented copy of the project: `cover` and `mutants`.
 
 mod coverage;
+mod learn;
 mod mutants;
+mod score;
 
 use super::{Error, Outcome, Pace, Session, listen_for_interrupt, write_file};
 use clap::{Args, Subcommand};
@@ -22,18 +24,22 @@ pub enum Command {
 Examples:
   stormproof cover scenarios/fast --time 1m --out coverage
   stormproof cover scenarios/fast --diff origin/main
+  stormproof cover scenarios/fast --seeds 0..16 --learn
   stormproof cover scenarios/fast --shard 2/8 --out shard-2 -- --release
   stormproof cover --merge shard-* --out coverage
 The exit code is that of a failing run, or 6 if --diff has code that no run reached.")]
     Cover(coverage::CoverArgs),
     /// Measures how many random mistakes sweeps find and explain.
-    #[command(after_help = "It builds a copy of the project with all mutants. Run it again to resume.
+    #[command(
+        after_help = "It builds a copy of the project with all mutants. Those that a sweep misses face the tests of their
+crate. Run it again to resume.
 
 Examples:
   stormproof mutants scenarios/fast
   stormproof mutants scenarios/fast --count 90 --seed 7 --out results
-  stormproof mutants scenarios/fast --time 10s --shrink-time 0 -- --release
-Survivors do not change the exit code: some are harmless.")]
+  stormproof mutants scenarios/fast --time 10s --shrink-time 0 --test-time 0 -- --release
+Survivors do not change the exit code: some are harmless."
+    )]
     Mutants(mutants::MutantsArgs),
 }
 
