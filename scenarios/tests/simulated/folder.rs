@@ -162,7 +162,11 @@ fn what_once_failed_passes() {
         // Nor would one that no longer gets to the situation of its bug.
         let marks = text.lines().find(|line| line.starts_with("marks ")).unwrap();
         let scenario = runner::Scenario::load(root().join(&file).to_str().unwrap(), &registry).unwrap();
-        assert!(!scenario.expect.reached.is_empty(), "{file} needs `expect.reached`");
+        let is_general = |mark: &String| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
+        assert!(
+            !scenario.expect.reached.iter().all(is_general),
+            "{file} needs a mark of its system in `expect.reached`"
+        );
         for mark in &scenario.expect.reached {
             assert!(marks.contains(&format!(" {mark} ")), "{file} no longer reaches {mark}");
         }
