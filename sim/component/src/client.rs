@@ -34,6 +34,19 @@ pub trait Client: Clone + Debug + Send + Sized + 'static {
         &[]
     }
 
+    /// The kind of operation in the history. A sweep checks that each kind succeeds at least once, so name requests
+    /// apart that take different paths. By default all have the name of the request.
+    fn action_of(question: &Self::Question) -> &'static str {
+        let _ = question;
+        Self::Question::ASKED
+    }
+
+    /// How the operation ended, for the history. By default every reply is [`Outcome::Ok`].
+    fn outcome_of(answer: &<Self::Question as Question>::Answer) -> Outcome {
+        let _ = answer;
+        Outcome::Ok
+    }
+
     /// Looks at a reply, for example to emit a fact for an oracle.
     fn answered(
         &mut self,
@@ -120,7 +133,7 @@ impl<C: Client> Service for Driver<C> {
             self.ask(id, next.copied().unwrap_or(to), question, ctx);
             return Ok(());
         };
-        ctx.complete(Done { id, outcome: Outcome::Ok, output: Value::from(format!("{:?}", Some(&answer))) });
+        ctx.complete(Done { id, outcome: C::outcome_of(&answer), output: Value::from(format!("{:?}", Some(&answer))) });
         self.client.answered(id, question, answer, ctx);
         self.pause(ctx);
         Ok(())
@@ -131,7 +144,7 @@ impl<C: Client> Service for Driver<C> {
             let id = (u64::from(self.pace.client) << 32) | u64::from(self.issued);
             self.issued += 1;
             let (to, question) = self.client.next(ctx);
-            ctx.invoke(Op { id, action: C::Question::ASKED, input: Value::from(format!("{question:?}")) });
+            ctx.invoke(Op { id, action: C::action_of(&question), input: Value::from(format!("{question:?}")) });
             self.ask(id, to, question, ctx);
         }
         self.pause(ctx);

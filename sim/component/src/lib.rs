@@ -35,6 +35,8 @@ pub mod family;
 mod forward;
 pub mod history;
 pub mod judge;
+#[doc(hidden)]
+pub mod meaning;
 pub mod memo;
 pub mod metrics;
 pub mod operator;

@@ -104,7 +104,7 @@ impl Mark {
     }
 }
 
-/// How a node's log and the comparison of runs treat a mark. Oracles do not depend on it.
+/// How a node's log and the comparison of runs treat a mark, and which cause the oracle `alarms` demands for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Meaning {

@@ -2,7 +2,8 @@
 
 use crate::folder::Status;
 use crate::series::{self, Series};
-use crate::warnings::{Dropped, Drops, Throttle, meaning_by_name};
+use crate::warnings::{Dropped, Drops, Throttle};
+use component::meaning::meaning_by_name;
 use component::metrics::{self, Meter, Metric, Reading};
 use contract::mark::Meaning;
 use contract::{Mark, Observed};

@@ -1,29 +1,10 @@
 //! Decides which marks and dropped messages a node warns of, and how often.
 
-use contract::mark::Meaning;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// The least time between two log lines about the same back-pressure, which may affect every request.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
-
-/// The meaning of a mark that declares none. Released programs rely on these words.
-pub(crate) fn meaning_by_name(kind: &str) -> Meaning {
-    let ends_with = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
-    if kind.ends_with("lost") || kind.ends_with("failed") {
-        Meaning::Failure
-    } else if ["rot", "damaged"].iter().any(ends_with) {
-        Meaning::Damage
-    } else if ["tail_repaired", "tail_cut"].iter().any(ends_with) {
-        Meaning::TornWrite
-    } else if ["full", "drain_refused", "list_refused", "paused"].iter().any(ends_with) {
-        Meaning::BackPressure
-    } else if kind.ends_with(".reconfigured") || kind.ends_with(".restored") {
-        Meaning::Notice
-    } else {
-        Meaning::Ordinary
-    }
-}
 
 /// Limits how often each kind of mark is logged.
 #[derive(Default)]
@@ -88,13 +69,6 @@ mod tests {
         stats.add(Count::DroppedQueue, 3);
         stats.add(Count::DroppedMailbox, 7);
         assert_eq!([due(1), due(10), due(30)], [vec![7], vec![3], vec![]]);
-    }
-
-    #[test]
-    fn only_whole_words_count() {
-        assert_eq!(meaning_by_name("bank.ledger_rot"), Meaning::Damage);
-        assert_eq!(meaning_by_name("bank.full"), Meaning::BackPressure);
-        assert_eq!(meaning_by_name("zoo.parrot"), Meaning::Ordinary);
     }
 
     #[test]
