@@ -44,6 +44,7 @@ mod syscall;
 mod topology;
 pub mod trace;
 mod traffic;
+mod usage;
 mod view;
 mod work;
 pub mod world;

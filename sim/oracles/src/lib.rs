@@ -12,11 +12,13 @@
 //! | check logs and streams | [`agreement`], [`durability`], [`prefix`], [`fold`] |
 //! | check locks, leaders and sizes | [`mutual_exclusion`], [`leadership`], [`bounded_growth`] |
 //! | check children and their supervisors | [`supervision`] |
+//! | check reports of damage | [`alarms`] |
 //! | check a run | [`Panel`], [`all`] |
 //! | check a real cluster | [`log`] |
 //! | export a history for Jepsen's checkers | [`edn`] |
 
 pub mod agreement;
+pub mod alarms;
 pub mod bounded_growth;
 pub mod causal;
 pub mod convergence;

@@ -44,5 +44,6 @@ pub fn all() -> Vec<OracleKind> {
         judge::<BoundedGrowth>(),
         judge::<Supervision>(),
         judge::<Announced>(),
+        crate::alarms::kind(),
     ]
 }

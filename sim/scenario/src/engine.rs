@@ -235,6 +235,7 @@ impl Engine {
     /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
     fn check_marks<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
+        self.judge.note_faults(&self.world);
         if let Some(copy_oracles) = &mut self.copy_oracles {
             copy_oracles.observe(&self.marks);
         }

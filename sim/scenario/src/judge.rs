@@ -2,13 +2,17 @@
 //!
 //! Simulated and real runs use the same judge.
 
+use crate::causes::Causes;
 use crate::file::Scenario;
 use crate::operator;
 use crate::registry::Registry;
+use crate::work::Work;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId};
-use oracles::{OracleKind, Panel, Violation};
+use kernel::World;
+use oracles::alarms::Alarms;
+use oracles::{Oracle, OracleKind, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -22,6 +26,10 @@ const BOOT: &str = "system.boot";
 pub struct Judge {
     /// The oracles.
     pub panel: Panel,
+    /// It stands outside the panel, because it also hears of faults and may warn.
+    alarms: Alarms,
+    causes: Causes,
+    work: Work,
     /// Whether the scenario names its oracles. If so, each of them must have judged something.
     named: bool,
     clients: BTreeSet<ProcessId>,
@@ -40,6 +48,9 @@ struct Kind {
     count: u64,
     /// See [`Panel::readers`].
     readers: Arc<[usize]>,
+    is_history: bool,
+    /// See [`Alarms::reads_undeclared`].
+    concerns_alarms: bool,
 }
 
 impl Judge {
@@ -48,6 +59,9 @@ impl Judge {
         let named = !scenario.expect.oracles.is_empty();
         let wanted = |kind: &&OracleKind| !named || scenario.expect.oracles.contains(&kind.name);
         let mut kinds: Vec<OracleKind> = registry.oracles.iter().filter(wanted).copied().collect();
+        // A program may have an oracle of its own by that name.
+        let alarms = oracles::alarms::kind();
+        kinds.retain(|kind| kind.name != alarms.name || kind.about != alarms.about);
         let limits = oracles::limits::kind();
         if kinds.iter().all(|kind| kind.name != limits.name) {
             kinds.insert(0, limits);
@@ -64,6 +78,9 @@ impl Judge {
         let clients = processes.filter(|(_, process)| is_client(process)).map(|(id, _)| ProcessId(id as u32)).collect();
         Judge {
             panel: Panel::new(&kinds),
+            alarms: Alarms::default(),
+            causes: Causes::new(scenario),
+            work: Work::default(),
             named,
             clients,
             done: BTreeSet::new(),
@@ -71,6 +88,11 @@ impl Judge {
             violation: None,
             still_waits: false,
         }
+    }
+
+    /// Learns which faults have begun in a simulated world. Call it before passing on that world's new marks.
+    pub(crate) fn note_faults(&mut self, world: &World) {
+        self.causes.tell(world, &mut self.alarms);
     }
 
     /// Processes the next mark; `false` once an invariant is broken. Later marks are ignored.
@@ -85,7 +107,13 @@ impl Judge {
         } else if seen.mark.kind == BOOT {
             self.done.remove(&seen.process);
         }
-        self.violation = self.panel.observe_with(&self.kinds[kind].readers, seen).err();
+        let kind = &self.kinds[kind];
+        if kind.is_history {
+            self.work.see(&seen.mark);
+        } else if kind.concerns_alarms || seen.mark.meaning().is_some() {
+            self.alarms.see(seen);
+        }
+        self.violation = self.panel.observe_with(&kind.readers, seen).err();
         self.violation.is_none()
     }
 
@@ -93,7 +121,13 @@ impl Judge {
     fn count(&mut self, name: &Name) -> usize {
         let found = self.kinds.iter().position(|known| std::ptr::eq::<str>(&*known.name, &**name));
         let Some(at) = found.or_else(|| self.kinds.iter().position(|known| known.name == *name)) else {
-            self.kinds.push(Kind { name: name.clone(), count: 1, readers: self.panel.readers(name).into() });
+            self.kinds.push(Kind {
+                name: name.clone(),
+                count: 1,
+                readers: self.panel.readers(name).into(),
+                is_history: Work::reads(name),
+                concerns_alarms: Alarms::reads_undeclared(name),
+            });
             return self.kinds.len() - 1;
         };
         self.kinds[at].count += 1;
@@ -116,6 +150,12 @@ impl Judge {
         self.clients.is_subset(&self.done) && !self.clients.is_empty() && self.converged()
     }
 
+    /// Whether every workload is done.
+    #[doc(hidden)]
+    pub fn are_clients_done(&self) -> bool {
+        self.clients.is_subset(&self.done)
+    }
+
     /// Whether no oracle is waiting, except those that need the list of files first.
     pub fn is_settled(&mut self) -> bool {
         self.still_waits = self.still_waits || !self.panel.is_settled();
@@ -130,7 +170,7 @@ impl Judge {
     /// Checks what must hold at quiescence. Call it once, when the system has converged.
     pub fn finish(&mut self) {
         if self.violation.is_none() {
-            self.violation = self.panel.finish().err();
+            self.violation = self.panel.finish().and_then(|()| self.alarms.finish()).err();
         }
     }
 
@@ -146,6 +186,17 @@ impl Judge {
         judged.retain(|(name, _)| ![oracles::limits::kind().name, operator::oracle::KIND.name].contains(name));
         let idle: Vec<&str> = judged.iter().filter(|(_, count)| *count == 0).map(|(name, _)| *name).collect();
         if self.named || idle.len() == judged.len() { idle } else { Vec::new() }
+    }
+
+    /// An alarm without a cause that does not fail the run.
+    pub(crate) fn warning(&self) -> Option<&str> {
+        self.alarms.warning()
+    }
+
+    /// The operations of the clients.
+    #[doc(hidden)]
+    pub fn work(&self) -> &Work {
+        &self.work
     }
 
     /// How often each kind of mark was seen.

@@ -8,6 +8,7 @@
 //!
 //! Hidden items serve the crates `explain`, `search` and `runner`, and may change in any release.
 
+mod causes;
 #[doc(hidden)]
 pub mod diagnostic;
 pub mod draw;
@@ -41,6 +42,8 @@ pub mod stalls;
 pub mod token;
 pub mod units;
 pub mod verdict;
+#[doc(hidden)]
+pub mod work;
 
 pub use exit::Exit;
 pub use file::Scenario;

@@ -100,7 +100,7 @@ pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
         verdict.facts.extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
     }
     verdict.facts.extend(setting.into_iter().chain(waits));
-    verdict.warnings = warnings;
+    verdict.warnings.splice(0..0, warnings);
     Finished { verdict, world, judge }
 }
 

@@ -131,7 +131,10 @@ impl Verdict {
                 verdict.signature = Some(caught.signature());
                 verdict.facts = vec![caught.to_string()];
             }
-            End::Converged | End::Hopeless => verdict.vacuous(judge),
+            End::Converged | End::Hopeless => {
+                verdict.vacuous(judge);
+                verdict.warnings.extend(judge.warning().map(str::to_owned));
+            }
         }
         verdict
     }
@@ -159,6 +162,13 @@ impl Verdict {
     /// Whether the run was ended because it took too much real time. Such a result is not reproducible.
     pub fn is_late(&self) -> bool {
         self.signature.as_deref() == Some(TOO_LONG)
+    }
+
+    /// Whether no fault took effect, and no operator acted.
+    #[doc(hidden)]
+    pub fn is_undisturbed(&self) -> bool {
+        let has_acted = self.coverage.keys().any(|kind| kind.starts_with("operator."));
+        !has_acted && self.faults.iter().all(|(_, count)| count.fired == 0)
     }
 
     /// Whether something is wrong with the system under test, or with the simulator.
@@ -240,7 +250,8 @@ impl Verdict {
         self.facts = pending.into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")).collect();
     }
 
-    /// Marks a run that passed as vacuous if a requested fault never took effect or an oracle judged nothing.
+    /// Marks a run that passed as vacuous if a requested fault never took effect, an oracle judged nothing, or no
+    /// operation succeeded although nothing was in its way.
     fn vacuous(&mut self, judge: &Judge) {
         let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
         let unmet = unmet.map(|(kind, count)| {
@@ -248,6 +259,9 @@ impl Verdict {
         });
         let idle = judge.idle_oracles();
         self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        if self.is_undisturbed() {
+            self.facts.extend(judge.work().never_done());
+        }
         self.idle = idle.into_iter().map(Name::from).collect();
         if !self.facts.is_empty() {
             self.exit = Exit::Vacuous;

@@ -59,6 +59,7 @@ const NAMES: &[&str] = &[
     "bounded_growth",
     "supervision",
     "convergence",
+    "alarms",
 ];
 
 const STORY: &str = "

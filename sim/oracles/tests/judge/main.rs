@@ -4,6 +4,7 @@
 #![allow(clippy::ptr_arg)]
 
 mod agreement;
+mod alarms;
 mod bounded_growth;
 mod causal;
 mod convergence;

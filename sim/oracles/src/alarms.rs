@@ -1,0 +1,165 @@
+//! Alarms: a report of damaged data or of a torn write needs a fault that can cause it. An alarm without a cause wakes
+//! an operator for nothing, or shows that the system damages its own data.
+//!
+//! | a mark that means | needs before it |
+//! |---|---|
+//! | [`Meaning::Damage`] | a fault that `damages`, or an operator who exchanged disks, settings or files |
+//! | [`Meaning::TornWrite`] | one of those, a fault that `tears`, any other action, or the end of a process or child |
+//! | [`Meaning::Failure`] | any fault, action or end |
+//!
+//! Only the simulator knows every fault. It says so with `system.faults_known`, and reports each with `system.fault`.
+//! A history without the first mark is not judged, because a real disk may fail by itself.
+//!
+//! The oracle reports at the end of a run. A defect that also loses data is then reported as that loss.
+
+use component::meaning::meaning_by_name;
+use component::oracle::{Oracle, OracleKind, Violation};
+use contract::mark::Meaning;
+use contract::{Mark, Observed, Time};
+
+const FAULTS_KNOWN: &str = "system.faults_known";
+const FAULT: &str = "system.fault";
+
+/// After these actions a node may find files that it did not write, or that it wrote with other settings.
+const REPLACING_ACTIONS: [&str; 7] =
+    ["replace_disk", "reconfigure", "restore", "run", "missing_volume", "foreign_volume", "mixed_restore"];
+
+/// The worst that an event can do to stored data. Each level also explains the alarms of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum Harm {
+    /// It leaves the data alone.
+    Disturbs,
+    /// It can leave a write incomplete.
+    Tears,
+    /// It can change or lose data that was synced, or make it seem so.
+    Damages,
+}
+
+/// The oracle; see the module documentation. It judges every simulated run, whether the scenario names it or not.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Alarms {
+    knows_faults: bool,
+    /// When each [`Harm`] first became possible.
+    since: [Option<Time>; 3],
+    violation: Option<Violation>,
+    warning: Option<String>,
+    judged: u64,
+}
+
+impl Alarms {
+    const NAME: &'static str = "alarms";
+
+    /// Whether marks of this kind matter even if they declare no meaning.
+    pub fn reads_undeclared(kind: &str) -> bool {
+        matches!(kind, FAULTS_KNOWN | FAULT | "system.exit" | "actor.ended")
+            || kind.starts_with("operator.")
+            || guessed_meaning(kind).is_some()
+    }
+
+    /// Does what the mark `system.faults_known` does.
+    pub fn know_faults(&mut self) {
+        self.knows_faults = true;
+    }
+
+    /// Does what the mark `system.fault` does. It may come before marks of earlier times.
+    pub fn note_cause(&mut self, harm: Harm, at: Time) {
+        for since in &mut self.since[..=harm as usize] {
+            *since = Some(since.map_or(at, |since| since.min(at)));
+        }
+    }
+
+    /// Processes the next mark.
+    pub fn see(&mut self, seen: &Observed) {
+        self.knows_faults |= seen.mark.kind == FAULTS_KNOWN;
+        if let Some(harm) = harm_of(&seen.mark) {
+            self.note_cause(harm, seen.at);
+        } else if self.knows_faults {
+            self.check(seen);
+        }
+    }
+
+    /// The first alarm without a cause that does not fail the run: its meaning is guessed, or a client may have caused it.
+    pub fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
+    }
+
+    fn check(&mut self, seen: &Observed) {
+        let kind = &seen.mark.kind;
+        let declared = seen.mark.meaning();
+        let (needed, complaint) = match declared.or_else(|| guessed_meaning(kind)) {
+            Some(Meaning::Damage) => (Harm::Damages, "reports damage, but no fault could have damaged data"),
+            Some(Meaning::TornWrite) => (Harm::Tears, "reports a torn write, but nothing could have interrupted one"),
+            Some(Meaning::Failure) => (Harm::Disturbs, "reports a failure, but there was no fault"),
+            _ => return,
+        };
+        self.judged += 1;
+        if self.since[needed as usize].is_some_and(|since| since <= seen.at) {
+            return;
+        }
+        if declared.is_none() {
+            let remedy = "its meaning is guessed from its name, so declare it";
+            self.warning.get_or_insert_with(|| format!("{kind} {complaint}; {remedy}"));
+        } else if needed == Harm::Disturbs {
+            self.warning.get_or_insert_with(|| format!("{kind} {complaint}"));
+        } else if self.violation.is_none() {
+            let facts = format!("at {}, process {} {complaint}: {}", seen.at, seen.process.0, seen.mark);
+            let violation = Violation::new(Self::NAME, "CAUSE", format!("{kind} has no cause"));
+            self.violation = Some(violation.because(facts).seen_in(&[seen.event]));
+        }
+    }
+}
+
+impl Oracle for Alarms {
+    fn name(&self) -> &'static str {
+        Self::NAME
+    }
+
+    fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
+        self.see(seen);
+        Ok(())
+    }
+
+    fn finish(&mut self) -> Result<(), Violation> {
+        self.violation.clone().map_or(Ok(()), Err)
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+
+    fn clone_box(&self) -> Box<dyn Oracle> {
+        Box::new(self.clone())
+    }
+}
+
+/// The oracle, for a list of oracles.
+pub fn kind() -> OracleKind {
+    OracleKind {
+        name: Alarms::NAME,
+        about: "damage and torn writes are reported only after a fault that can cause them; always on",
+        invariants: &["CAUSE"],
+        make: || Box::new(Alarms::default()),
+    }
+}
+
+/// The harm that the reported event can do; `None` if the mark reports no cause.
+fn harm_of(mark: &Mark) -> Option<Harm> {
+    match &*mark.kind {
+        FAULT if mark.flag("damages") == Some(true) => Some(Harm::Damages),
+        FAULT if mark.flag("tears") == Some(true) => Some(Harm::Tears),
+        FAULT => Some(Harm::Disturbs),
+        "system.exit" | "actor.ended" => Some(Harm::Tears),
+        kind => {
+            let action = kind.strip_prefix("operator.")?.strip_suffix(".asked")?;
+            Some(if REPLACING_ACTIONS.contains(&action) { Harm::Damages } else { Harm::Tears })
+        }
+    }
+}
+
+/// Names that end in `lost` or `failed` are too common in normal work to demand a fault.
+fn guessed_meaning(kind: &str) -> Option<Meaning> {
+    Some(meaning_by_name(kind)).filter(|meaning| matches!(meaning, Meaning::Damage | Meaning::TornWrite))
+}
