@@ -3,6 +3,7 @@
 // A helper that panics fails its test.
 #![allow(clippy::unwrap_used)]
 
+mod amounts;
 mod changed;
 mod commands;
 mod crash_points;

@@ -4,14 +4,17 @@
 //! after that (results, groups, when to stop) sees one fixed sequence.
 //!
 //! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
-//! up the verdicts of a scenario. [`journal`] keeps them for resuming. Afterwards, [`findings`] shrinks and explains the
+//! up the verdicts of a scenario. [`journal`] keeps them for resuming. `amounts` looks for too little work and too
+//! much state. Afterwards, [`findings`] shrinks and explains the
 //! failures, and [`reports`] and [`night`] write the summaries.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
+mod amounts;
 pub mod changed;
 mod demanded;
 pub(crate) mod error;
+mod extra_runs;
 pub mod findings;
 #[doc(hidden)]
 pub mod folder;
@@ -143,6 +146,7 @@ pub fn sweep(
         None => Position::default(),
     };
     if totals.is_complete {
+        extra_runs::look_for_growth(&sweep.recipes, &mut totals.tallies, options);
         return Ok(totals.tallies);
     }
     let watcher = RefCell::new(watcher);
@@ -173,6 +177,7 @@ pub fn sweep(
     for tally in &mut totals.tallies {
         tally.cut_short = cut_short;
     }
+    extra_runs::look_for_growth(&sweep.recipes, &mut totals.tallies, options);
     Ok(totals.tallies)
 }
 

@@ -1,20 +1,26 @@
 //! The marks that each scenario normally reaches, so that a sweep notices when one is no longer reached.
 //!
 //! `reach.txt` lies beside the scenario files and belongs in the repository. Each line says in how many runs of a
-//! scenario a kind of mark was seen: `edge_custody.toml edge.requeued 412/1000`. One more says about how long a run
-//! takes: `edge_custody.toml 8ms`.
+//! scenario a kind of mark was seen, and its usual count per operation: `edge_custody.toml edge.requeued 412/1000 0..0.25`.
+//! One more says about how long a run takes: `edge_custody.toml 8ms`. Others say what grows with the number of requests:
+//! `edge_custody.toml grows: primary disk bytes`, or `grows: nothing`. Files of earlier releases have neither counts
+//! nor growth.
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
+use super::amounts::rates::Band;
+use super::amounts::{Baseline, LUCK};
 use super::error::Error;
 use super::tally::Tally;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how long a run takes. Written by `sweep --learn`.\n";
-
-/// A silence counts if luck explains it less often than this: with a thousand marks, once in a million sweeps.
-const LUCK: f64 = 1e-9;
+const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how often per operation; how long a run takes, and\n\
+                    # what grows with the number of requests. Written by `sweep --learn`.\n";
+/// Stands between a scenario and something that grows in it.
+const GROWS: &str = " grows: ";
+/// Says that growth was measured, and that none was found.
+const NOTHING: &str = "nothing";
 
 /// The entries of one scenario in `reach.txt`.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +29,13 @@ pub struct Reach {
     pub marks: BTreeMap<String, Share>,
     /// Milliseconds for a run, as a power of two so that the file rarely changes; 0 if unknown.
     pub millis: u64,
+}
+
+/// All that `reach.txt` says of one scenario. The released [`Reach`] cannot gain fields.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Learned {
+    pub reach: Reach,
+    pub amounts: Baseline,
 }
 
 /// In how many runs a mark was seen.
@@ -51,8 +64,13 @@ pub fn usual(scenario: &str) -> Result<Reach, String> {
     Ok(usual_of([scenario])?.pop().unwrap_or_default())
 }
 
-/// The entries of each scenario. Reads each file once.
+/// The entries of each scenario.
 pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Reach>, Error> {
+    Ok(learned_of(scenarios)?.into_iter().map(|learned| learned.reach).collect())
+}
+
+/// What was learned about each scenario. Reads each file once.
+pub(super) fn learned_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Learned>, Error> {
     let places: Vec<(PathBuf, String)> = scenarios.into_iter().map(|path| (file(path), name(path))).collect();
     let names: BTreeSet<&str> = places.iter().map(|(_, name)| &**name).collect();
     let mut files = BTreeMap::new();
@@ -68,16 +86,32 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     let mut all = read(&file, |_| true)?;
     let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
     let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
-    all.insert(name(&tally.path), Reach { marks: shares.collect(), millis });
+    let reach = Reach { marks: shares.collect(), millis };
+    let runs = reach.marks.keys().map(|mark| (mark.clone(), tally.counts.runs)).collect();
+    let amounts = Baseline { runs, bands: tally.amounts.rates.bands(), growth: tally.amounts.growth.to_learn() };
+    all.insert(name(&tally.path), Learned { reach, amounts });
     let mut text = HEAD.to_owned();
-    for (name, reach) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
-        text += &format!("{name} {}ms\n", reach.millis);
-        for (mark, Share { seen, of }) in &reach.marks {
-            text += &format!("{name} {mark} {seen}/{of}\n");
-        }
+    for (name, learned) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
+        text += &lines(name, learned);
     }
     super::journal::replace(&file, &text)?;
     Ok(file)
+}
+
+fn lines(name: &str, Learned { reach, amounts }: &Learned) -> String {
+    let Baseline { bands, growth, .. } = amounts;
+    let mut text = format!("{name} {}ms\n", reach.millis);
+    if growth.as_ref().is_some_and(BTreeSet::is_empty) {
+        text += &format!("{name}{GROWS}{NOTHING}\n");
+    }
+    for what in growth.iter().flatten() {
+        text += &format!("{name}{GROWS}{what}\n");
+    }
+    for (mark, Share { seen, of }) in &reach.marks {
+        let band = bands.get(mark).map_or(String::new(), |band| format!(" {band}"));
+        text += &format!("{name} {mark} {seen}/{of}{band}\n");
+    }
+    text
 }
 
 /// The file that holds what was learned about a scenario.
@@ -92,24 +126,41 @@ fn name(scenario: &str) -> String {
 }
 
 /// Checks all lines, but keeps only the marks of the wanted scenarios.
-fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, Error> {
+fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Learned>, Error> {
     let text = match input::read(file) {
         Err(error) if error.is_missing() => String::new(),
         text => text?,
     };
-    let mut all = BTreeMap::<String, Reach>::new();
+    let mut all = BTreeMap::<String, Learned>::new();
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#')) {
-        let wrong = || Error::MalformedReach { path: file.to_owned(), line: number };
-        if let Some((name, millis)) = line.trim_end().strip_suffix("ms").and_then(|line| line.rsplit_once(' ')) {
-            all.entry(name.to_owned()).or_default().millis = millis.parse().map_err(|_| wrong())?;
-            continue;
-        }
-        let (name, mark, share) = parse(line).ok_or_else(wrong)?;
-        if wants(name) {
-            all.entry(name.to_owned()).or_default().marks.insert(mark.to_owned(), share);
-        }
+        read_line(line.trim_end(), &wants, &mut all)
+            .ok_or_else(|| Error::MalformedReach { path: file.to_owned(), line: number })?;
     }
     Ok(all)
+}
+
+/// Adds what a line says; `None` if it is malformed.
+fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String, Learned>) -> Option<()> {
+    // First, because the name of a field may end in `ms`.
+    if let Some((name, what)) = line.split_once(GROWS) {
+        let growth = all.entry(name.to_owned()).or_default().amounts.growth.get_or_insert_default();
+        growth.extend((what != NOTHING).then(|| what.to_owned()));
+        return Some(());
+    }
+    let (rest, last) = line.rsplit_once(' ')?;
+    if let Some(millis) = last.strip_suffix("ms") {
+        all.entry(rest.to_owned()).or_default().reach.millis = millis.parse().ok()?;
+        return Some(());
+    }
+    let band = Band::parse(last);
+    let (name, mark, share) = parse(if band.is_some() { rest } else { line })?;
+    if wants(name) {
+        let learned = all.entry(name.to_owned()).or_default();
+        learned.reach.marks.insert(mark.to_owned(), share);
+        learned.amounts.runs.insert(mark.to_owned(), share.of);
+        learned.amounts.bands.extend(band.map(|band| (mark.to_owned(), band)));
+    }
+    Some(())
 }
 
 fn parse(line: &str) -> Option<(&str, &str, Share)> {
@@ -129,6 +180,20 @@ mod tests {
     fn the_rarer_a_mark_the_more_runs_it_takes_to_miss_it() {
         let needed = |seen| (0..3_000).find(|runs| Share { seen, of: 1_000 }.is_missed_in(*runs));
         assert_eq!([1_000, 500, 1].map(needed), [Some(4), Some(31), None]);
+    }
+
+    #[test]
+    fn lines_of_this_and_of_earlier_releases_are_written_as_they_were_read() {
+        let earlier = "a b.toml 8ms\na b.toml edge.requeued 4/9\n";
+        let grows = "a.toml 1ms\na.toml grows: store/main field items\na.toml edge.requeued 4/9 0..0.25\n";
+        for text in [earlier, grows, "a.toml 1ms\na.toml grows: nothing\n"] {
+            let mut all = BTreeMap::new();
+            for line in text.lines() {
+                read_line(line, |_| true, &mut all).unwrap();
+            }
+            assert_eq!(all.iter().map(|(name, learned)| lines(name, learned)).collect::<String>(), text);
+        }
+        assert_eq!(read_line("a.toml edge.requeued 4/9 2..1", |_| true, &mut BTreeMap::new()), None);
     }
 
     proptest::proptest! {

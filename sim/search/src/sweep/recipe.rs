@@ -8,7 +8,7 @@ use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
-use scenario::engine::Alarm;
+use scenario::engine::{Alarm, Ended};
 use scenario::explore::bias;
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
@@ -29,7 +29,7 @@ const TICK: Duration = Duration::from_millis(10);
 /// How the seeds of a scenario are run.
 pub struct Recipe<'a> {
     pub scenario: Scenario,
-    registry: &'a Registry,
+    pub(super) registry: &'a Registry,
     /// The strategy and what it has learned; `None` for uniform runs.
     pub strategy: Option<(Strategy, Lessons)>,
     /// Every n-th seed runs twice; 0 for none.
@@ -101,21 +101,21 @@ impl<'a> Recipe<'a> {
             engine.world_mut().keep_details();
         }
         let Some((_, lessons)) = &self.strategy else {
-            return Ok(run::finished(scenario, seed, engine.run()));
+            return Ok(finish(scenario, seed, engine.run()));
         };
         let mut ended = engine.recording().run();
         let mut watch = Watch::new(&drawn.plan);
         let mut own = Seen::default();
         let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
         let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
-        let mut finished = run::finished(scenario, seed, ended);
+        let mut finished = finish(scenario, seed, ended);
         finished.verdict.explored = Some(Explored { states });
         Ok(finished)
     }
 
     /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
     /// does not turn slow runs into failures.
-    fn alarm(&self) -> Option<Alarm> {
+    pub(super) fn alarm(&self) -> Option<Alarm> {
         let limit = self.limit?;
         let start = Instant::now();
         let worked = processor_time();
@@ -123,6 +123,13 @@ impl<'a> Recipe<'a> {
             move || processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit);
         Some(Arc::new(move || start.elapsed() > limit && !is_waiting()))
     }
+}
+
+/// Builds the verdict. Its coverage also counts the operations by kind, so that these counts pass through results and queues.
+fn finish(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
+    let mut finished = run::finished(scenario, seed, ended);
+    finished.judge.work().add_to(&mut finished.verdict.coverage);
+    finished
 }
 
 /// How long this thread has run on a processor, if the system says so. Linux does.

@@ -1,5 +1,6 @@
 //! The results of a sweep for one scenario.
 
+use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
@@ -76,6 +77,7 @@ pub struct Tally {
     /// The marks that the scenario demands, and those that it normally reaches.
     demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
+    pub(super) amounts: Amounts,
     /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
     requested_faults: BTreeSet<FaultKind>,
@@ -170,11 +172,11 @@ impl Tally {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
-        let mut reaches = reach::usual_of(paths)?.into_iter();
+        let mut reaches = reach::learned_of(paths)?.into_iter();
         Ok(recipes.iter().map(|recipe| Tally::new(recipe, reaches.next().unwrap_or_default(), options)).collect())
     }
 
-    fn new(recipe: &Recipe<'_>, usual: reach::Reach, options: &Options) -> Tally {
+    fn new(recipe: &Recipe<'_>, learned: reach::Learned, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
         let requested_faults: BTreeSet<FaultKind> =
@@ -191,7 +193,8 @@ impl Tally {
         let faults = requested_faults.iter().map(|&kind| (kind, FaultCount::default())).collect();
         Tally {
             demanded: demanded::of(scenario, options),
-            usual: usual.marks,
+            amounts: Amounts::new(&learned.amounts),
+            usual: learned.reach.marks,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
@@ -212,6 +215,7 @@ impl Tally {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
         self.pressure.add(verdict);
+        self.amounts.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         for mark in verdict.coverage.keys() {
@@ -319,6 +323,7 @@ impl Tally {
         if !self.is_regression && !self.is_negative() && self.has_faults() {
             lines.extend(self.pressure.warning(self.obstacle));
         }
+        lines.extend(self.amounts.warnings());
         for (oracle, &idle) in &self.idle {
             // An oracle that was idle in all runs makes the result vacuous instead.
             if !self.is_regression && idle * 2 > self.passed && idle < self.passed {
@@ -408,6 +413,7 @@ impl Tally {
                 why.push(format!("mark {mark} has fallen silent: {counts}; if that is intended, sweep with --learn"));
             }
         }
+        why.extend(self.amounts.complaints());
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 }

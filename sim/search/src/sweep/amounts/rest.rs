@@ -1,0 +1,134 @@
+//! Runs a scenario without faults and with more requests, and measures what the system holds once it is at rest.
+
+use super::state;
+use contract::plan::{PlanError, RoleKind};
+use contract::time::Duration;
+use contract::{NodeId, ProcessId};
+use kernel::World;
+use scenario::Registry;
+use scenario::draw::{self, Drawn};
+use scenario::engine::{Alarm, End, Engine, Phase};
+use scenario::file::Scenario;
+use scenario::run::{self, Keep};
+use std::collections::BTreeMap;
+
+/// For how long the system is left alone before it is measured, so that timeouts fire and cleanups run.
+const REST: Duration = Duration::from_secs(30);
+
+/// The amounts that a system holds, each summed over the nodes of a role. A name is a role or a kind of process, and
+/// what it holds: `edge files`, `edge/worker timers`, `primary/ledger field index.lsn_of`.
+pub(in crate::sweep) type Holdings = BTreeMap<String, u64>;
+
+/// A run to measure.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::sweep) struct Load {
+    pub seed: u64,
+    /// Its requests, in percent of the scenario's.
+    pub percent: u32,
+}
+
+/// A run at rest.
+#[derive(Clone, Debug)]
+pub(in crate::sweep) struct Measured {
+    pub requests: u64,
+    pub holdings: Holdings,
+}
+
+/// Why a run could not be measured.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(in crate::sweep) enum Unmeasured {
+    #[error("{0}")]
+    Plan(#[from] PlanError),
+    #[error("seed {seed} with {requests} requests and no faults {how}")]
+    Run { seed: u64, requests: u64, how: String },
+}
+
+pub(in crate::sweep) fn measure(
+    scenario: &Scenario,
+    registry: &Registry,
+    alarm: Option<Alarm>,
+    load: Load,
+) -> Result<Measured, Unmeasured> {
+    let scenario = loaded(scenario, load);
+    let requests = scenario.limits.requests;
+    let drawn = draw::draw(&scenario, load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+    // No fault ends with this phase, so the clients get the time of both.
+    let drawn = Drawn { safety: scenario.limits.safety + scenario.limits.liveness, ..drawn };
+    let mut engine = Engine::new(&scenario, &drawn, registry);
+    engine.alarm = alarm;
+    if run::memoizing(load.seed, || come_to_rest(&mut engine)) {
+        return Ok(Measured { requests, holdings: holdings(engine.world()) });
+    }
+    let how = match (engine.phase(), engine.judge.violation()) {
+        (_, Some(violation)) => format!("breaks {}", violation.signature()),
+        (Phase::Over(End::Panicked(caught)), _) => format!("ends in {}", caught.signature()),
+        (Phase::Over(End::Late), _) => "takes longer than --run-limit".to_owned(),
+        _ => "does not finish its work".to_owned(),
+    };
+    Err(Unmeasured::Run { seed: load.seed, requests, how })
+}
+
+/// The scenario with that load. A crash would empty the memory, and a drawn knob could move a bound out of reach.
+fn loaded(scenario: &Scenario, Load { percent, .. }: Load) -> Scenario {
+    let mut loaded = scenario.clone();
+    let limits = &mut loaded.limits;
+    limits.requests = limits.requests.saturating_mul(u64::from(percent)).div_ceil(100);
+    let times = percent.div_ceil(100);
+    limits.safety *= times;
+    limits.liveness *= times;
+    limits.events = limits.events.saturating_mul(u64::from(times));
+    loaded.faults.clear();
+    loaded.forks.clear();
+    loaded.swarm.knobs = false;
+    loaded.swarm.choices = false;
+    loaded
+}
+
+/// Runs until the work is done, and then for [`REST`]. Returns whether the run got that far.
+fn come_to_rest(engine: &mut Engine) -> bool {
+    while matches!(engine.phase(), Phase::Storm(_)) {
+        engine.advance();
+        if engine.judge.are_clients_done() && engine.judge.is_settled() {
+            let until = engine.world().now() + REST;
+            return engine.run_to(until).is_some_and(|progress| progress != kernel::Progress::Exhausted);
+        }
+    }
+    false
+}
+
+/// Leaves out the workloads, which remember their requests in order to check the replies.
+fn holdings(world: &World) -> Holdings {
+    let plan = world.plan();
+    let mut holdings = Holdings::new();
+    let mut add = |name: String, amount: u64| *holdings.entry(name).or_default() += amount;
+    for (id, node) in (0..).zip(&plan.nodes).filter(|(_, node)| node.kind == RoleKind::System) {
+        for (_, bytes, _) in world.files(NodeId(id)) {
+            add(format!("{} files", node.role), 1);
+            add(format!("{} disk bytes", node.role), bytes);
+        }
+    }
+    for (id, process) in (0..).map(ProcessId).zip(&plan.processes) {
+        let node = &plan.nodes[process.node.0 as usize];
+        if node.kind != RoleKind::System {
+            continue;
+        }
+        let owner = format!("{}/{}", node.role, kind_of(&process.name));
+        add(format!("{owner} timers"), world.live_timers(id) as u64);
+        add(format!("{owner} open files"), world.open_files(id) as u64);
+        for (path, size) in state::sizes(&world.inspect(id).unwrap_or_default()) {
+            let name = match path.strip_prefix(state::REQUESTS) {
+                Some(rest) => format!("{owner} open requests{rest}"),
+                None if path.is_empty() => format!("{owner} state"),
+                None => format!("{owner} field {path}"),
+            };
+            add(name, size);
+        }
+    }
+    holdings
+}
+
+/// `worker` for `edge-0/worker-1`.
+fn kind_of(process: &str) -> &str {
+    let name = process.split_once('/').map_or(process, |(_, name)| name);
+    name.rsplit_once('-').filter(|(_, index)| index.parse::<u32>().is_ok()).map_or(name, |(kind, _)| kind)
+}
