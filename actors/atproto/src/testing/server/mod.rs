@@ -22,6 +22,7 @@ use crate::testing::oracles::repositories;
 use crate::testing::workload::mishaps::Mishap;
 use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
+use crate::wire::mst::MstError;
 use account::{Account, Change, Secret, Status};
 use component::{Answer, Ask, Backoff, Ctx, Service, To};
 use contract::calls::Retry;
@@ -408,8 +409,11 @@ impl ServerV2 {
         let account = &self.accounts[did];
         let rev = self.rev(Some(account.repository.rev()), ctx);
         let envelope = Envelope { seq, did, time: &time };
-        let Ok((message, 1..)) = account.repository.prepare(&writes, rev, &key, envelope) else {
-            return Ok(false);
+        let message = match account.repository.prepare(&writes, rev, &key, envelope) {
+            Ok((_, 0)) | Err(MstError::Key | MstError::Entries) => return Ok(false),
+            Ok((message, _)) => message,
+            // An author cannot cause these. Answering "no change" would hide a tree that takes no record at all.
+            Err(error) => unreachable!("a server can read its own tree: {error}"),
         };
         let message = self.pad(message);
         let mut entries = vec![Entry::Sent(message.clone())];

@@ -9,6 +9,7 @@ pub(crate) mod watcher;
 use crate::message::{Change, Write};
 use component::client::Driver;
 use component::{Client, Ctx, To};
+use contract::history::Outcome;
 
 component::config! {
     /// Configuration of an author.
@@ -47,6 +48,16 @@ impl Client for Author {
             Change::Records((0..count).map(|_| self.record(ctx)).collect())
         };
         (to, Write { account, change })
+    }
+
+    /// Changes of accounts succeed without the tree, so they must not hide that no record can be written.
+    fn action_of(write: &Write) -> &'static str {
+        if matches!(write.change, Change::Records(_)) { "write_records" } else { "change_account" }
+    }
+
+    /// "No change" may answer the retry of a request that took effect.
+    fn outcome_of(has_changed: &bool) -> Outcome {
+        if *has_changed { Outcome::Ok } else { Outcome::Unknown }
     }
 }
 
