@@ -15,6 +15,7 @@ use atproto::stream::outlet::{ARCHIVE, batch_max};
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
 use component::{Answer, Ask, Ctx, Facts, Service, To, once};
+use contract::mark::Meaning;
 use contract::{Blob, Duration, Halt, Time, mark};
 use journal::Failure;
 use std::sync::Arc;
@@ -210,7 +211,7 @@ fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, impl Service>) -> Halt {
     if !error.is_incomplete_copy() && !matches!(error, StoreError::Log(Failure::Damaged { .. })) {
         return error.into();
     }
-    ctx.mark(mark!("archive.log_damaged", why = error.to_string()));
+    ctx.mark(mark!("archive.log_damaged", why = error.to_string()).with_meaning(Meaning::Damage));
     Halt::new(format!("{error}: deleted records could be visible, so restore the whole directory"))
 }
 

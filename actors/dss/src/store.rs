@@ -11,6 +11,7 @@
 use crate::fact::Fact;
 use crate::objects::{Answer, Ask};
 use component::{Call, Ctx, Service};
+use contract::mark::Meaning;
 use contract::{Blob, DiskError, Duration, Halt, limit, mark};
 use journal::{Failure, Name, Names, Reserve, Segment};
 use std::collections::{BTreeMap, VecDeque};
@@ -250,7 +251,7 @@ impl Store {
                 call.answer(Answer::Bytes { bytes: bytes[start as usize..end as usize].into(), of }, ctx);
             }
             Ok(_) => {
-                ctx.mark(mark!("objects.damaged", key = key));
+                ctx.mark(mark!("objects.damaged", key = key).with_meaning(Meaning::Damage));
                 call.answer(Answer::Damaged, ctx);
             }
             Err(DiskError::Io) => {

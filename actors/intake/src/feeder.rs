@@ -5,6 +5,7 @@ use crate::backfill::Backfill;
 use crate::facts::Fact;
 use crate::notes::{Dedup, Note, Notes, check_subgraphs};
 use component::{Answer, Backoff, Ctx, Question, Service, To};
+use contract::mark::Meaning;
 use contract::plan::Directory;
 use contract::{Halt, mark};
 use edge::cursor::{Cursor, Follow, Followed};
@@ -251,7 +252,10 @@ impl Feeder {
         let expected = self.cursor.lsn + 1;
         assert!(lsn >= expected, "rows are in order");
         if lsn > expected {
-            ctx.mark(mark!("intake.ledger_damaged", first_lsn = expected, records = lsn - expected));
+            ctx.mark(
+                mark!("intake.ledger_damaged", first_lsn = expected, records = lsn - expected)
+                    .with_meaning(Meaning::Damage),
+            );
         }
         self.cursor = self.cursor.after(lsn, record);
         self.rows.push_back(Row {

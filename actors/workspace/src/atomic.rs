@@ -22,6 +22,7 @@ use crate::paths::Paths;
 use crate::planted::{self, Defect};
 use crate::{Error, Step, Turn, sealed};
 use contract::mark;
+use contract::mark::Meaning;
 use serde::Deserialize;
 use serde_json::Value;
 use shared::Tried;
@@ -143,7 +144,7 @@ fn current(turn: &mut Turn<'_>, path: &str) -> Step<Option<Loaded>> {
         let Some(bytes) = turn.load(path, u64::MAX)? else { return Ok(None) };
         let loaded = parse(&bytes);
         if loaded.is_none() {
-            turn.mark(mark!("file.damaged", file = path))?;
+            turn.mark(mark!("file.damaged", file = path).with_meaning(Meaning::Damage))?;
             return Err(Error::FileDamaged(path.to_owned()).into());
         }
         Ok(loaded)

@@ -8,6 +8,7 @@ mod recovery;
 use crate::failure::Failure;
 use crate::name::Names;
 use crate::segment::{Draft, Segment};
+use contract::mark::Meaning;
 use contract::{Actor, Context, Disk, mark};
 use serde::{Serialize, de::DeserializeOwned};
 use std::marker::PhantomData;
@@ -46,7 +47,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let random = ctx.random();
         let opened = Log::recover((log, FILE_BYTES), random, &mut ctx.disk(), |_, entry| each(entry))?;
         if opened.torn > 0 {
-            ctx.mark(mark!("log.tail_cut", log = log, bytes = opened.torn));
+            ctx.mark(mark!("log.tail_cut", log = log, bytes = opened.torn).with_meaning(Meaning::TornWrite));
         }
         Ok(opened)
     }

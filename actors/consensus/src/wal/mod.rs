@@ -35,6 +35,7 @@ use crate::raft::restore::raise_term;
 use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
+use contract::mark::Meaning;
 use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, limit, mark};
 use journal::{Failure, Names, Reserve, Segment};
 use kept::{Kept, Snapshot};
@@ -234,8 +235,10 @@ fn halt(failure: Failure) -> Halt {
 fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
     match verdict {
         Verdict::Fresh | Verdict::Whole { torn: 0 } => {}
-        Verdict::Whole { torn } => ctx.mark(mark!("wal.tail_cut", bytes = *torn)),
-        Verdict::Rotten { claim } => ctx.mark(mark!("wal.rot", claim_term = claim.term, claim_index = claim.index)),
+        Verdict::Whole { torn } => ctx.mark(mark!("wal.tail_cut", bytes = *torn).with_meaning(Meaning::TornWrite)),
+        Verdict::Rotten { claim } => {
+            ctx.mark(mark!("wal.rot", claim_term = claim.term, claim_index = claim.index).with_meaning(Meaning::Damage))
+        }
         Verdict::Forgotten => ctx.mark(mark!("wal.disk_forgotten")),
     }
     let first = kept.log.first();

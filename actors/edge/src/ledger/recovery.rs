@@ -6,6 +6,7 @@ use crate::message::Record;
 use crate::planted::Defect;
 use crate::storage::sync_seals;
 use component::Ctx;
+use contract::mark::Meaning;
 use contract::{Halt, Time, mark};
 use journal::{Failure, Log, Reserve};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ pub(super) fn recover(config: &Arc<Config>, skip_damage_at: u64, ctx: &mut Ctx<'
     }
     if let Err(Failure::Damaged { file, entry: lsn }) = opened {
         // Without the lost ids the ledger cannot recognize their duplicates, so it answers nothing.
-        ctx.mark(mark!("edge.ledger_rot", lsn = lsn));
+        ctx.mark(mark!("edge.ledger_rot", lsn = lsn).with_meaning(Meaning::Damage));
         return Err(Halt::new(format!(
             "the ledger is damaged at lsn {lsn}: an operator must restore it, or set skip_damage_at = {lsn} \
              under [settings.primary] to go on without the unreadable records (file {file})"
@@ -29,10 +30,13 @@ pub(super) fn recover(config: &Arc<Config>, skip_damage_at: u64, ctx: &mut Ctx<'
     let ledger = opened?;
     let Ledger { log, index, .. } = &ledger;
     if log.torn() > 0 {
-        ctx.mark(mark!("edge.ledger_tail_repaired", bytes = log.torn()));
+        ctx.mark(mark!("edge.ledger_tail_repaired", bytes = log.torn()).with_meaning(Meaning::TornWrite));
     }
     if let Some(&first) = index.lost.first() {
-        ctx.mark(mark!("edge.ledger_records_damaged", records = index.lost.len(), first_lsn = first));
+        ctx.mark(
+            mark!("edge.ledger_records_damaged", records = index.lost.len(), first_lsn = first)
+                .with_meaning(Meaning::Damage),
+        );
     }
     config.places.found(PLACE, index.lsn_of.keys(), ctx);
     config.places.recovered(ctx);

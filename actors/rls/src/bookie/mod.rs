@@ -19,6 +19,7 @@ use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};
 use component::{Ask, Call, Ctx, Service};
+use contract::mark::Meaning;
 use contract::{DiskError, Duration, Halt, Time, mark};
 use journal::{Failure, Reserve};
 use std::collections::BTreeMap;
@@ -96,13 +97,13 @@ impl Service for Bookie {
         let random = ctx.random().max(1);
         let (store, lost) = Store::open(config.file_bytes, random, &mut ctx.disk())?;
         if store.torn() > 0 {
-            ctx.mark(mark!("rls.tail_cut", bytes = store.torn()));
+            ctx.mark(mark!("rls.tail_cut", bytes = store.torn()).with_meaning(Meaning::TornWrite));
         }
         // An ordinary power loss can cause the doubt, so it must not raise the alert for a failing disk.
         if store.cut_in_doubt {
             ctx.mark(mark!("rls.tail_in_doubt"));
         } else if lost {
-            ctx.mark(mark!("rls.journal_damaged"));
+            ctx.mark(mark!("rls.journal_damaged").with_meaning(Meaning::Damage));
         }
         ctx.state(Fact::Found { disk: store.disk(), has: store.stretches() });
         Ok(Bookie {

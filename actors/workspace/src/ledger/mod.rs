@@ -43,6 +43,7 @@ pub use settle::{Tail, catch_up, forget, is_unsettled};
 
 use crate::{Error, Turn};
 use contract::mark;
+use contract::mark::Meaning;
 use shared::Over;
 
 /// The domain of the lock that protects changes to the ledger.
@@ -51,7 +52,9 @@ pub const DOMAIN: &str = "events";
 /// Reports damage, whichever operation finds it.
 fn tell_damage(turn: &mut Turn<'_>, error: &Error) -> Result<(), Over> {
     match error {
-        Error::LedgerDamaged(path, at) => turn.mark(mark!("ledger.damaged", ledger = path.as_str(), at = *at)),
+        Error::LedgerDamaged(path, at) => {
+            turn.mark(mark!("ledger.damaged", ledger = path.as_str(), at = *at).with_meaning(Meaning::Damage))
+        }
         _ => Ok(()),
     }
 }
