@@ -24,21 +24,30 @@ const ROTATE_AFTER: u64 = 1_000_000;
 struct Ping {}
 component::question!(Ping => bool = "tempo.ping/1");
 
+component::config! {
+    struct EchoConfig {
+        quota: u64 = count(1_000_000, 1..=1_000_000_000, "requests that are answered"),
+    }
+}
+
 #[derive(Clone, Debug)]
 struct Echo {
     pings: u64,
+    quota: u64,
 }
 
 impl Service for Echo {
-    type Config = ();
+    type Config = EchoConfig;
     type Heard = Ask<Ping>;
     type Timer = ();
 
-    fn boot(_: &Arc<()>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(Echo { pings: 0 })
+    fn boot(config: &Arc<EchoConfig>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(Echo { pings: 0, quota: config.quota })
     }
 
     fn hear(&mut self, ask: Ask<Ping>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let Some(left) = self.quota.checked_sub(1) else { return Ok(()) };
+        self.quota = left;
         self.pings += 1;
         if self.pings >= limit!(ctx, ROTATE_AFTER, 2) {
             self.pings = 0;
@@ -124,7 +133,8 @@ fn sweep(rest: &str) -> (String, serde_json::Value) {
     (printed(&[]), whole["scenarios"][0].clone())
 }
 
-const ONE: &str = "nodes = { echo = 1 }\nlimits = { requests = 100 }";
+const ONE: &str = "nodes = { echo = 1 }\nlimits = { requests = 100 }\nknobs.echo.quota = 1_000_000";
+const RANGES: &str = "nodes = { echo = \"1..3\", idle = 1 }\nlimits = { requests = \"5..40\" }\nknobs.echo.quota = 999";
 const CRASH: &str = "[[fault]]\nkind = \"process_crash\"\n";
 
 #[test]
@@ -171,7 +181,7 @@ fn what_the_file_fixes_stays_fixed() {
         assert!(drawn.settings.faults.iter().all(|fault| fault.operations().is_none()));
         ends.insert(partition.every.most);
     }
-    assert_eq!(ends.len(), 3, "each tempo takes its own part of the range");
+    assert_eq!(ends.len(), 4, "each tempo takes its own part of the range");
 }
 
 #[test]
@@ -191,7 +201,7 @@ fn a_network_fault_parts_its_target_from_each_role_in_some_seeds() {
 
 #[test]
 fn seeds_draw_nodes_and_requests_from_their_ranges() {
-    let head = "nodes = { echo = \"1..3\", idle = 1 }\nlimits = { requests = \"5..40\" }";
+    let head = RANGES;
     let faults = "[[fault]]\nkind = \"pause\"\ntarget = \"idle\"\n[[fault]]\nkind = \"host_loss\"\ntarget = \"echo\"\n";
     let scenario = scenario(head, &format!("{faults}[budget]\ndamage = {{ echo = 1 }}"));
     let mut sizes = BTreeSet::new();
@@ -221,7 +231,7 @@ fn a_wrong_range_is_refused_with_a_remedy() {
 
 #[test]
 fn the_written_out_draws_of_a_seed_give_the_same_run() {
-    let head = "nodes = { echo = \"1..3\", idle = 1 }\nlimits = { requests = \"5..40\" }";
+    let head = RANGES;
     let faults = "[[fault]]\nkind = \"one_way_partition\"\nvariant = \"inbound\"\n[[fault]]\nkind = \"host_loss\"\n";
     let budget = "[budget]\ndamage = { echo = 1 }\nafter_bootstrap = true";
     let scenario = scenario(head, &format!("{CRASH}{faults}{budget}"));
@@ -256,4 +266,15 @@ fn nothing_is_broken_for_good_before_the_first_success_if_the_budget_says_so() {
     };
     let protected = "after_bootstrap = true";
     assert_eq!([losses("10ms", ""), losses("10ms", protected), losses("100ms", protected)], [1, 0, 1]);
+}
+
+#[test]
+fn a_knob_reaches_both_ends_and_need_converge_there_only_if_the_file_sets_it() {
+    let open = scenario("nodes = { echo = 1 }\nlimits = { requests = 5 }", "");
+    let at = |quota: u64| drawn(&open).into_iter().find(|it| it.knobs[0].get("quota") == quota).unwrap().seed;
+    assert_eq!(verdict(&open, at(1_000_000_000)).warnings, [""; 0]);
+    let starved = verdict(&open, at(1));
+    assert!(!starved.failed() && starved.warnings[0].contains("the seed drew echo.quota = 1;"), "{starved:?}");
+    let fixed = scenario("nodes = { echo = 1 }\nlimits = { requests = 5 }\nknobs.echo.quota = 1", "");
+    assert_eq!(verdict(&fixed, at(1)).exit, Exit::NotConverged);
 }

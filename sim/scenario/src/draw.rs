@@ -8,6 +8,7 @@ mod hardware;
 mod knobs;
 mod tempo;
 
+pub(crate) use knobs::far_knob;
 #[doc(hidden)]
 pub use tempo::{Tempo, has_open_peers};
 
@@ -75,8 +76,7 @@ pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool
             (scenario.build(&knobs)?, Some(error))
         }
     };
-    let safety = draw_safety(scenario, draws);
-    let safety = tempo.map_or(safety, |tempo| tempo.storm(safety));
+    let safety = draw_safety(scenario, draws, tempo);
     Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
 }
 
@@ -273,10 +273,11 @@ fn written(ask: &FaultAsk, spec: &mut FaultSpec) {
     spec.messages = ask.messages.clone().map(Arc::new);
 }
 
-/// A quarter of the seeds heal the system early, so that it must converge from the middle of its faults.
-fn draw_safety(scenario: &Scenario, draws: Draws) -> Duration {
+/// Some seeds heal the system early, so that it must converge from the middle of its faults.
+fn draw_safety(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Duration {
     let whole = nanos(scenario.limits.safety);
-    if !scenario.swarm.safety || !draws.one_in("safety/early", 4) {
+    let is_early = tempo.map_or_else(|| draws.one_in("safety/early", 4), |tempo| tempo.heals_early(draws));
+    if !scenario.swarm.safety || !is_early {
         return scenario.limits.safety;
     }
     let percent = 2 + below(&mut draws.stream("safety"), 60);

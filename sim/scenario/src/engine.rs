@@ -63,6 +63,8 @@ pub struct Engine {
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
+    /// The knob that the seed has set to a far end of its range, if any.
+    far_knob: Option<String>,
     warnings: Vec<String>,
     /// Ends the run when it returns true.
     #[doc(hidden)]
@@ -99,7 +101,7 @@ pub enum Phase {
 pub enum End {
     /// The healed system converged, and no invariant was broken.
     Converged,
-    /// Faults destroyed too much data for the system to recover: see [`liveness::hopeless`].
+    /// It did not converge, and need not: see [`liveness::hopeless`]. Or a knob was at a far end of its range.
     Hopeless,
     /// An invariant was broken: see [`Judge::violation`].
     Violated,
@@ -150,6 +152,7 @@ impl Engine {
             world,
             judge: Judge::new(&scenario, &drawn.plan, registry),
             forks: scenario.forks.iter().copied().collect(),
+            far_knob: draw::far_knob(&scenario, drawn),
             scenario,
             phase: Phase::Storm(Time::ZERO + drawn.safety),
             slice: None,
@@ -469,7 +472,10 @@ impl Engine {
 
     /// Ends a run that has not converged in time.
     fn give_up(&mut self) -> Phase {
-        let Some(why) = liveness::hopeless(&self.scenario, self.world.damaged(), &self.core()) else {
+        // A range says what is safe. It does not promise that a quota of one, or a week's delay, fits `limits.liveness`.
+        let far = |knob| format!("the seed drew {knob}; set that knob in the file to demand convergence with it");
+        let hopeless = liveness::hopeless(&self.scenario, self.world.damaged(), &self.core());
+        let Some(why) = hopeless.or_else(|| self.far_knob.as_ref().map(far)) else {
             return Phase::Over(End::NotConverged);
         };
         let setting = self.setting().map_or(String::new(), |setting| format!(", {setting}"));

@@ -1,7 +1,7 @@
 //! Draws the values of knobs: within the spans that the file gives, and for some of the knobs that it leaves open.
 
-use super::{Draws, below, between, scaled};
-use crate::file::knob::legal;
+use super::{Drawn, Draws, below, between, scaled};
+use crate::file::knob::{legal, reach, show};
 use crate::file::{Group, Scenario};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::RoleKind;
@@ -21,7 +21,7 @@ pub(super) fn written_knobs(group: &Group, draws: Draws) -> Knobs {
 /// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
 pub(super) fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
     let mut all = written.to_vec();
-    if !scenario.swarm.knobs || !draws.one_in("knobs", 2) {
+    if !varies(scenario, draws) {
         return all;
     }
     for (group, knobs) in scenario.groups.iter().zip(&mut all) {
@@ -32,29 +32,48 @@ pub(super) fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws)
             }
         }
     }
-    if draws.one_in("knobs/extreme", EXTREME) || std::env::var("EXTREME").is_ok() {
-        set_extreme(scenario, draws, &mut all);
+    if let Some(Extreme { group, knob, value }) = extreme(scenario, draws) {
+        all[group].set(knob, value);
     }
     all
+}
+
+fn varies(scenario: &Scenario, draws: Draws) -> bool {
+    scenario.swarm.knobs && draws.one_in("knobs", 2)
 }
 
 fn is_open(group: &Group, knob: &Knob) -> bool {
     group.role.kind == RoleKind::System && !knob.steady && !group.set.contains_key(knob.name)
 }
 
-/// Sets one knob to an end of its range. Only one, because two extremes often make a setting that nobody would use.
-fn set_extreme(scenario: &Scenario, draws: Draws, all: &mut [Knobs]) {
-    let mut open = Vec::new();
-    for (index, group) in scenario.groups.iter().enumerate() {
-        let knobs = group.role.knobs.iter().filter(|knob| is_open(group, knob) && knob.unit != Unit::Flag);
-        open.extend(knobs.map(|knob| (index, knob)));
+/// A knob at an end of its range.
+struct Extreme {
+    group: usize,
+    knob: &'static Knob,
+    value: u64,
+}
+
+/// Draws at most one, because two extremes often make a setting that nobody would use.
+fn extreme(scenario: &Scenario, draws: Draws) -> Option<Extreme> {
+    if !varies(scenario, draws) || !draws.one_in("knobs/extreme", EXTREME) {
+        return None;
     }
-    if open.is_empty() {
-        return;
+    let mut ends = Vec::new();
+    for (group, members) in scenario.groups.iter().enumerate() {
+        for knob in members.role.knobs.iter().filter(|knob| is_open(members, knob) && knob.unit != Unit::Flag) {
+            ends.extend([knob.least, knob.most].map(|value| Extreme { group, knob, value }));
+        }
     }
-    let mut rng = draws.stream("knobs/extreme/which");
-    let (group, knob) = open[below(&mut rng, open.len() as u64) as usize];
-    all[group].set(knob, if below(&mut rng, 2) == 0 { knob.least } else { knob.most });
+    let count = ends.len() as u64;
+    (count > 0).then(|| ends.swap_remove(below(&mut draws.stream("knobs/extreme/which"), count) as usize))
+}
+
+/// The setting of a run that is further from its default than a factor of eight, if it has one: `relay.per_hour = 1`.
+pub(crate) fn far_knob(scenario: &Scenario, drawn: &Drawn) -> Option<String> {
+    let Extreme { group, knob, value } = extreme(scenario, Draws { seed: drawn.seed })?;
+    let usual = reach(knob);
+    let is_far = drawn.knobs[group].get(knob.name) == value && !(usual.least..=usual.most).contains(&value);
+    is_far.then(|| format!("{}.{} = {}", scenario.groups[group].role.name, knob.name, show(knob, value)))
 }
 
 /// Draws a new value for a knob: within a factor of eight of its default, and in one case of four exactly at the limit.
@@ -75,7 +94,6 @@ fn vary_knob(knob: &Knob, rng: &mut ChaCha8Rng) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::knob::reach;
 
     #[test]
     fn a_turned_knob_stays_in_its_range() {

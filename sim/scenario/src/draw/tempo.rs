@@ -24,16 +24,19 @@ pub struct Tempo {
     /// About how often each fault occurs while the clients spend their requests.
     occurrences: u64,
     /// In how many of 16 seeds every fault is active.
-    all_faults: u64,
+    all: u64,
     /// In how many of 16 seeds copies of the run check liveness.
     copies: u64,
-    storm: u64,
+    /// In how many of 16 seeds the system is healed early. Under dense faults, the safety phase ends amid them anyway.
+    early: u64,
 }
 
-const TEMPOS: [Tempo; 3] = [
-    Tempo { name: "slow", share: 2, haste: 1, brevity: 1, occurrences: 1, all_faults: 2, copies: 8, storm: 100 },
-    Tempo { name: "brisk", share: 4, haste: 2, brevity: 2, occurrences: 2, all_faults: 6, copies: 4, storm: 100 },
-    Tempo { name: "dense", share: 10, haste: 6, brevity: 4, occurrences: 4, all_faults: 12, copies: 2, storm: 100 },
+#[rustfmt::skip]
+const TEMPOS: [Tempo; 4] = [
+    Tempo { name: "slow",    share: 2, haste: 1,  brevity: 1, occurrences: 1,  all: 2,  copies: 8, early: 4 },
+    Tempo { name: "brisk",   share: 5, haste: 3,  brevity: 1, occurrences: 3,  all: 8,  copies: 4, early: 2 },
+    Tempo { name: "dense",   share: 6, haste: 6,  brevity: 3, occurrences: 4,  all: 12, copies: 3, early: 1 },
+    Tempo { name: "frantic", share: 3, haste: 12, brevity: 4, occurrences: 10, all: 16, copies: 2, early: 1 },
 ];
 
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
@@ -47,19 +50,6 @@ impl Tempo {
         if !scenario.draws_tempo() {
             return None;
         }
-        if let Ok(text) = std::env::var("TEMPO") {
-            let n: Vec<u64> = text.split(',').map(|it| it.parse().unwrap()).collect();
-            return Some(Tempo {
-                name: "x",
-                share: 16,
-                haste: n[0],
-                brevity: n[1],
-                occurrences: n[2],
-                all_faults: n[3],
-                copies: n[4],
-                storm: n[5],
-            });
-        }
         let mut left = below(&mut Draws { seed }.stream("tempo"), 16);
         for tempo in TEMPOS {
             if left < tempo.share {
@@ -70,8 +60,9 @@ impl Tempo {
         unreachable!("the shares add up to 16")
     }
 
-    pub(super) fn storm(self, safety: Duration) -> Duration {
-        safety * self.storm as u32 / 100
+    /// Whether the system is healed before the end of the safety phase.
+    pub(super) fn heals_early(self, draws: Draws) -> bool {
+        below(&mut draws.stream("tempo/early"), 16) < self.early
     }
 
     /// Whether copies of the run check liveness. They find little unless some node may stay broken.
@@ -87,7 +78,7 @@ impl Tempo {
             return vec![false; count];
         }
         let mut rng = draws.stream("tempo/presence");
-        let has_all = below(&mut rng, 16) < self.all_faults;
+        let has_all = below(&mut rng, 16) < self.all;
         let present: Vec<bool> = (0..count).map(|slot| has_all || by_coin(slot)).collect();
         let has_any = scenario.faults.iter().zip(&present).any(|(fault, is_on)| *is_on && !fault.is_disabled());
         if has_any { present } else { vec![true; count] }

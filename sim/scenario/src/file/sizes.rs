@@ -3,9 +3,10 @@
 //! A parsed scenario has the largest numbers. [`Scenario::sized`] makes the scenario of one seed from it.
 
 use super::{Group, Scenario};
-use crate::draw::{Draws, below, between};
+use crate::draw::{Draws, below};
 use crate::units::Bounds;
 use contract::NodeId;
+use rand_chacha::ChaCha8Rng;
 use std::borrow::Cow;
 
 impl Scenario {
@@ -20,7 +21,9 @@ impl Scenario {
         }
         let draws = Draws { seed };
         let mut sized = self.clone();
-        sized.set_requests(Bounds::exactly(between(&mut draws.stream("requests"), requests)));
+        if requests.least < requests.most {
+            sized.set_requests(Bounds::exactly(logarithmic(&mut draws.stream("requests"), requests)));
+        }
         for (group, damage) in sized.groups.iter_mut().zip(&mut sized.budget.damage) {
             let Bounds { least, most } = group.counts();
             let count = least + below(&mut draws.stream(&format!("nodes/{}", group.role.name)), most - least + 1);
@@ -73,6 +76,20 @@ impl Scenario {
             // As in the parser, a target whose only peer is itself has no link.
             let is_action = fault.procedure().is_some();
             fault.targets.retain(|target| is_action || fault.peers != [*target]);
+        }
+    }
+}
+
+/// A number within the bounds, with all octaves equally likely. The last one counts only as far as it reaches: unlike
+/// [`between`](crate::draw::between), this does not favour the most, which is the costliest run.
+fn logarithmic(rng: &mut ChaCha8Rng, Bounds { least, most }: Bounds) -> u64 {
+    let octaves = u64::from((most / least).ilog2()) + 1;
+    loop {
+        let floor = least << below(rng, octaves);
+        let width = if octaves == 1 { most - least + 1 } else { floor };
+        let drawn = floor + below(rng, width);
+        if drawn <= most {
+            return drawn;
         }
     }
 }

@@ -8,7 +8,7 @@ use kernel::World;
 use scenario::Registry;
 use scenario::draw::{self, Drawn};
 use scenario::engine::{Alarm, End, Engine, Phase};
-use scenario::file::Scenario;
+use scenario::file::{Scenario, Switches};
 use scenario::run::{self, Keep};
 use std::collections::BTreeMap;
 
@@ -69,10 +69,10 @@ pub(in crate::sweep) fn measure(
 }
 
 /// The scenario with that load. A crash would empty the memory, and a drawn knob could move a bound out of reach.
-fn loaded(scenario: &Scenario, Load { percent, .. }: Load) -> Scenario {
-    let mut loaded = scenario.clone();
+fn loaded(scenario: &Scenario, Load { seed, percent }: Load) -> Scenario {
+    let mut loaded = scenario.sized(seed).into_owned();
     let limits = &mut loaded.limits;
-    limits.requests = limits.requests.saturating_mul(u64::from(percent)).div_ceil(100);
+    limits.requests = scenario.limits.requests.saturating_mul(u64::from(percent)).div_ceil(100);
     let times = percent.div_ceil(100);
     limits.safety *= times;
     limits.liveness *= times;
@@ -81,6 +81,7 @@ fn loaded(scenario: &Scenario, Load { percent, .. }: Load) -> Scenario {
     loaded.forks.clear();
     loaded.swarm.knobs = false;
     loaded.swarm.choices = false;
+    loaded.set_switches(Switches::default());
     loaded
 }
 
