@@ -13,4 +13,4 @@ file="$2/quick.toml"
 for first in $(seq 0 10000 990000); do
     "$1" sweep "$file" --seeds "$first..$((first + 10000))" >"$2/last.txt" || { cat "$2/last.txt"; exit 1; }
 done
-echo "100 sweeps of 10,000 seeds are green; they watched $(grep -c / "$2/reach.txt") kinds of marks"
+echo "100 sweeps of 10,000 seeds are green; they watched $(grep -c '[0-9]/[0-9]' "$2/reach.txt") kinds of marks"
