@@ -150,6 +150,17 @@ impl Keeper {
         self.tend(ctx)
     }
 
+    /// A relay sends no `OutdatedCursor` to a reader without a cursor. This is no alarm: an archive may join at any time.
+    fn report_late_start(&self, messages: &[Blob], ctx: &mut Ctx<'_, impl Keeping>) {
+        if self.store.cursor() == 0
+            && let Some(first) = messages.iter().find_map(|message| Frame::decode(message).ok()?.seq())
+            && first > 1
+        {
+            ctx.state(Fact::Missed {});
+            ctx.mark(mark!("archive.began_late", first = first));
+        }
+    }
+
     fn on_batch<S: Keeping>(
         &mut self,
         Answer { question, answer, .. }: Answer<Subscribe>,
@@ -165,6 +176,7 @@ impl Keeper {
         let is_full =
             messages.len() >= batch_max(ctx) || bytes > ctx.message_bytes_max() / 2 || self.joiner.is_joining();
         self.caught_up = (!is_full).then(|| ctx.now());
+        self.report_late_start(&messages, ctx);
         let mut is_refused = false;
         for message in &messages {
             match Frame::decode(message) {
