@@ -167,14 +167,16 @@ impl Repairs {
         };
         let holdings = store.holdings(did, &mut ctx.disk())?;
         let is_in_step = holdings.is_in_step(&rev);
+        // If nothing of an inactive account is stored, its activation is enough to have it fetched.
+        let is_settled = is_in_step || store.is_inactive(did) && holdings.head.is_none();
         // A damaged segment may come back with records that are deleted.
-        if is_in_step && !holdings.is_partial {
+        if is_settled && !holdings.is_partial {
             store.unmark(did, &mut ctx.disk())?;
             self.schedule.finish(did);
-        } else if store.is_inactive(did) && !store.marks.is_crowded() {
-            // Its activation marks it again.
+        } else if store.is_inactive(did) {
+            // Its activation starts another task. The mark stays, because only it may know that the stored commit is outdated.
             self.schedule.finish(did);
-        } else if is_in_step || store.is_inactive(did) {
+        } else if is_in_step {
             self.postpone(did.clone(), keeper, ctx)?;
         } else {
             return Ok(true);

@@ -28,8 +28,9 @@ impl Store {
             Effect::Replace(_) | Effect::Restart(_) | Effect::Nothing => {}
         }
         if effect == Effect::Delete {
-            self.marks.accounts.remove(did);
+            self.marks.remove(did);
         }
+        self.marks.set_inactive(did, self.metadata.off.contains(did));
         let paths = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
         self.hide_sealed(0..self.catalog.len(), did, seq, &paths, disk)

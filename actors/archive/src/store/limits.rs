@@ -8,7 +8,7 @@ const LOG_FILE_BYTES: u64 = 16 << 20;
 const SPARE_ENTRIES: u64 = 1_000;
 /// Segments that one call checks, at most.
 const CHECKS_MAX: usize = 8;
-/// Marked accounts, at most. A survey finds the others later.
+/// Marked accounts that are active, at most. A survey finds the others later.
 const MARKED_MAX: usize = 100_000;
 
 /// The limits in this run. The default is that of production.
@@ -37,8 +37,8 @@ impl Limits {
             file_bytes: limit!(ctx, LOG_FILE_BYTES, 2 << 10),
             spare_entries: limit!(ctx, SPARE_ENTRIES, 1),
             checks_max: limit!(ctx, CHECKS_MAX, 2),
-            // Inactive accounts keep their marks. If they fill half of the room, no survey finishes.
-            marked_max: limit!(ctx, MARKED_MAX, 16),
+            // Half of the room is for urgent marks, and a mark in the other half must not crowd it by itself.
+            marked_max: limit!(ctx, MARKED_MAX, 4),
         }
     }
 }

@@ -35,6 +35,9 @@ pub(crate) struct Marks {
     /// Only a node that repairs accounts checks their chains.
     pub is_checking: bool,
     pub accounts: BTreeMap<String, Mark>,
+    /// The marked accounts that are inactive. Their marks take no room, because no repair can free it. The store keeps
+    /// every inactive account in memory anyway.
+    inactive: BTreeSet<String>,
     pub survey: Survey,
     /// The owner takes these three: new marks, and whether there was a gap or a mark without room.
     pub added: Vec<Mark>,
@@ -65,16 +68,35 @@ impl Marks {
 
     /// Half of the room is reserved for urgent marks.
     pub fn is_crowded(&self) -> bool {
-        self.accounts.len() >= self.limits.marked_max / 2
+        self.active() >= self.limits.marked_max / 2
     }
 
-    pub(super) fn add(&mut self, mut mark: Mark) {
+    fn active(&self) -> usize {
+        self.accounts.len() - self.inactive.len()
+    }
+
+    pub(super) fn set_inactive(&mut self, did: &str, is_inactive: bool) {
+        if is_inactive && self.accounts.contains_key(did) {
+            self.inactive.insert(did.to_owned());
+        } else {
+            self.inactive.remove(did);
+        }
+    }
+
+    pub(super) fn remove(&mut self, did: &str) {
+        self.accounts.remove(did);
+        self.inactive.remove(did);
+    }
+
+    pub(super) fn add(&mut self, mut mark: Mark, is_inactive: bool) {
         if let Some(earlier) = self.accounts.remove(&mark.did) {
             mark.rev = mark.rev.max(earlier.rev);
             mark.is_urgent |= earlier.is_urgent;
         }
         self.added.push(mark.clone());
-        self.accounts.insert(mark.did.clone(), mark);
+        let did = mark.did.clone();
+        self.accounts.insert(did.clone(), mark);
+        self.set_inactive(&did, is_inactive);
     }
 
     pub(super) fn note_gap(&mut self) {
@@ -83,7 +105,7 @@ impl Marks {
     }
 
     fn entry(&mut self, mark: Mark) -> Entry {
-        let has_room = if mark.is_urgent { self.accounts.len() < self.limits.marked_max } else { !self.is_crowded() };
+        let has_room = if mark.is_urgent { self.active() < self.limits.marked_max } else { !self.is_crowded() };
         if has_room || self.accounts.contains_key(&mark.did) { Entry::Marked(mark) } else { self.overflow() }
     }
 
@@ -172,5 +194,43 @@ impl Store {
         }
         unapplied.heads.insert(did, head);
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::planted::Planted;
+    use atproto::wire::frame::AccountEvent;
+    use kit::FakeDisk;
+
+    fn open(disk: &mut Disk<'_>) -> Store {
+        let config = component::config::defaults().unwrap();
+        let limits = Limits { marked_max: 4, ..Limits::default() };
+        Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap().0
+    }
+
+    fn set_status(store: &mut Store, did: &str, status: Option<&str>, disk: &mut Disk<'_>) {
+        let event = AccountEvent { seq: store.cursor() + 1, did, time: "", active: status.is_none(), status };
+        store.add(0, vec![Frame::Account(event).encode().into()], disk).unwrap();
+    }
+
+    #[test]
+    fn marks_of_inactive_accounts_take_no_room() {
+        let mut fake = FakeDisk::default();
+        let disk = &mut Disk::new(&mut fake);
+        let mut store = open(disk);
+        let dids = ["a", "b", "c", "d", "e"].map(|name| format!("did:web:{name}.test"));
+        for did in &dids {
+            store.mark(vec![Mark { did: did.clone(), rev: String::new(), is_urgent: false }], disk).unwrap();
+            set_status(&mut store, did, Some("deactivated"), disk);
+        }
+        store.seal(disk).unwrap();
+        let mut store = open(disk);
+        assert_eq!(store.out_of_step().count(), dids.len());
+        assert!(store.is_surveyed() && !store.marks.is_crowded());
+        set_status(&mut store, &dids[0], None, disk);
+        set_status(&mut store, &dids[1], None, disk);
+        assert!(store.marks.is_crowded());
     }
 }
