@@ -61,9 +61,11 @@ impl Omissions {
         }
     }
 
-    /// Everything after `cursor` is about to be read. A server that has gone back uses those numbers again.
-    pub(super) fn resume(&mut self, server: &str, cursor: u64) {
-        if self.skipped.get_mut(server).is_some_and(|skipped| skipped.0.truncate(cursor)) {
+    /// A reply covers the events after `before` up to `last`. A server that has gone back uses those numbers again.
+    ///
+    /// Later numbers stay skipped until they are read too: after a crash, the relay may resume beyond them.
+    pub(super) fn read(&mut self, server: &str, before: u64, last: u64) {
+        if last > before && self.skipped.get_mut(server).is_some_and(|skipped| skipped.0.remove(before + 1..=last)) {
             self.changed.insert(server.to_owned());
         }
     }

@@ -147,7 +147,7 @@ impl Intake {
         if source.reread.is_none()
             && let Some(omissions) = omissions
         {
-            omissions.resume(&source.address, before);
+            omissions.read(&source.address, before, cursor);
         }
         for message in &messages {
             match if message.len() > MESSAGE_BYTES { Err(FrameError::Length) } else { Frame::decode(message) } {

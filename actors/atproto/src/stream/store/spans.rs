@@ -37,17 +37,24 @@ impl Spans {
         }
     }
 
-    /// Removes the numbers after `last`, and returns whether there were any.
-    pub fn truncate(&mut self, last: u64) -> bool {
-        let has_more = self.ranges.last().is_some_and(|range| *range.end() > last);
-        if has_more {
-            self.ranges.retain(|range| *range.start() <= last);
-            for range in &mut self.ranges {
-                *range = *range.start()..=last.min(*range.end());
-            }
-            self.exact_from = self.exact_from.min(last + 1);
+    /// Returns whether any of these numbers was covered.
+    pub fn remove(&mut self, range: RangeInclusive<u64>) -> bool {
+        let (first, last) = range.into_inner();
+        let from = self.ranges.partition_point(|it| *it.end() < first);
+        let touched = self.ranges[from..].iter().take_while(|it| *it.start() <= last).count();
+        if touched == 0 || first > last {
+            return false;
         }
-        has_more
+        let start = *self.ranges[from].start();
+        let end = *self.ranges[from + touched - 1].end();
+        self.ranges.drain(from..from + touched);
+        if start < first {
+            self.add(start..=first - 1);
+        }
+        if last < end {
+            self.add(last + 1..=end);
+        }
+        true
     }
 }
 
@@ -65,9 +72,10 @@ mod tests {
         fn answers_are_true_or_unknown(steps in prop::collection::vec((0..400_u64, 0..4_u64, 0..50_u8), 0..120)) {
             let (mut spans, mut model) = (Spans::default(), BTreeSet::new());
             for (first, more, kind) in steps.iter().copied() {
-                if kind == 0 {
-                    spans.truncate(first);
-                    model.retain(|number| *number <= first);
+                if kind < 5 {
+                    let range = first..=first + more * u64::from(kind);
+                    spans.remove(range.clone());
+                    model.retain(|number| !range.contains(number));
                 } else {
                     spans.add(first..=first + more);
                     model.extend(first..=first + more);
