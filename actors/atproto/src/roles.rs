@@ -12,6 +12,7 @@ use crate::testing::workload::Author;
 use crate::testing::workload::comparison::Comparison;
 use crate::testing::workload::consumer::Consumer;
 use crate::testing::workload::mishaps::Mishaps;
+use crate::testing::workload::recrawl::Recrawl;
 use crate::testing::workload::watcher::Watcher;
 use component::client::Driver;
 
@@ -34,5 +35,6 @@ component::roles! {
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
     client "mishaps": "large commits, bursts, a slow directory, servers that roll back" { "mishaps" => Mishaps }
     client "comparison": "writes one record, and switches the oracle `repositories` on" { "comparison" => Comparison }
+    client "recrawl": "names all servers to the relay every 20 s, for scenarios that restore it" { "recrawl" => Recrawl }
     system "watcher": "reads a relay for the oracle `accounts`" only 1 node, { "watcher" => Watcher }
 }

@@ -4,6 +4,7 @@ pub(crate) mod comparison;
 pub(crate) mod consumer;
 
 pub mod mishaps;
+pub(crate) mod recrawl;
 pub(crate) mod watcher;
 
 use crate::message::{Change, Write};
