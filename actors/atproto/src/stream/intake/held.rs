@@ -57,6 +57,7 @@ impl Held {
     }
 
     pub(super) fn is_full<A: Actor>(&self, ctx: &mut Context<'_, A>) -> bool {
+        // An account that cannot be resolved keeps its place for an hour. The least value has room for five of them.
         self.stored_bytes >= limit!(ctx, STORED_BYTES, 256)
     }
 

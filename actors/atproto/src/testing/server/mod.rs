@@ -42,6 +42,8 @@ pub fn address(server: u32) -> String {
 const LATEST_MICROSECONDS: u64 = (1 << 53) - (1 << 40);
 /// Larger events take several entries of the log.
 const PART_BYTES: usize = 256 * 1024;
+/// The log limits the size of one append.
+const ACCOUNTS_PER_WRITE: usize = 100;
 
 component::config! {
     /// Configuration of a server.
@@ -153,8 +155,10 @@ impl Service for ServerV2 {
             server.apply(entry, ctx);
         }
         if server.accounts.is_empty() {
-            let new = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
-            server.write(new, ctx)?;
+            let new: Vec<_> = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
+            for some in new.chunks(ACCOUNTS_PER_WRITE) {
+                server.write(some.to_vec(), ctx)?;
+            }
         }
         for did in server.accounts.keys() {
             server.resume_plan(did, ctx);
