@@ -1,6 +1,7 @@
 //! Frees the space of trimmed ledgers. The journal can only be cut at its start, so needed records move to its end first.
 
-use super::{BATCH_BYTES, Limits, RecordSlot, Store};
+use super::{BATCH_BYTES, Limits, RecordSlot, Store, leaves_room_to_start};
+use crate::limits::OVERHEAD;
 use crate::message::LedgerId;
 use contract::Disk;
 use journal::{Failure, Reserve};
@@ -101,7 +102,8 @@ impl Store {
         }
         let free = disk.space().map_or(u64::MAX, |space| space.free);
         let needed: u64 = sizes.range(..file_end).map(|(_, bytes)| bytes).sum();
-        if needed > free {
+        let largest = sizes.range(..file_end).map(|(_, bytes)| bytes + OVERHEAD as u64).max().unwrap_or(0);
+        if !leaves_room_to_start(needed, largest, disk) {
             return None;
         }
         let mut budget = needed.max(free / 4).min(STEP_BYTES);
@@ -114,9 +116,15 @@ impl Store {
         Some(entries)
     }
 
+    /// The most bytes that are moved with one write. Writes get smaller as the disk fills, because each must fit twice.
+    fn move_bytes_max(disk: &mut Disk<'_>) -> usize {
+        let free = disk.space().map_or(u64::MAX, |space| space.free);
+        BATCH_BYTES.min(Store::write_bytes_max(disk)).min(usize::try_from(free / 4).unwrap_or(usize::MAX))
+    }
+
     fn move_to_end(&mut self, entries: &[u64], disk: &mut Disk<'_>) -> Result<(), Failure> {
         let last = entries.last().copied().unwrap_or(self.first_needed());
-        let batch_bytes = BATCH_BYTES.min(Store::write_bytes_max(disk));
+        let mut batch_bytes = Store::move_bytes_max(disk);
         let mut batch = Vec::new();
         let mut bytes = 0;
         let mut done = 0;
@@ -127,14 +135,16 @@ impl Store {
             // Entries that were written together are read together.
             for (number, item) in self.log.read(entry, disk)? {
                 done = number + 1;
-                if number <= last && self.index.is_at(&item, number) {
-                    bytes += item.bytes();
-                    batch.push(item);
+                if number > last || !self.index.is_at(&item, number) {
+                    continue;
                 }
-                if bytes >= batch_bytes {
+                if !batch.is_empty() && bytes + item.bytes() > batch_bytes {
                     self.append(&std::mem::take(&mut batch), disk)?;
                     bytes = 0;
+                    batch_bytes = Store::move_bytes_max(disk);
                 }
+                bytes += item.bytes();
+                batch.push(item);
             }
         }
         if !batch.is_empty() {

@@ -31,6 +31,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const JOURNAL: &str = "bookie.log";
 /// If a sealed ledger has at most this many committed records, they are all part of the reply.
 const SHORT_LEDGER_RECORDS: u64 = 64;
+/// Room for headers and seals, and on a larger disk for the rest of the blocks that two writes begin.
+const SLACK_BYTES_MIN: u64 = 128;
+const SLACK_BYTES_MAX: u64 = 16 << 10;
 
 /// Entries that are written together have at least this many bytes, if there are so many, and at most this much more
 /// than one request holds.
@@ -253,7 +256,7 @@ impl Store {
     /// Makes entries durable, all or none, then applies them. A single seal or trim needs no free space.
     ///
     /// # Errors
-    /// Those of [`Log::append_all`].
+    /// Those of [`Log::append_all`]. The disk counts as full if the entries do not fit twice.
     pub fn write(&mut self, items: &[Item], disk: &mut Disk<'_>) -> Result<(), Failure> {
         let frees_space = |item: &Item| matches!(item, Item::Sealed(_) | Item::Start(_));
         match (self.append(items, disk), items) {
@@ -270,6 +273,10 @@ impl Store {
     }
 
     fn append(&mut self, items: &[Item], disk: &mut Disk<'_>) -> Result<(), Failure> {
+        let bytes = items.iter().map(Item::bytes).sum::<usize>() as u64;
+        if !leaves_room_to_start(bytes, bytes, disk) {
+            return Err(Failure::Refused(DiskError::NoSpace));
+        }
         let first = self.log.append_all(items, disk)?;
         self.log.guard(disk);
         for (entry, item) in (first..).zip(items) {
@@ -405,6 +412,13 @@ impl Store {
         }
         Ok(Sealed { confirmed, tail, producers, sure, more: following(next).is_some() })
     }
+}
+
+/// Whether `bytes` more fit on the disk, and a copy of the `last` of them too. After a power loss, a start writes the last
+/// append again. A bookie that has no room for that cannot start, and so can never free any.
+fn leaves_room_to_start(bytes: u64, last: u64, disk: &mut Disk<'_>) -> bool {
+    let Ok(space) = disk.space() else { return true };
+    space.free >= bytes + last + (space.total / 512).clamp(SLACK_BYTES_MIN, SLACK_BYTES_MAX)
 }
 
 /// Keeps what can be read of a damaged journal, under a new id. Changes nothing until it has read everything.
