@@ -12,6 +12,9 @@ use dss::audit::{Audit, Finding};
 
 /// The average time between audits.
 const AUDIT_EVERY: Duration = Duration::from_secs(2);
+/// A release is repeated after this many clean audits. The log's process does not store it, and full bookies prevent
+/// the appends that would lead to the next one.
+const AUDITS_PER_RELEASE: u32 = 5;
 
 /// The state of a host's audits.
 #[derive(Clone, Debug)]
@@ -25,6 +28,8 @@ pub(super) struct Auditor {
     replace_after: Option<u64>,
     /// A snapshot was committed since the log was last released.
     owes_release: bool,
+    /// The clean audits since the log was last released.
+    clean_audits: u32,
     /// The last audit found every snapshot.
     is_intact: bool,
 }
@@ -37,7 +42,7 @@ impl Auditor {
             is_outdated: false,
             replace_after: None,
             owes_release: false,
-
+            clean_audits: 0,
             is_intact: false,
         }
     }
@@ -93,7 +98,9 @@ impl Seat {
                 if !std::mem::replace(&mut self.auditor.is_intact, true) {
                     ctx.mark(mark!("territory.snapshots_intact", territory = self.duty.territory));
                 }
-                if std::mem::take(&mut self.auditor.owes_release) {
+                self.auditor.clean_audits += 1;
+                if std::mem::take(&mut self.auditor.owes_release) || self.auditor.clean_audits >= AUDITS_PER_RELEASE {
+                    self.auditor.clean_audits = 0;
                     self.release(fallback, ctx);
                 }
             }

@@ -24,7 +24,7 @@ use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
 use component::{Answer, Ask, Backoff, Ctx, Service, To, once};
 use contract::calls::Retry;
-use contract::{Blob, Duration, Halt, codec, limit};
+use contract::{Blob, Duration, Halt, Time, codec, limit};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -32,6 +32,8 @@ use std::sync::Arc;
 const BATCH: usize = 100;
 /// Bytes after which a batch ends.
 const BATCH_BYTES: usize = 100_000;
+/// The time after which an idle egress repeats its release.
+const RELEASE_EVERY: Duration = Duration::from_secs(10);
 
 component::config! {
     /// Configuration of an egress.
@@ -90,6 +92,8 @@ pub struct Egress {
     due: Vec<DuePulse>,
     /// For barriers, each of which is a new entry of the log.
     backoff: Backoff,
+    /// The last entry that it has released, and when it last told the log.
+    released: Option<(u64, Time)>,
 }
 
 #[derive(Clone, Debug)]
@@ -141,6 +145,7 @@ impl Service for Egress {
             barrier: None,
             due: Vec::new(),
             backoff: Backoff::up_to(HOST_TIMEOUT_MAX),
+            released: None,
         })
     }
 
@@ -171,6 +176,7 @@ impl Service for Egress {
                 }
                 self.publish(ctx);
                 self.answer_due(ctx);
+                self.repeat_release(ctx);
             }
             Heard::Service(answer) => {
                 let loaded = self.follower.hear_service(answer, ctx)?;
@@ -283,9 +289,20 @@ impl Egress {
     }
 
     /// Lets the log forget what is in the stream.
-    fn release(&self, lsn: u64, ctx: &mut Ctx<'_, Self>) {
+    fn release(&mut self, lsn: u64, ctx: &mut Ctx<'_, Self>) {
         ctx.state(Fact::Checkpoint { territory: self.config.territory, lsn });
         self.follower.release(lsn + 1, ctx);
+        self.released = Some((lsn, ctx.now()));
+    }
+
+    /// The log's process does not store a release, and full bookies prevent the entries that would lead to the next one.
+    fn repeat_release(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if let Some((lsn, at)) = &mut self.released
+            && ctx.now().since(*at) >= RELEASE_EVERY
+        {
+            *at = ctx.now();
+            self.follower.release(*lsn + 1, ctx);
+        }
     }
 
     /// Asks the host for the end of the log, for all proxies that have asked since the last time.

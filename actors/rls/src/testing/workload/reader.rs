@@ -9,8 +9,11 @@ use crate::message::{Action, Claim, Holder, Reply, Request};
 use crate::testing::oracles::territory_log::Fact;
 use component::{Answer, Backoff, Ctx, Service};
 use contract::calls::Retry;
-use contract::{Duration, Halt, mark};
+use contract::{Duration, Halt, Time, mark};
 use std::sync::Arc;
+
+/// A log's process does not store releases, so a holder repeats its last one after this long without new records.
+const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
 component::config! {
     /// Configuration of a reader.
@@ -41,6 +44,8 @@ pub struct Reader {
     unchecked: Option<Reply>,
     /// How far it had released the log before a restore.
     released: u64,
+    /// When it last sent a release.
+    released_at: Option<Time>,
 }
 
 impl Service for Reader {
@@ -62,6 +67,7 @@ impl Service for Reader {
             epoch: None,
             unchecked: None,
             released: 0,
+            released_at: None,
         };
         reader.read(ctx);
         Ok(reader)
@@ -113,7 +119,7 @@ impl Reader {
     }
 
     fn read(&self, ctx: &mut Ctx<'_, Self>) {
-        if self.epoch.is_none() || self.unchecked.is_some() {
+        if self.epoch.is_none() || self.unchecked.is_some() || self.must_repeat(ctx.now()) {
             return self.ask(Action::Status, ctx);
         }
         self.ask(Action::Read { from: self.next, limit: self.config.page }, ctx);
@@ -126,6 +132,7 @@ impl Reader {
                 ctx.mark(mark!("rls.restore_noticed", log = self.log));
                 self.released = self.released.max(self.next);
                 self.next = 1;
+                self.released_at = None;
                 ctx.state(Fact::Reading { log: self.log });
             }
             (_, Some(Reply::Rows { from, records })) => {
@@ -141,6 +148,7 @@ impl Reader {
                 ctx.state(Fact::Skipped { log: self.log, start, holds });
                 self.next = start;
             }
+            (Some(_), None) if self.must_repeat(ctx.now()) => self.release(ctx),
             // The first epoch decides which history it reads.
             _ => ctx.state(Fact::Reading { log: self.log }),
         }
@@ -151,8 +159,14 @@ impl Reader {
         Holder::ALL.get((self.config.index / self.config.servers.logs) as usize).copied()
     }
 
-    fn release(&self, ctx: &mut Ctx<'_, Self>) {
+    /// Whether the last release is due again. It needs the current epoch, so the reader asks for the status first.
+    fn must_repeat(&self, now: Time) -> bool {
+        self.released_at.is_some_and(|at| now.since(at) >= REPEAT_AFTER)
+    }
+
+    fn release(&mut self, ctx: &mut Ctx<'_, Self>) {
         if let Some(holder) = self.holder() {
+            self.released_at = Some(ctx.now());
             self.ask(Action::Release { holder, below: self.next, epoch: self.epoch }, ctx);
         }
     }
