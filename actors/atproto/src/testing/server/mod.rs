@@ -151,8 +151,16 @@ impl Service for ServerV2 {
             revived: BTreeSet::new(),
             faults: faults::Faults::default(),
         };
+        let last = entries.iter().rfind(|entry| !matches!(entry, Entry::Part { .. })).cloned();
         for entry in entries {
             server.apply(entry, ctx);
+        }
+        // Only the commit after a silent reactivation shows it to consumers, so a crash must not leave that commit out.
+        if let Some(Entry::Activated(did)) = last
+            && server.revived.contains(&did)
+        {
+            let text = format!("{:016x}", ctx.random());
+            server.records(&did, vec![("app.bsky.feed.post/0".to_owned(), Some(text))], ctx)?;
         }
         if server.accounts.is_empty() {
             let new: Vec<_> = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
