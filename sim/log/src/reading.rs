@@ -11,6 +11,8 @@ use std::ops::Range;
 
 /// Number of reads before data counts as missing.
 const READ_ATTEMPTS: usize = 8;
+/// Number of reads of one sector in the last attempt.
+const SECTOR_ATTEMPTS: usize = 24;
 /// Bytes per read.
 const READ_BYTES: u64 = 64 * 1024;
 /// The smallest unit that a device loses, in bytes.
@@ -111,8 +113,10 @@ impl Scan {
         let mut damaged_to = u64::MAX;
         let mut last_image = None;
         let mut last_error = DiskError::Io;
-        for _ in 0..READ_ATTEMPTS {
-            match Image::read(self.file, from..self.end, disk) {
+        for attempt in 1..=READ_ATTEMPTS {
+            // On a device that fails now and then, no single pass gets every sector of a long record.
+            let sector_attempts = if attempt == READ_ATTEMPTS { SECTOR_ATTEMPTS } else { 1 };
+            match Image::read(self.file, from..self.end, sector_attempts, disk) {
                 // Identical bytes show nothing new.
                 Ok(image) if last_image.as_ref() == Some(&image) => continue,
                 Ok(image) => {
@@ -170,11 +174,11 @@ struct Image {
 impl Image {
     /// # Errors
     /// When nothing can be read.
-    fn read(file: File, range: Range<u64>, disk: &mut Disk<'_>) -> Result<Image, DiskError> {
+    fn read(file: File, range: Range<u64>, sector_attempts: usize, disk: &mut Disk<'_>) -> Result<Image, DiskError> {
         let start = range.start;
         let mut image =
             Image { start, bytes: Vec::new(), unreadable_to: 0, readable: range.is_empty(), last_error: DiskError::Io };
-        image.extend(file, range.end, READ_BYTES, disk);
+        image.extend(file, range.end, READ_BYTES, sector_attempts, disk);
         assert!(image.end() == range.end, "an image is as long as its stretch");
         if image.readable { Ok(image) } else { Err(image.last_error) }
     }
@@ -184,7 +188,8 @@ impl Image {
     }
 
     /// Reads up to `end` in pieces. If a piece fails, it is read sector by sector.
-    fn extend(&mut self, file: File, end: u64, piece: u64, disk: &mut Disk<'_>) {
+    fn extend(&mut self, file: File, end: u64, piece: u64, sector_attempts: usize, disk: &mut Disk<'_>) {
+        let mut failures = 0;
         while self.end() < end {
             let at = self.end();
             let len = (piece - at % piece).min(end - at);
@@ -197,9 +202,12 @@ impl Image {
                         self.bytes.extend(bytes);
                     }
                     self.readable = true;
+                    failures = 0;
                 }
-                _ if piece > SECTOR => self.extend(file, at + len, SECTOR, disk),
+                _ if piece > SECTOR => self.extend(file, at + len, SECTOR, sector_attempts, disk),
+                _ if failures + 1 < sector_attempts => failures += 1,
                 refused => {
+                    failures = 0;
                     self.bytes.resize(self.bytes.len() + len as usize, 0);
                     self.unreadable_to = at + len;
                     self.last_error = refused.err().unwrap_or(DiskError::Io);
