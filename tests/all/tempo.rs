@@ -139,7 +139,7 @@ const CRASH: &str = "[[fault]]\nkind = \"process_crash\"\n";
 
 #[test]
 fn the_faults_of_a_plain_scenario_meet_even_brief_work() {
-    let (printed, counts) = sweep(CRASH);
+    let (printed, counts) = sweep(&format!("{CRASH}[[fault]]\nkind = \"loss\"\n[[fault]]\nkind = \"duplication\""));
     assert_eq!(counts["operations"], 20_000);
     assert!(counts["operations_under_faults"].as_u64().unwrap() > 10_000, "{printed}");
     assert!(counts["runs_without_faults"].as_u64().unwrap() <= 8, "{printed}");

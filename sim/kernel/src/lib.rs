@@ -8,7 +8,7 @@
 //! | the event loop | `world.rs`, `event.rs` |
 //! | what a handler can call | `syscall.rs`, `disk_calls.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
-//! | when a fault occurs, and what it does | `inject/mod.rs`, `work.rs` |
+//! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 

@@ -1,6 +1,7 @@
 //! The limits of a real host, and what happens to messages beyond them.
 
 use crate::event::{Event, Message};
+use crate::lowered::Lowered;
 use crate::world::{World, encoded};
 use contract::codec::BODY_MAX;
 use contract::mark;
@@ -37,6 +38,11 @@ impl World {
     /// Lowers the limits, before the first event.
     pub fn set_limits(&mut self, limits: HostLimits) {
         self.limits = limits;
+    }
+
+    /// Lets the seed lower the limits that actors declare with `limit!`. Call it before the first event.
+    pub fn lower_limits(&mut self) {
+        self.lowered = Some(Lowered::new(self.draw));
     }
 
     /// Drops a message that is too large, unless it stays within its node, where a real host does not encode it.

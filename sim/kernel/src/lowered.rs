@@ -1,7 +1,6 @@
 //! Lowers some of the limits that actors declare with `limit!`.
 
 use crate::draw::{Draw, Topic, fold, name_hash, within};
-use crate::world::World;
 
 /// A lowered limit is at most `2^n` times its least value.
 const OCTAVES: u64 = 6;
@@ -13,6 +12,16 @@ pub(crate) struct Lowered {
     draw: Draw,
     /// The keys of the lowered limits that a mark has reported.
     reported: Vec<u64>,
+    /// The answers so far. Hot paths ask on every event, and hashing the name each time would show.
+    known: Vec<Known>,
+}
+
+#[derive(Clone, Debug)]
+struct Known {
+    name: &'static str,
+    least: u64,
+    usual: u64,
+    value: Option<u64>,
 }
 
 /// A limit that is lower than in production.
@@ -22,8 +31,22 @@ pub(crate) struct Lowering {
 }
 
 impl Lowered {
+    pub fn new(draw: Draw) -> Lowered {
+        Lowered { draw, reported: Vec::new(), known: Vec::new() }
+    }
+
+    /// The lowered value of a limit; `None` if it keeps its usual one.
+    pub fn lower(&mut self, name: &'static str, least: u64, usual: u64) -> Option<Lowering> {
+        if let Some(known) = self.known.iter().find(|it| it.usual == usual && it.least == least && it.name == name) {
+            return known.value.map(|value| Lowering { value, is_first_use: false });
+        }
+        let lowering = self.draw_value(name, least, usual);
+        self.known.push(Known { name, least, usual, value: lowering.as_ref().map(|lowering| lowering.value) });
+        lowering
+    }
+
     /// Lowers half of the limits. All octaves above `least` are equally likely, and one of them is `least` itself.
-    pub fn lower(&mut self, name: &str, least: u64, usual: u64) -> Option<Lowering> {
+    fn draw_value(&mut self, name: &str, least: u64, usual: u64) -> Option<Lowering> {
         let key = fold(u64::from(name_hash(constant(name))) | 1 << 32, usual | 1 << 63);
         let bits = self.draw.topic_bits(key, Topic::Limit);
         if least >= usual || bits.is_multiple_of(2) {
@@ -44,19 +67,12 @@ pub(crate) fn constant(path: &str) -> &str {
     path.rsplit(':').next().unwrap_or(path).trim()
 }
 
-impl World {
-    /// Lets the seed lower the limits that actors declare with `limit!`. Call it before the first event.
-    pub fn lower_limits(&mut self) {
-        self.lowered = Some(Lowered { draw: self.draw, reported: Vec::new() });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn value(seed: u64, name: &str, least: u64, usual: u64) -> u64 {
-        let mut lowered = Lowered { draw: Draw::new(seed), reported: Vec::new() };
+    fn value(seed: u64, name: &'static str, least: u64, usual: u64) -> u64 {
+        let mut lowered = Lowered::new(Draw::new(seed));
         lowered.lower(name, least, usual).map_or(usual, |lowering| lowering.value)
     }
 

@@ -1,27 +1,15 @@
-//! Follows the clients' operations: counts those that meet a fault, and lets faults keep pace with them.
-//!
-//! Clients spend their requests by one clock, and faults come by another. A slot with `operations` bridges them: its next
-//! occurrence comes early once the clients have begun that many operations. Until a client records an operation, each
-//! message of a client counts as one, so that programs that record none get the same. Without clients, each mark does.
+//! The state of the clients' work. `inject/pace.rs` drives it.
 
-use crate::draw::{Topic, within};
-use crate::world::World;
-use contract::history::{COMPLETE, INVOKE, Outcome};
-use contract::plan::RoleKind;
-use contract::{Mark, NodeId};
 use std::collections::BTreeSet;
-
-/// A hastened occurrence begins within `2^n` nanoseconds of its operation, with `n` between these: 65 µs to 67 ms.
-const DELAY_OCTAVES: (u64, u64) = (16, 26);
 
 /// What the clients have done so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Work {
     /// The open operations that no fault has met yet.
-    undisturbed: BTreeSet<u64>,
-    under_faults: u64,
+    pub undisturbed: BTreeSet<u64>,
+    pub under_faults: u64,
     /// Whether faults that break something for good are skipped, until an operation succeeds.
-    is_bootstrapping: bool,
+    pub is_bootstrapping: bool,
     /// Whether the clients' messages stand in for their operations.
     pub counts_messages: bool,
 }
@@ -31,86 +19,5 @@ impl Work {
     pub fn disturb(&mut self) {
         self.under_faults += self.undisturbed.len() as u64;
         self.undisturbed.clear();
-    }
-}
-
-impl World {
-    /// The operations that were open at some moment at which a fault or an operator's action was active.
-    pub fn operations_under_faults(&self) -> u64 {
-        self.work.under_faults
-    }
-
-    /// Skips the faults that break something for good until an operation has succeeded. Call it before the first event.
-    pub fn protect_bootstrap(&mut self) {
-        self.work.is_bootstrapping = true;
-    }
-
-    /// After [`World::protect_bootstrap`]: whether no operation has succeeded yet.
-    pub fn is_bootstrapping(&self) -> bool {
-        self.work.is_bootstrapping
-    }
-
-    /// Looks at a mark that a process makes at the time `at`.
-    pub(crate) fn follow_work(&mut self, mark: &Mark, at: u64) {
-        if mark.kind == INVOKE {
-            self.work.counts_messages = false;
-            if self.faults.active().any(|victims| !victims.is_empty()) {
-                self.work.under_faults += 1;
-            } else if self.faults.is_active() {
-                self.work.undisturbed.extend(mark.number("id"));
-            }
-            self.keep_pace(at.max(self.now));
-        } else if mark.kind == COMPLETE {
-            if let Some(id) = mark.number("id") {
-                self.work.undisturbed.remove(&id);
-            }
-            if self.work.is_bootstrapping && mark.text("outcome") == Some(Outcome::Ok.word()) {
-                self.work.is_bootstrapping = false;
-            }
-        } else if self.work.counts_messages && !mark.kind.starts_with("system.") && !self.has_clients() {
-            self.keep_pace(at.max(self.now));
-        }
-    }
-
-    fn has_clients(&self) -> bool {
-        self.plan.nodes.iter().any(|node| node.kind == RoleKind::Workload)
-    }
-
-    /// Counts a message that `node` sends at the time `at` as an operation, if the node is a client.
-    #[cold]
-    pub(crate) fn follow_message(&mut self, node: NodeId, at: u64) {
-        if self.plan.nodes[node.0 as usize].kind == RoleKind::Workload {
-            self.keep_pace(at);
-        }
-    }
-
-    /// Counts an operation for every slot, and hastens the occurrences that have waited for enough of them.
-    fn keep_pace(&mut self, at: u64) {
-        if !self.faults.is_active() {
-            return;
-        }
-        for slot in 0..self.slots.len() {
-            if !self.faults.count_operation(slot, at) {
-                continue;
-            }
-            let bits = self.pace_bits(slot, Topic::Haste);
-            let (least, most) = DELAY_OCTAVES;
-            let due = at + within(bits, 1, 1 << (least + bits % (most - least + 1)));
-            if due < self.faults.due(slot) {
-                self.schedule_occurrence(slot, due);
-            }
-        }
-    }
-
-    /// Draws how many operations the slot's next occurrence waits for after `from`, if it keeps pace with them.
-    pub(crate) fn await_operations(&mut self, slot: usize, from: u64) {
-        let Some(operations) = self.slots[slot].fault().and_then(|fault| fault.operations.clone()) else { return };
-        let count = within(self.pace_bits(slot, Topic::Pace), *operations.start(), *operations.end());
-        self.faults.await_operations(slot, count, from);
-    }
-
-    fn pace_bits(&self, slot: usize, topic: Topic) -> u64 {
-        let occurrence = (u64::from(self.slots[slot].key) << 32) | u64::from(self.faults.occurrence(slot));
-        self.draw.topic_bits(occurrence, topic)
     }
 }

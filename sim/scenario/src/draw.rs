@@ -6,6 +6,7 @@
 mod budget;
 mod hardware;
 mod knobs;
+mod sizes;
 mod tempo;
 
 pub(crate) use knobs::far_knob;

@@ -94,7 +94,7 @@ fn name(vocabulary: Vocabulary, registry: &Registry) -> Value {
 }
 
 fn whole_or_span(least: u64, most: u64) -> Value {
-    json!({ "anyOf": [
+    json!({ "minimum": least, "maximum": most, "anyOf": [
         { "type": "integer", "minimum": least, "maximum": most },
         { "type": "string", "pattern": NUMBERS },
     ] })

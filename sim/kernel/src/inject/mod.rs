@@ -8,6 +8,7 @@
 
 pub mod disk;
 mod network;
+mod pace;
 mod process;
 mod version_skew;
 

@@ -77,7 +77,9 @@ fn a_look_at_the_disks_changes_nothing() {
 #[test]
 fn who_is_not_satisfied_is_shown_the_disks_as_long_as_anything_may_change() {
     let folder = Folder::new("looks");
-    let file = folder.write("looks.toml", &PASSING.replace("\"answered\"]", "\"answered\", \"inspector\"]"));
+    // Without a tempo, this seed leaves events for more than ten looks.
+    let text = PASSING.replace("\"answered\"]", "\"answered\", \"inspector\"]") + "[swarm]\ntempo = false\n";
+    let file = folder.write("looks.toml", &text);
     let (exit, verdict) = run(&with(|| Box::new(Inspector { left: 10, judged: 0 })), &file, 0);
     assert_ne!(exit, Exit::NotConverged, "{verdict}");
     let (exit, verdict) = run(&with(|| Box::new(Inspector { left: 100_000, judged: 0 })), &file, 0);

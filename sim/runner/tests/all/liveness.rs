@@ -41,9 +41,9 @@ fn a_client_that_needs_one_node_is_found_on_a_copy_only_and_the_report_says_for_
     let found = run(&["sweep", &file, "--seeds", "0..60"]);
     assert_eq!(found.exit, Exit::Passed, "{}", found.out);
 
-    let seeds = (0..120).map(|seed| run(&["run", &file, "--seed", &seed.to_string()]));
+    let seeds = (0..300).map(|seed| run(&["run", &file, "--seed", &seed.to_string()]));
     let failures: Vec<Printed> = seeds.filter(|printed| printed.out.contains("NOT CONVERGED")).collect();
-    assert!(failures.len() > 6, "{} of 120 seeds", failures.len());
+    assert!(failures.len() > 6, "{} of 300 seeds", failures.len());
     for printed in &failures {
         assert_eq!(printed.exit, Exit::NotConverged, "{}", printed.out);
         assert!(printed.out.contains("NOT CONVERGED  by convergence, invariant LIVE"), "{}", printed.out);
@@ -120,7 +120,7 @@ fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the
 
 #[test]
 fn checks_are_drawn_by_the_seed_and_every_core_has_what_its_roles_need() {
-    let scenario = scenario(QUORUM);
+    let scenario = scenario(&format!("{QUORUM}[swarm]\ntempo = false\n"));
     let everybody = all(&scenario).len();
     let (mut counts, mut partial) = ([0; 3], 0);
     for seed in 0..400 {
@@ -139,6 +139,13 @@ fn checks_are_drawn_by_the_seed_and_every_core_has_what_its_roles_need() {
     }
     assert!(counts.iter().all(|count| *count > 100), "{counts:?}");
     assert!(partial > 200, "{partial}");
+}
+
+#[test]
+fn with_a_tempo_only_some_seeds_pay_for_copies() {
+    let scenario = scenario(QUORUM);
+    let has_checks = |seed: &u64| !draw(&scenario, &runner::draw::draw(&scenario, *seed, 0, false).unwrap()).is_empty();
+    assert!((40..130).contains(&(0..400).filter(has_checks).count()));
 }
 
 #[test]

@@ -179,7 +179,7 @@ impl Group {
         Bounds { least: self.set.get(reserved::NODES_LEAST).map_or(most, |it| it.least.min(most)), most }
     }
 
-    pub(super) fn set_counts(&mut self, counts: Bounds) {
+    pub(crate) fn set_counts(&mut self, counts: Bounds) {
         self.count = counts.most as usize;
         self.set_entry(reserved::NODES_LEAST, (counts.least < counts.most).then_some(counts.least));
     }

@@ -108,7 +108,7 @@ impl Pressure {
             ),
             Some(percent) if percent < UNDER_FAULTS_LEAST => (
                 format!("only {percent} % of the operations met a fault"),
-                "raise `limits.safety` so that the faults last as long as the work, or lengthen their `lasts`",
+                "add faults, or raise `limits.safety` if the work outlasts it",
             ),
             _ => return None,
         };
