@@ -161,9 +161,12 @@ fn a_sweep_whose_faults_miss_the_work_names_the_key_to_change() {
 fn an_operation_counts_if_a_fault_begins_while_it_is_open() {
     let under_faults = |at: &str| {
         let fault = format!("[[fault]]\nkind = \"pause\"\nat = \"{at}\"\nlasts = \"1ms\"\n[network]\nlatency = \"1s\"");
-        verdict(&scenario("nodes = { echo = 1 }\nlimits = { requests = 3 }", &fault), 1).coverage[run::UNDER_FAULTS]
+        verdict(&scenario("nodes = { echo = 1 }\nlimits = { requests = 3 }", &fault), 1)
+            .coverage
+            .get(run::UNDER_FAULTS)
+            .copied()
     };
-    assert_eq!([under_faults("500ms"), under_faults("10s")], [3, 0]);
+    assert_eq!([under_faults("500ms"), under_faults("10s")], [Some(3), None]);
 }
 
 #[test]

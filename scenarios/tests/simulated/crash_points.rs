@@ -10,7 +10,7 @@ use crate::program::{root, run, scratch};
 #[test]
 fn edge_custody_recovers_from_a_crash_at_every_boundary_and_from_a_second_one() {
     let whole = std::fs::read_to_string(root().join("scenarios/fast/edge_custody.toml")).unwrap();
-    let text = whole.replace("requests = 200", "requests = 8");
+    let text = whole.replace("requests = \"20..200\"", "requests = 8");
     assert_ne!(text, whole);
     let folder = scratch("custody");
     let file = folder.path().join("custody.toml");

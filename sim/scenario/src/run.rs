@@ -91,8 +91,10 @@ pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
     };
     let mut verdict = measured.judged(scenario, seed, &end, &judge).named(world.plan());
     // A crash may have undone the marks of some operations that the world has counted.
-    if let Some(&invoked) = verdict.coverage.get(INVOKE) {
-        verdict.coverage.insert(UNDER_FAULTS.into(), world.operations_under_faults().min(invoked));
+    let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
+    // Readers of the coverage rely on every entry having been seen.
+    if under_faults > 0 {
+        verdict.coverage.insert(UNDER_FAULTS.into(), under_faults);
     }
     if let End::Panicked(_) = end {
         // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.

@@ -306,5 +306,8 @@ fn trial(
     let verdict = run::finished(&scenario, seed, engine.run()).verdict;
     let took = trail::processor_time().saturating_sub(begun);
     let is_stalled = verdict.exit == Exit::NotConverged;
-    Some(Trial { signature: verdict.signature, is_stalled, events: verdict.events, took, marks: verdict.coverage })
+    let mut marks = verdict.coverage;
+    // It tells when the faults came, not what the code did.
+    marks.remove(run::UNDER_FAULTS);
+    Some(Trial { signature: verdict.signature, is_stalled, events: verdict.events, took, marks })
 }

@@ -154,7 +154,7 @@ On the terminal, `?` shows the keys. A script exits with the code of the run, or
     #[command(after_help = "Examples:
   stormproof shrink scenarios/fast/edge_custody.toml --seed 42 --out lost_ack.toml
   stormproof shrink SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 7 --time 20s --json
+  stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 3 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
     Shrink(shrink::ShrinkArgs),
     /// Finds the commit that made a scenario fail.

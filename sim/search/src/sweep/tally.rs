@@ -320,7 +320,8 @@ impl Tally {
             let share = format!("{} of {}", self.warned, counted(self.counts.runs, "run"));
             lines.push(format!("{share} passed with a warning, the first with seed {seed}: {warning}"));
         }
-        if !self.is_regression && !self.is_negative() && self.has_faults() {
+        // Failures end their runs early, and show that the faults were enough.
+        if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {
             lines.extend(self.pressure.warning(self.obstacle));
         }
         lines.extend(self.amounts.warnings());
