@@ -237,7 +237,9 @@ fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
         Verdict::Fresh | Verdict::Whole { torn: 0 } => {}
         Verdict::Whole { torn } => ctx.mark(mark!("wal.tail_cut", bytes = *torn).with_meaning(Meaning::TornWrite)),
         Verdict::Rotten { claim } => {
-            ctx.mark(mark!("wal.rot", claim_term = claim.term, claim_index = claim.index).with_meaning(Meaning::Damage))
+            ctx.mark(
+                mark!("wal.rot", claim_term = claim.term, claim_index = claim.index).with_meaning(Meaning::Damage),
+            );
         }
         Verdict::Forgotten => ctx.mark(mark!("wal.disk_forgotten")),
     }
