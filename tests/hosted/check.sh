@@ -80,7 +80,8 @@ reproduces() {
     signature=$(grep '^signature = ' "$2") || fail "$2 has no signature"
     expect 1 "$1" replay "$2" --json
     grep -qF "\"signature\":${signature#signature = }" "$said" || fail "$2 fails in another way"
-    sed -E '/^(defect|caught_by) *=/d' "$2" >"$out/fixed.toml"
+    # `shrink` chose `reached` without seeing the fix, which may remove the call that a crash waits for.
+    sed -E '/^(defect|caught_by|reached) *=/d' "$2" >"$out/fixed.toml"
     expect 0 locked sweep "$out/fixed.toml"
     echo "  $2 fails with the bug and passes without it"
 }
