@@ -109,8 +109,9 @@ fn a_program_that_depends_on_addresses_is_caught_when_it_is_replayed() {
         }
     }
     let sim = alone(|| std::thread::sleep(Duration::from_secs(20))).servers("server", 1, server);
+    // Only a liveness copy replays the program, and with a tempo few seeds make one.
+    let sim = sim.with("swarm.tempo = false");
     let is_caught =
         |seed| matches!(ended(&sim, seed).end, End::Panicked(it) if it.message.contains("not deterministic"));
-    // Only a seed with a liveness copy replays the program.
-    assert!((0..400).any(is_caught));
+    assert!((0..20).any(is_caught));
 }

@@ -41,9 +41,11 @@ fn a_client_that_needs_one_node_is_found_on_a_copy_only_and_the_report_says_for_
     let found = run(&["sweep", &file, "--seeds", "0..60"]);
     assert_eq!(found.exit, Exit::Passed, "{}", found.out);
 
-    let seeds = (0..300).map(|seed| run(&["run", &file, "--seed", &seed.to_string()]));
+    // Without a tempo, every seed may make copies.
+    let file = folder.write("copies.toml", &format!("{}[swarm]\ntempo = false\n", needs_the_first()));
+    let seeds = (0..120).map(|seed| run(&["run", &file, "--seed", &seed.to_string()]));
     let failures: Vec<Printed> = seeds.filter(|printed| printed.out.contains("NOT CONVERGED")).collect();
-    assert!(failures.len() > 6, "{} of 300 seeds", failures.len());
+    assert!(failures.len() > 6, "{} of 120 seeds", failures.len());
     for printed in &failures {
         assert_eq!(printed.exit, Exit::NotConverged, "{}", printed.out);
         assert!(printed.out.contains("NOT CONVERGED  by convergence, invariant LIVE"), "{}", printed.out);
