@@ -115,6 +115,7 @@ impl Serving {
         }
         self.snapshots.is_due = false;
         self.snapshots.logged = 0;
+        self.space.note_snapshot();
         self.snapshots.stored = self.store.bytes();
         let page_bytes = self.config.tuning.page_bytes.max(self.store.bytes() / PAGES).min(payload_max(ctx));
         let index = self.applied;

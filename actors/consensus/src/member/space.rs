@@ -49,6 +49,8 @@ pub(super) struct Space {
     /// The size of the reserve and the free space at the last check, in bytes.
     reserved: u64,
     free: u64,
+    /// The most free space at any check since the latest snapshot.
+    most_free: u64,
     check_at: Time,
     is_tight: bool,
     /// Until when another member's disk counts as full.
@@ -67,6 +69,10 @@ pub(super) struct Space {
 impl Space {
     pub(super) fn is_tight(&self) -> bool {
         self.is_tight
+    }
+
+    pub(super) fn note_snapshot(&mut self) {
+        self.most_free = 0;
     }
 
     /// Passes on whether a write fits, and remembers a refusal.
@@ -129,7 +135,10 @@ impl Serving {
 
     pub(super) fn snapshot_frees_space(&self) -> bool {
         let freed = self.snapshots.bytes_on_disk().saturating_sub(self.store.bytes()) as u64;
-        self.space.is_tight && freed > self.space.reserved / 16 && !self.raft.is_saving_snapshot()
+        // The member does not know of the log's seals, which can take far more space than small entries do.
+        let lost = self.space.most_free.saturating_sub(self.space.free);
+        let is_worthwhile = freed > self.space.reserved / 16 || lost > self.space.reserved / 4;
+        self.space.is_tight && is_worthwhile && !self.raft.is_saving_snapshot()
     }
 
     /// Whether this leader may log an operation.
@@ -141,20 +150,22 @@ impl Serving {
         }
         // Each write goes into the log, and later into a snapshot.
         let pending: u64 = self.proposals.values().map(|proposal| proposal.growth).sum();
-        let needed = self.snapshot_bytes() + 2 * (pending + bytes);
+        // While this disk lags, it has space that the followers have already used.
+        let needed = self.snapshot_bytes() + self.raft.unsaved_bytes() as u64 + 2 * (pending + bytes);
         // The tombstones of the newest revision can only be compacted after another write.
         let frees_tombstones = self.has_much_history() && self.store.compacted() == self.store.revision();
         let free = self.free_bytes(ctx);
         let is_upkeep = frees_tombstones || self.is_upkeep(operation);
+        let largest = self.space.reserved.max(2 * SMALL_VALUE as u64);
         if free < BLOCK {
             // The followers commit without this disk. Until they report that they are full, only their reserve is certain.
-            let fits = pending + bytes <= self.space.reserved.max(2 * SMALL_VALUE as u64);
+            let fits = pending + bytes <= largest;
             return self.space.decide(fits && (is_upkeep || !is_peer_full), ctx.now());
         }
         let fits = free >= needed + self.space.reserved / if is_upkeep { 2 } else { 1 };
         // A follower may have more garbage than this member, and frees it only in time for a write of this size.
-        let fits_peers = !is_peer_full && bytes <= self.space.reserved;
-        self.space.decide(fits && (is_upkeep || fits_peers), ctx.now())
+        let fits_peers = if is_upkeep { bytes <= largest } else { !is_peer_full && bytes <= self.space.reserved };
+        self.space.decide(fits && fits_peers, ctx.now())
     }
 
     fn has_much_history(&self) -> bool {
@@ -210,6 +221,7 @@ impl Serving {
         let margin = reserved.min(WIDE_REQUEST_BYTES as u64);
         let is_tight = free < files + reserved + 2 * margin;
         self.space.free = free;
+        self.space.most_free = self.space.most_free.max(free);
         self.space.reserved = reserved;
         self.space.is_tight = is_tight || now < self.space.refusing_until;
         self.take_snapshot(ctx);

@@ -325,6 +325,12 @@ impl Raft {
         covered.map(Entry::weight).sum()
     }
 
+    /// The approximate size of the entries that others have committed and this disk still lacks, in bytes.
+    pub(crate) fn unsaved_bytes(&self) -> usize {
+        let unsaved = self.log.from(self.durable.index + 1);
+        unsaved.take_while(|entry| entry.at.index <= self.commit_index).map(Entry::weight).sum()
+    }
+
     /// Whether it leads, and no earlier change of the configuration can still take effect or be lost.
     pub(crate) fn is_settled(&self) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
