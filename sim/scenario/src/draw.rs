@@ -202,6 +202,10 @@ fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec
 
 /// An absent fault keeps its slot, with a limit of zero, because the kernel's random choices are keyed by slot.
 fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<FaultSpec> {
+    let mut active = 0;
+    for (ask, exists) in scenario.faults.iter().zip(&*present) {
+        active += u64::from(*exists && tempo::follows_tempo(ask) && !ask.is_disabled());
+    }
     let mut specs = Vec::with_capacity(present.len());
     for (slot, (ask, exists)) in scenario.faults.iter().zip(present).enumerate() {
         let key = fault_key(scenario, slot);
@@ -210,9 +214,8 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
             spec = varied(spec, &mut draws.stream(&key));
         }
         written(ask, &mut spec);
-        // An operator's procedures take the time that they take.
-        if let Some(tempo) = tempo.filter(|_| *exists && !ask.scripted && ask.procedure().is_none()) {
-            tempo.schedule(scenario, ask, &mut spec);
+        if let Some(tempo) = tempo.filter(|_| *exists && tempo::follows_tempo(ask)) {
+            tempo.schedule(scenario, ask, active, &mut spec);
             if has_open_peers(ask) {
                 tempo::part_from_role(scenario, draws, &key, &mut spec);
             }

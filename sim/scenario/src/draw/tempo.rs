@@ -21,6 +21,8 @@ pub struct Tempo {
     haste: u64,
     /// Their durations are divided by this.
     brevity: u64,
+    /// With more active faults than this, each is shorter in proportion.
+    crowd: u64,
     /// About how often each fault occurs while the clients spend their requests.
     occurrences: u64,
     /// In how many of 16 seeds every fault is active.
@@ -33,10 +35,10 @@ pub struct Tempo {
 
 #[rustfmt::skip]
 const TEMPOS: [Tempo; 4] = [
-    Tempo { name: "slow",    share: 2, haste: 1,  brevity: 1, occurrences: 1,  all: 2,  copies: 8, early: 4 },
-    Tempo { name: "brisk",   share: 5, haste: 3,  brevity: 1, occurrences: 3,  all: 8,  copies: 4, early: 2 },
-    Tempo { name: "dense",   share: 6, haste: 6,  brevity: 3, occurrences: 4,  all: 12, copies: 3, early: 1 },
-    Tempo { name: "frantic", share: 3, haste: 12, brevity: 4, occurrences: 10, all: 16, copies: 2, early: 1 },
+    Tempo { name: "slow",    share: 2, haste: 1,  brevity: 1, crowd: 8, occurrences: 1,  all: 4,  copies: 8, early: 4 },
+    Tempo { name: "brisk",   share: 5, haste: 3,  brevity: 1, crowd: 3, occurrences: 3,  all: 12, copies: 4, early: 2 },
+    Tempo { name: "dense",   share: 6, haste: 6,  brevity: 3, crowd: 3, occurrences: 4,  all: 14, copies: 3, early: 1 },
+    Tempo { name: "frantic", share: 3, haste: 12, brevity: 4, crowd: 3, occurrences: 10, all: 16, copies: 2, early: 1 },
 ];
 
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
@@ -84,12 +86,14 @@ impl Tempo {
         if has_any { present } else { vec![true; count] }
     }
 
-    /// Sets the schedule of a fault. `spec` already has what the file says.
-    pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultAsk, spec: &mut FaultSpec) {
+    /// Sets the schedule of one of `active` faults. `spec` already has what the file says.
+    pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultAsk, active: u64, spec: &mut FaultSpec) {
         // Without this bound, a fault could come only after the safety phase, or last for all of it.
         let half = (nanos(scenario.limits.safety) / 2).max(1);
         if ask.lasts.is_none() {
-            spec.lasts = ending_at(spec.lasts, (nanos(spec.lasts.most) / self.brevity).min(half));
+            let alone = (nanos(spec.lasts.most) / self.brevity).min(half);
+            // Many long faults keep a system down until it is healed, and its work then meets none of them.
+            spec.lasts = ending_at(spec.lasts, alone.saturating_mul(self.crowd) / active.max(self.crowd));
         }
         if let Some(Span { least, most }) = ask.every {
             spec.every = Span { least, most: least + (most - least) / self.haste as u32 };
@@ -105,9 +109,14 @@ impl Tempo {
     }
 }
 
+/// Whether a tempo sets this fault's schedule. An operator's procedures take the time that they take.
+pub(super) fn follows_tempo(fault: &FaultAsk) -> bool {
+    !fault.scripted && fault.procedure().is_none()
+}
+
 /// Whether a seed with a tempo may choose the other ends of this fault's links.
 pub fn has_open_peers(fault: &FaultAsk) -> bool {
-    let is_drawn = fault.procedure().is_none() && !fault.scripted && fault.messages.is_none();
+    let is_drawn = follows_tempo(fault) && fault.messages.is_none();
     is_drawn && takes_peers(fault.kind) && fault.peers.is_empty() && fault.scope == Scope::Node
 }
 
