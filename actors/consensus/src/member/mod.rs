@@ -27,6 +27,7 @@ mod marks;
 mod outgoing;
 mod outlines;
 mod refusals;
+mod relay;
 mod requests;
 mod serving;
 mod snapshots;
@@ -128,7 +129,7 @@ component::hears! {
         Bulk(component::Ask<bulk::Step>),
         /// From operators, with tickets.
         Change(component::Ask<change::Request>),
-        /// Another member's reply to a probe of its version.
+        /// Another member's reply to a probe of its version, or to a forwarded step.
         Probed(component::Answered<bulk::Step>),
         /// From a member whose disk is full.
         Full(Full),
@@ -199,7 +200,7 @@ impl Service for MemberV2 {
             (Input::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
             (Input::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
             (Input::Change(asked), _) => self.on_change(asked.call, asked.question, ctx)?,
-            (Input::Probed(answer), Phase::Serving(serving)) => serving.on_probed(answer.id, ctx),
+            (Input::Probed(answer), Phase::Serving(serving)) => serving.on_progress(answer, ctx),
             (Input::Full(full), Phase::Serving(serving)) => serving.on_full(&full, ctx.now()),
             (Input::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
             (Input::Peer(_) | Input::Relayed(_) | Input::Probed(_) | Input::Full(_) | Input::Restored(_), _) => {}

@@ -10,8 +10,7 @@ use crate::rcs::bulk::{Part, Progress, Reply, Request, Step};
 use crate::rcs::limits::WIDE_REQUEST_BYTES;
 use crate::rcs::message::{Answer, Ask, Operation, OperationId, Refusal};
 use crate::rcs::{Command, Limits};
-use component::{Call, Ctx, once};
-use contract::plan::Directory;
+use component::{Call, Ctx};
 use contract::{Halt, codec, mark};
 
 impl Serving {
@@ -49,7 +48,10 @@ impl Serving {
         let (request, part) = match step {
             Step::Send { request, part } => (request, part),
             Step::Fetch { reply, offset } => {
-                call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
+                // The reply to a forwarded request is at the leader.
+                if self.transfers.has_reply(reply) || !self.forward_step(call, Step::Fetch { reply, offset }, ctx) {
+                    call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
+                }
                 return Ok(());
             }
         };
@@ -61,7 +63,11 @@ impl Serving {
             _ => Err(Progress::Retry { leader: self.other_leader() }),
         };
         let caller = Caller::Bulk { call, request };
-        match whole.map(codec::decode_large::<Request>) {
+        let decoded = whole.map(codec::decode_large::<Request>);
+        if matches!(decoded, Err(_) | Ok(Ok(Request::Wide { .. } | Request::Plain(Ask::Do { .. })))) {
+            self.forward_step(call, Step::Send { request, part: part.clone() }, ctx);
+        }
+        match decoded {
             Ok(Ok(request)) => return self.on_client(caller, request, ctx),
             Ok(Err(_)) => {
                 let why = format!("a request of {} bytes is too large, or not of this version", part.total);
@@ -97,10 +103,10 @@ impl Serving {
             return Ok(());
         }
         if !self.raft.leads() {
-            match caller {
-                Caller::Plain(call) => self.forward_to_leader(call, Ask::Do { id, operation }, ctx),
-                Caller::Bulk { .. } => self.transfers.retry(caller, self.other_leader(), ctx),
+            if let Caller::Plain(call) = caller {
+                self.forward_request(call, Ask::Do { id, operation }, ctx);
             }
+            self.transfers.retry(caller, self.other_leader(), ctx);
             return Ok(());
         }
         self.admit(caller, id, operation, width, ctx)
@@ -164,35 +170,5 @@ impl Serving {
             ctx.mark(mark!("member.busy"));
         }
         Ok(taken.ok())
-    }
-
-    /// This member does not lead. It names the leader to the client and also forwards the request, in case the client
-    /// cannot reach the leader. The operation is done once, as both requests carry the same session and number.
-    fn forward_to_leader(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
-        let leader = self.other_leader();
-        // Requests from other members are not forwarded again: with outdated views of the leader they could go in
-        // circles.
-        let is_from_client = self.config.peers.iter().all(|peer| peer.process() != call.from);
-        let peer = leader.and_then(|slot| self.config.peers.get(slot as usize));
-        if let Some(peer) = peer
-            && is_from_client
-            && self.relayed.len() < self.config.reads
-        {
-            // The client retries if it is still waiting.
-            let timeout = once(self.config.tuning.longest_election());
-            let id = ctx.ask(Directory::known(peer.process()), ask, timeout);
-            self.relayed.insert(id, call);
-        }
-        call.answer(Answer::Retry { leader }, ctx);
-    }
-
-    /// Passes the leader's reply on to the client.
-    pub(super) fn on_relayed(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
-        let Some(call) = self.relayed.remove(&heard.id) else { return };
-        // The client already knows which member to ask instead.
-        if let Some(answer) = heard.answer.filter(|answer| !matches!(answer, Answer::Retry { .. })) {
-            ctx.mark(mark!("member.relayed"));
-            call.answer(answer, ctx);
-        }
     }
 }

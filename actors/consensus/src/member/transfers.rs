@@ -122,6 +122,10 @@ impl Transfers {
         Progress::Reply { reply, part }
     }
 
+    pub(super) fn has_reply(&self, reply: u64) -> bool {
+        self.replies.contains_key(&reply)
+    }
+
     pub(super) fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
         // Replies grow after they were admitted. Only the largest may go beyond the limit; the others start over.
         if is_full(&self.replies, ctx) {

@@ -74,7 +74,7 @@ pub struct Part {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Step {
-    /// A part of an encoded [`Request`]. Only the leader takes a request of several parts.
+    /// A part of an encoded [`Request`]. Only the leader takes a request of several parts; other members forward them.
     Send {
         /// The client's random number for this request.
         request: u64,

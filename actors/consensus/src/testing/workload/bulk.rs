@@ -63,6 +63,8 @@ pub(crate) struct Bulk {
     session: Option<OperationId>,
     /// The slot of the member to ask.
     member: usize,
+    /// Whether it last went to another member without a pause. Members with outdated views could name each other.
+    is_redirected: bool,
     open: Option<Open>,
 }
 
@@ -76,7 +78,7 @@ impl Service for Bulk {
         let left = config.operations + VALUES.end - VALUES.start;
         ctx.invoke(Op { id, action: "verify", input: Value::from(left) });
         ctx.set_timer((), Duration::ZERO);
-        Ok(Bulk { config: Arc::clone(config), id, left, session: None, member: 0, open: None })
+        Ok(Bulk { config: Arc::clone(config), id, left, session: None, member: 0, is_redirected: false, open: None })
     }
 
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -85,15 +87,24 @@ impl Service for Bulk {
         match heard.answer.unwrap_or(Progress::Retry { leader: None }) {
             Progress::Retry { leader } => {
                 self.member = leader.map_or(next, |slot| slot as usize);
-                ctx.set_timer_about((), PAUSE);
-            }
-            progress => match open.transfer.hear(progress).map_err(|error| Halt::new(error.to_string()))? {
-                Some(reply) => self.on_reply(reply, ctx)?,
-                None => {
-                    open.step = ctx.random();
+                // The member has also forwarded the step, and the reply to that counts only while the step is open.
+                self.is_redirected = leader.is_some() && !self.is_redirected;
+                if self.is_redirected {
                     self.send(ctx);
+                } else {
+                    ctx.set_timer_about((), PAUSE);
                 }
-            },
+            }
+            progress => {
+                self.is_redirected = false;
+                match open.transfer.hear(progress).map_err(|error| Halt::new(error.to_string()))? {
+                    Some(reply) => self.on_reply(reply, ctx)?,
+                    None => {
+                        open.step = ctx.random();
+                        self.send(ctx);
+                    }
+                }
+            }
         }
         Ok(())
     }
