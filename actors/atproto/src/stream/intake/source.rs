@@ -39,6 +39,8 @@ pub(super) struct Source {
     pub(super) is_asking: bool,
     /// How often the end of its stream was reached.
     pub(super) idle_replies: u64,
+    /// Whether the last reply came from there.
+    pub(super) is_at_end: bool,
     /// Whether the last reply has shown that events are missing.
     pub(super) has_gap: bool,
     /// The last event that was processed or is held.
@@ -113,7 +115,9 @@ impl Intake {
         let has_room = source.queue.is_empty() || source.queue.len() < queue_max && source.queue_bytes < budget;
         // Only a request at the end of the stream reveals that the server has gone back, so one comes first.
         let is_checked = source.has_replied && !source.joiner.is_joining() && !source.is_replaying;
-        if source.reread.is_none() && (is_checked || source.held.is_full(ctx) && !has_room) {
+        // The queue may wait for a place among the held accounts, and a replay cannot end before the queue is empty.
+        let gets_no_more = !has_room || source.is_at_end;
+        if source.reread.is_none() && (is_checked || source.held.is_full(ctx) && gets_no_more) {
             let is_stuck = |did: &str| self.lookups.is_open(server, did);
             source.reread = source.held.begin_filling(SERVER_MESSAGES * ctx.message_bytes_max(), is_stuck);
             if let Some(cursor) = source.reread {
@@ -130,6 +134,7 @@ impl Intake {
     pub(super) fn receive<S: Owner>(&mut self, server: usize, reply: Option<Batch>, ctx: &mut Ctx<'_, S>) {
         let source = &mut self.sources[server];
         source.is_asking = false;
+        source.is_at_end = false;
         source.is_silent = reply.is_none();
         source.has_replied = reply.is_some();
         let Some(batch) = reply else {
@@ -173,7 +178,8 @@ impl Intake {
             omissions.skip(&source.address, before, cursor, ctx);
         }
         let is_idle = messages.is_empty() && !source.joiner.is_joining();
-        source.idle_replies += u64::from(is_idle && source.reread.is_none());
+        source.is_at_end = is_idle && source.reread.is_none();
+        source.idle_replies += u64::from(source.is_at_end);
         source.is_replaying &= !(is_idle && source.queue.is_empty());
         if cursor >= source.seq || is_idle || source.held.bytes >= SERVER_MESSAGES * ctx.message_bytes_max() {
             source.was_doubted &= source.reread.is_none();
