@@ -3,15 +3,17 @@
 //! - What is called hidden, the relay had hidden by then.
 //! - What was hidden is called hidden, unless the audit could not know it: because it was restarted, because the relay no longer
 //!   had everything, because the server has removed the commit, or because the account has a new key or server since.
+//!   Nor can it know that the relay will hide a commit whose number the server had skipped.
 //! - What the relay does not pass on by its policy is called that.
 //! - Every commit that the mesh has seen gets a verdict.
 
 use crate::fact::{BY_SERVER, Fact};
 use crate::stream::standing::THROTTLED;
-use component::Judge;
 use component::oracle::Violation;
-use contract::{Observed, ProcessId};
+use component::{Facts, Judge, Unreadable};
+use contract::{Mark, Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 /// The oracle.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +27,8 @@ pub struct Audits {
     throttled: BTreeSet<u64>,
     /// Commits that servers have removed from their streams.
     purged: BTreeSet<u64>,
+    /// Commits with a number that the relay had skipped, and that it had not hidden when they got their verdict.
+    unread: BTreeSet<u64>,
     /// The last verdict on each commit, and the event that said so.
     verdicts: BTreeMap<u64, (String, u64)>,
     /// Accounts whose identity has changed.
@@ -106,7 +110,7 @@ impl Judge for Audits {
             let may_be_unknown = self.has_gap || self.seen.get(commit).is_some_and(|did| self.changed.contains(did));
             let has_arrived = self.relayed.contains(commit) && verdict.starts_with("arrived");
             // After a restart, the relay reads again what it has hidden, and may then find it gone.
-            let is_lost = self.purged.contains(commit) && verdict == "unverifiable";
+            let is_lost = (self.purged.contains(commit) || self.unread.contains(commit)) && verdict == "unverifiable";
             // A commit that is read twice can be throttled once and hidden once. Both verdicts are then true.
             let was_throttled = self.throttled.contains(commit) && verdict == THROTTLED;
             if verdict != "hidden" && !has_arrived && !is_lost && !was_throttled && !may_be_unknown {
@@ -121,5 +125,88 @@ impl Judge for Audits {
         let open = self.seen.keys().filter(|commit| !self.verdicts.contains_key(commit));
         let count = open.clone().count();
         open.min().map(|commit| format!("{count} commits have no verdict, such as {commit}"))
+    }
+}
+
+/// [`Audits`] as scenarios run it. It also follows the numbers that servers skip, which no [`Fact`] states.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AuditsWithSkips {
+    audits: Audits,
+    skipped: Vec<RangeInclusive<u64>>,
+    /// Commits that a server sent with a skipped number, after it had gone back.
+    late: BTreeSet<u64>,
+}
+
+component::facts! {
+    pub(super) enum Skip {
+        Numbers { first: u64, last: u64 } = "intake.numbers_skipped",
+    }
+}
+
+pub(super) enum FactOrSkip {
+    Fact(Fact),
+    Skip(Skip),
+}
+
+impl Facts for FactOrSkip {
+    fn into_mark(self) -> Mark {
+        match self {
+            FactOrSkip::Fact(fact) => fact.into_mark(),
+            FactOrSkip::Skip(skip) => skip.into_mark(),
+        }
+    }
+
+    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+        match Fact::read(mark) {
+            Some(fact) => Some(fact.map(FactOrSkip::Fact)),
+            None => Some(Skip::read(mark)?.map(FactOrSkip::Skip)),
+        }
+    }
+
+    fn may_have_kind(kind: &str) -> bool {
+        Fact::may_have_kind(kind) || Skip::may_have_kind(kind)
+    }
+}
+
+impl Judge for AuditsWithSkips {
+    type Fact = FactOrSkip;
+    const NAME: &'static str = Audits::NAME;
+    const ABOUT: &'static str = Audits::ABOUT;
+    const INVARIANTS: &'static [&'static str] = Audits::INVARIANTS;
+
+    fn see(&mut self, fact: FactOrSkip, seen: &Observed) -> Result<(), Violation> {
+        let fact = match fact {
+            FactOrSkip::Fact(fact) => fact,
+            FactOrSkip::Skip(Skip::Numbers { first, last }) => {
+                self.skipped.push(first..=last);
+                return Ok(());
+            }
+        };
+        match fact {
+            Fact::Sent { seq, commit, .. } if self.skipped.iter().any(|numbers| numbers.contains(&seq)) => {
+                self.late.insert(commit);
+            }
+            Fact::Verdict { commit, .. } if self.late.contains(&commit) && !self.audits.hidden.contains(&commit) => {
+                self.audits.unread.insert(commit);
+            }
+            _ => {}
+        }
+        self.audits.see(fact, seen)
+    }
+
+    fn counts(&self, fact: &FactOrSkip) -> bool {
+        matches!(fact, FactOrSkip::Fact(fact) if self.audits.counts(fact))
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        self.audits.ended(process);
+    }
+
+    fn at_rest(&mut self) -> Result<(), Violation> {
+        self.audits.at_rest()
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        self.audits.waits_for()
     }
 }

@@ -15,7 +15,7 @@ mod tests;
 pub fn oracles() -> Vec<OracleKind> {
     vec![
         judge::<streams::Streams>(),
-        judge::<audits::Audits>(),
+        judge::<audits::AuditsWithSkips>(),
         judge::<replays::Replays>(),
         judge::<accounts::Accounts>(),
         judge::<repositories::Repositories>(),

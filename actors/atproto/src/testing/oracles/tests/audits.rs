@@ -1,6 +1,6 @@
 //! Histories of audits.
 
-use crate::testing::oracles::audits::Audits;
+use crate::testing::oracles::audits::AuditsWithSkips;
 use component::judge;
 use component::trial::check;
 
@@ -9,7 +9,7 @@ fn after_a_sighting(story: &str) {
         directory directory.key did=anna key=k1 server=https://pds-0.test seq=1
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
     ";
-    check(judge::<Audits>(), &format!("{start}{story}"));
+    check(judge::<AuditsWithSkips>(), &format!("{start}{story}"));
 }
 
 #[test]
@@ -85,4 +85,19 @@ fn what_was_hidden_is_found() {
         audit audit.verdict commit=11 verdict=unverifiable after_us=5
         finish",
     );
+}
+
+#[test]
+fn a_commit_with_a_skipped_number_is_unverifiable_only_until_it_is_hidden() {
+    let sent = |seq: u64| {
+        format!(
+            "relay intake.numbers_skipped first=5 last=9
+            pds server.sent server=0 seq={seq} did=anna rev=r1 commit=11 key=k1"
+        )
+    };
+    let hidden = "relay relay.hidden did=anna commit=11";
+    let verdict = "audit audit.verdict commit=11 verdict=unverifiable after_us=5";
+    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish", sent(5)));
+    after_a_sighting(&format!("{}\n{hidden}\n{verdict}\nfinish   <- M3", sent(5)));
+    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish   <- M3", sent(10)));
 }
