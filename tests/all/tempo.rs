@@ -195,6 +195,17 @@ fn open_times_range_from_long_and_rare_to_short_and_dense() {
 }
 
 #[test]
+fn many_faults_are_brief_ones() {
+    let head = "nodes = { echo = 1 }\nlimits = { requests = 100, safety = \"30s\" }\nknobs.echo.quota = 1_000_000";
+    let longest = |faults: usize| {
+        let drawn = drawn(&scenario(head, &"[[fault]]\nkind = \"partition\"\n".repeat(faults)));
+        drawn.iter().map(|it| nanos(it.settings.faults[0].lasts.most)).sum::<u64>()
+    };
+    assert_eq!(longest(1), longest(3));
+    assert!(longest(30) < longest(3) / 5);
+}
+
+#[test]
 fn a_network_fault_parts_its_target_from_each_role_in_some_seeds() {
     let scenario = scenario("nodes = { echo = 2, idle = 1 }", "[[fault]]\nkind = \"partition\"\n");
     let peers = |drawn: &Drawn| drawn.settings.faults[0].peers.iter().map(|node| node.0).collect::<Vec<_>>();
