@@ -198,10 +198,9 @@ impl Service for Log {
             Ask::Stage { seq: seq @ AHEAD.., page, data } => {
                 return self.write_ahead(call, seq - AHEAD, page, data, ctx);
             }
-            Ask::Stage { seq, page, data } => {
-                if session.awaits(seq, self.config.window) {
-                    session.stage(seq, page, data);
-                }
+            Ask::Stage { seq, .. } if seq <= session.done() => call.answer(Answer::Staged, ctx),
+            Ask::Stage { seq, page, data } if session.awaits(seq, self.config.window) => {
+                session.stage(seq, page, data);
                 call.answer(Answer::Staged, ctx);
                 return self.advance(ctx);
             }
@@ -211,7 +210,7 @@ impl Service for Log {
                 return self.advance(ctx);
             }
             // The member will send it again.
-            Ask::Save { seq, .. } => ctx.mark(mark!("wal.too_early", seq = seq)),
+            Ask::Stage { seq, .. } | Ask::Save { seq, .. } => ctx.mark(mark!("wal.too_early", seq = seq)),
         }
         Ok(())
     }

@@ -92,6 +92,15 @@ fn a_write_too_far_ahead_is_not_remembered() {
 }
 
 #[test]
+fn a_page_too_far_ahead_is_not_confirmed() {
+    let mut rig = Rig::with(Config { window: 1, ..Config::default() });
+    let page = || Ask::Stage { seq: 2, page: 0, data: pages(1)[0].clone() };
+    assert!(rig.ask(page()).unwrap().is_empty());
+    rig.write(1, append(1, 1..=1));
+    assert!(matches!(rig.ask(page()).unwrap()[..], [(_, Answer::Staged)]));
+}
+
+#[test]
 fn a_new_session_ends_the_one_before() {
     let mut rig = Rig::new();
     let old = rig.session;
