@@ -58,10 +58,7 @@ impl Intake {
                 }
                 Next::Pass(What::Identity)
             }
-            Kind::Account(off) if event.is_replayed => {
-                self.sources[server].replay_status(&event.did, off.is_none());
-                Next::Drop
-            }
+            Kind::Account(_) if event.is_replayed => Next::Drop,
             Kind::Account(off) => self.change_status(server, event, off, ctx),
         }
     }
@@ -170,12 +167,6 @@ impl Intake {
             None => Next::Check,
             Some(Verified::Valid(_)) if is_known => self.refuse(server, event, signed, "known", ctx),
             Some(Verified::Valid(_)) if is_inactive => self.reactivate(server, event, signed, ctx),
-            // A later reactivation does not make it right.
-            Some(Verified::Valid(_))
-                if event.is_replayed && self.sources[server].inactive_in_replay.contains(&event.did) =>
-            {
-                self.refuse(server, event, signed, "inactive", ctx)
-            }
             Some(Verified::Valid(_))
                 if self.config.planted.has(Defect::KnownByRecords) && self.seen_records.repeats(event) =>
             {
