@@ -145,7 +145,10 @@ impl Service for Log {
         if let (Err(Failure::Refused(DiskError::NoSpace)), Verdict::Whole { torn }) = (&file, recovered.verdict)
             && let Some(newest) = logs.pop()
         {
-            file = spare::continue_log(newest, torn, &kept, config.sector_bytes, &mut names, &mut ctx.disk());
+            let replaced: Vec<_> =
+                logs.drain(..).chain(snapshots.extract_if(.., |name| Some(*name) != snapshot)).collect();
+            let disk = &mut ctx.disk();
+            file = spare::continue_log(newest, torn, &replaced, &kept, config.sector_bytes, &mut names, disk);
             ctx.mark(mark!("wal.no_room_for_copy"));
         }
         let file = file.map_err(halt)?;

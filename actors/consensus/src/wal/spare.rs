@@ -99,13 +99,14 @@ fn release(needed: u64, disk: &mut Disk<'_>) {
     }
 }
 
-/// Continues a log file that has lost nothing but its last `torn` bytes.
+/// Continues a log file that has lost nothing but its last `torn` bytes, and removes the files that it has `replaced`.
 ///
 /// Every step but the last was synced before the next was written. The last may exist only in the page cache, so its
 /// entries are appended again, and a seal repeats the rest. Recovery gives the same result with either copy or both.
 pub(super) fn continue_log(
     name: Name,
     torn: u64,
+    replaced: &[Name],
     kept: &Kept,
     sector_bytes: usize,
     names: &mut Names,
@@ -126,10 +127,14 @@ pub(super) fn continue_log(
         // A start ended before its seal. Nothing relies on its copy, and there may be no room for a second one.
         file.close(disk);
         cut(name, original.place.end, disk).map_err(Failure::Refused)?;
-        return continue_log(name, 0, kept, sector_bytes, names, disk);
+        return continue_log(name, 0, replaced, kept, sector_bytes, names, disk);
     }
     release(start_bytes(last.entries(), sector_bytes), disk);
     file.confirm_name(names, disk)?;
+    // Power losses can bring back many removed files, and the seal may need their space. They can go once this name is durable.
+    for old in replaced {
+        let _ = disk.unlink(&old.to_string());
+    }
     let mut file = file.resume(disk)?;
     if has_entries {
         file.append_apart(sector_bytes, &[last], disk)?;
