@@ -21,6 +21,7 @@ mod applying;
 mod backlog;
 mod deployed;
 mod disk;
+mod forwarding;
 mod leases;
 mod logged;
 mod marks;

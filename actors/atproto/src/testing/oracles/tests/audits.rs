@@ -1,6 +1,6 @@
 //! Histories of audits.
 
-use crate::testing::oracles::audits::AuditsWithSkips;
+use crate::testing::oracles::audits::{Audits, AuditsWithSkips};
 use component::judge;
 use component::trial::check;
 
@@ -100,4 +100,14 @@ fn a_commit_with_a_skipped_number_is_unverifiable_only_until_it_is_hidden() {
     after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish", sent(5)));
     after_a_sighting(&format!("{}\n{hidden}\n{verdict}\nfinish   <- M3", sent(5)));
     after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish   <- M3", sent(10)));
+}
+
+#[test]
+fn an_oracle_that_hears_of_no_skips_excuses_none() {
+    let story = "
+        mesh mesh.seen number=1 did=anna rev=r1 commit=11
+        audit audit.verdict commit=11 verdict=unverifiable after_us=5
+        relay relay.hidden did=anna commit=11
+        finish      <- M3";
+    check(judge::<Audits>(), story);
 }

@@ -7,13 +7,16 @@
 //! - What the relay does not pass on by its policy is called that.
 //! - Every commit that the mesh has seen gets a verdict.
 
+mod skips;
+
+pub(super) use skips::AuditsWithSkips;
+
 use crate::fact::{BY_SERVER, Fact};
 use crate::stream::standing::THROTTLED;
+use component::Judge;
 use component::oracle::Violation;
-use component::{Facts, Judge, Unreadable};
-use contract::{Mark, Observed, ProcessId};
+use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
 /// The oracle.
 #[derive(Clone, Debug, Default)]
@@ -125,88 +128,5 @@ impl Judge for Audits {
         let open = self.seen.keys().filter(|commit| !self.verdicts.contains_key(commit));
         let count = open.clone().count();
         open.min().map(|commit| format!("{count} commits have no verdict, such as {commit}"))
-    }
-}
-
-/// [`Audits`] as scenarios run it. It also follows the numbers that servers skip, which no [`Fact`] states.
-#[derive(Clone, Debug, Default)]
-pub(super) struct AuditsWithSkips {
-    audits: Audits,
-    skipped: Vec<RangeInclusive<u64>>,
-    /// Commits that a server sent with a skipped number, after it had gone back.
-    late: BTreeSet<u64>,
-}
-
-component::facts! {
-    pub(super) enum Skip {
-        Numbers { first: u64, last: u64 } = "intake.numbers_skipped",
-    }
-}
-
-pub(super) enum FactOrSkip {
-    Fact(Fact),
-    Skip(Skip),
-}
-
-impl Facts for FactOrSkip {
-    fn into_mark(self) -> Mark {
-        match self {
-            FactOrSkip::Fact(fact) => fact.into_mark(),
-            FactOrSkip::Skip(skip) => skip.into_mark(),
-        }
-    }
-
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
-        match Fact::read(mark) {
-            Some(fact) => Some(fact.map(FactOrSkip::Fact)),
-            None => Some(Skip::read(mark)?.map(FactOrSkip::Skip)),
-        }
-    }
-
-    fn may_have_kind(kind: &str) -> bool {
-        Fact::may_have_kind(kind) || Skip::may_have_kind(kind)
-    }
-}
-
-impl Judge for AuditsWithSkips {
-    type Fact = FactOrSkip;
-    const NAME: &'static str = Audits::NAME;
-    const ABOUT: &'static str = Audits::ABOUT;
-    const INVARIANTS: &'static [&'static str] = Audits::INVARIANTS;
-
-    fn see(&mut self, fact: FactOrSkip, seen: &Observed) -> Result<(), Violation> {
-        let fact = match fact {
-            FactOrSkip::Fact(fact) => fact,
-            FactOrSkip::Skip(Skip::Numbers { first, last }) => {
-                self.skipped.push(first..=last);
-                return Ok(());
-            }
-        };
-        match fact {
-            Fact::Sent { seq, commit, .. } if self.skipped.iter().any(|numbers| numbers.contains(&seq)) => {
-                self.late.insert(commit);
-            }
-            Fact::Verdict { commit, .. } if self.late.contains(&commit) && !self.audits.hidden.contains(&commit) => {
-                self.audits.unread.insert(commit);
-            }
-            _ => {}
-        }
-        self.audits.see(fact, seen)
-    }
-
-    fn counts(&self, fact: &FactOrSkip) -> bool {
-        matches!(fact, FactOrSkip::Fact(fact) if self.audits.counts(fact))
-    }
-
-    fn ended(&mut self, process: ProcessId) {
-        self.audits.ended(process);
-    }
-
-    fn at_rest(&mut self) -> Result<(), Violation> {
-        self.audits.at_rest()
-    }
-
-    fn waits_for(&self) -> Option<String> {
-        self.audits.waits_for()
     }
 }
