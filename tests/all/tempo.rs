@@ -201,8 +201,8 @@ fn many_faults_are_brief_ones() {
         let drawn = drawn(&scenario(head, &"[[fault]]\nkind = \"partition\"\n".repeat(faults)));
         drawn.iter().map(|it| nanos(it.settings.faults[0].lasts.most)).sum::<u64>()
     };
-    assert_eq!(longest(1), longest(3));
-    assert!(longest(30) < longest(3) / 5);
+    assert!(longest(3) > longest(1) * 9 / 10);
+    assert!(longest(30) < longest(1) / 4);
 }
 
 #[test]

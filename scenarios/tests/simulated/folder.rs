@@ -77,7 +77,7 @@ fn every_planted_defect_is_caught_by_its_oracle() {
 }
 
 /// Defects that occasionally need more than 200 seeds of a sound scenario.
-const RARE: [&str; 5] = ["P36", "P37", "P61", "P62", "P68"];
+const RARE: [&str; 5] = ["P36", "P37", "P62", "P63", "P68"];
 
 /// Whether a negative scenario reuses a sound one and only switches a defect on.
 fn is_like_another(file: &str) -> bool {
