@@ -199,9 +199,10 @@ fn many_faults_are_brief_ones() {
     let head = "nodes = { echo = 1 }\nlimits = { requests = 100, safety = \"30s\" }\nknobs.echo.quota = 1_000_000";
     let longest = |faults: usize| {
         let drawn = drawn(&scenario(head, &"[[fault]]\nkind = \"partition\"\n".repeat(faults)));
-        drawn.iter().map(|it| nanos(it.settings.faults[0].lasts.most)).sum::<u64>()
+        let active = drawn.iter().filter(|it| it.present[0]);
+        active.clone().map(|it| nanos(it.settings.faults[0].lasts.most)).sum::<u64>() / active.count() as u64
     };
-    assert!(longest(3) > longest(1) * 9 / 10);
+    assert!(longest(3) > longest(1) * 3 / 4);
     assert!(longest(30) < longest(1) / 4);
 }
 
