@@ -73,6 +73,8 @@ def measure(program: Path, checkout: Path, defect: Defect, seeds: str, seconds: 
         file = Path(folder) / "planted.toml"
         file.write_text(re.sub(r"^\[expect\]", keys, text, flags=re.M))
         options = ["--seeds", seeds, "--time", f"{seconds}s", "--all", "--json", "--jobs", "1", "--recheck", "0"]
+        # Some defects make a run go on until the memory is full.
+        options += ["--run-limit", "2s"]
         before = os.times()
         output = subprocess.run([program, "sweep", file, *options], stdout=subprocess.PIPE, check=False).stdout
         after = os.times()
