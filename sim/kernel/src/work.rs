@@ -1,5 +1,6 @@
 //! The state of the clients' work. `inject/pace.rs` drives it.
 
+use contract::NodeId;
 use std::collections::BTreeSet;
 
 /// What the clients have done so far.
@@ -10,11 +11,20 @@ pub(crate) struct Work {
     pub under_faults: u64,
     /// Whether faults that break something for good are skipped, until an operation succeeds.
     pub is_bootstrapping: bool,
+    /// The clients whose success ends the bootstrap; all if empty.
+    pub bootstrap_clients: Vec<NodeId>,
     /// Whether the clients' messages stand in for their operations.
     pub counts_messages: bool,
 }
 
 impl Work {
+    /// Takes note of a successful operation of the client `node`.
+    pub fn succeed(&mut self, node: NodeId) {
+        if self.bootstrap_clients.is_empty() || self.bootstrap_clients.contains(&node) {
+            self.is_bootstrapping = false;
+        }
+    }
+
     /// Counts the operations that are open when a fault begins.
     pub fn disturb(&mut self) {
         self.under_faults += self.undisturbed.len() as u64;

@@ -505,7 +505,7 @@ impl World {
         if let Some(operator) = &mut self.operator {
             operator.observe(process, &mark, &self.plan);
         }
-        self.follow_work(&mark, at);
+        self.follow_work(process, &mark, at);
         if self.faults.awaits_marks() {
             self.trigger(process, at, &mark.kind);
         }

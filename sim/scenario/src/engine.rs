@@ -145,7 +145,7 @@ impl Engine {
             world.lower_limits();
         }
         if scenario.protects_bootstrap() {
-            world.protect_bootstrap();
+            world.protect_bootstrap(scenario.bootstrap_clients());
         }
         operator::install(&mut world, &scenario, drawn);
         Engine {

@@ -8,7 +8,7 @@ use crate::draw::{Topic, within};
 use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
-use contract::{Mark, NodeId};
+use contract::{Mark, NodeId, ProcessId};
 
 /// A hastened occurrence begins within `2^n` nanoseconds of its operation, with `n` between these: 65 µs to 67 ms.
 const DELAY_OCTAVES: (u64, u64) = (16, 26);
@@ -19,18 +19,20 @@ impl World {
         self.work.under_faults
     }
 
-    /// Skips the faults that break something for good until an operation has succeeded. Call it before the first event.
-    pub fn protect_bootstrap(&mut self) {
+    /// Skips the faults that break something for good until an operation of one of `clients` has succeeded, or of any
+    /// client if there are none. Call it before the first event.
+    pub fn protect_bootstrap(&mut self, clients: Vec<NodeId>) {
+        self.work.bootstrap_clients = clients;
         self.work.is_bootstrapping = true;
     }
 
-    /// After [`World::protect_bootstrap`]: whether no operation has succeeded yet.
+    /// After [`World::protect_bootstrap`]: whether no such operation has succeeded yet.
     pub fn is_bootstrapping(&self) -> bool {
         self.work.is_bootstrapping
     }
 
-    /// Looks at a mark that a process makes at the time `at`.
-    pub(crate) fn follow_work(&mut self, mark: &Mark, at: u64) {
+    /// Looks at a mark that `process` makes at the time `at`.
+    pub(crate) fn follow_work(&mut self, process: ProcessId, mark: &Mark, at: u64) {
         if mark.kind == INVOKE {
             self.work.counts_messages = false;
             if self.faults.active().any(|victims| !victims.is_empty()) {
@@ -44,7 +46,7 @@ impl World {
                 self.work.undisturbed.remove(&id);
             }
             if self.work.is_bootstrapping && mark.text("outcome") == Some(Outcome::Ok.word()) {
-                self.work.is_bootstrapping = false;
+                self.work.succeed(self.plan.processes[process.0 as usize].node);
             }
         } else if self.work.counts_messages && !mark.kind.starts_with("system.") && !self.has_clients() {
             self.keep_pace(at.max(self.now));

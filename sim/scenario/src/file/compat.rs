@@ -6,7 +6,7 @@
 //! | [`FaultVariant`], `operations` | text in `after`, as in the kernel's [`FaultSpec`] |
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
 //! | `swarm.tempo`, `swarm.limits`, `budget.after_bootstrap`, the least of `limits.requests` | the same |
-//! | `on_demand`, the least number of nodes | such an entry of its own group |
+//! | `on_demand`, `ends_bootstrap`, the least number of nodes | such an entry of its own group |
 //!
 //! The text is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as JSON unless they are
 //! the defaults. It is never written to a file.
@@ -27,6 +27,7 @@ pub mod reserved {
     pub(super) const TEMPO: &str = ":tempo";
     pub(super) const LIMITS: &str = ":limits";
     pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
+    pub(super) const ENDS_BOOTSTRAP: &str = ":ends_bootstrap";
     pub const MESSAGE_BYTES: &str = ":message_bytes";
     pub const MAILBOX: &str = ":mailbox";
     pub const HOST: [&str; 2] = [MESSAGE_BYTES, MAILBOX];
@@ -172,6 +173,15 @@ impl Group {
         self.set.insert(reserved::COMMAND, Bounds::exactly(1));
     }
 
+    /// Whether the bootstrap waits for a success of this workload.
+    pub(crate) fn ends_bootstrap(&self) -> bool {
+        self.set.contains_key(reserved::ENDS_BOOTSTRAP)
+    }
+
+    pub(super) fn let_end_bootstrap(&mut self) {
+        self.set_entry(reserved::ENDS_BOOTSTRAP, Some(1));
+    }
+
     /// The numbers of nodes that a seed may draw.
     #[doc(hidden)]
     pub fn counts(&self) -> Bounds {
@@ -240,7 +250,12 @@ impl Scenario {
 
     /// `budget.after_bootstrap`
     pub(crate) fn protects_bootstrap(&self) -> bool {
-        self.entry(reserved::AFTER_BOOTSTRAP).is_some()
+        self.entry(reserved::AFTER_BOOTSTRAP).is_some() || self.groups.iter().any(Group::ends_bootstrap)
+    }
+
+    /// The nodes of the workloads that have `ends_bootstrap`.
+    pub(crate) fn bootstrap_clients(&self) -> Vec<NodeId> {
+        self.nodes_where(|group, _| group.ends_bootstrap())
     }
 
     pub(super) fn protect_bootstrap(&mut self) {

@@ -276,6 +276,7 @@ pub const WORKLOAD: &[Key] = keys! {
     name: Form::Name(Vocabulary::Workload), "Which workload; `stormproof list` explains each one.";
     count: Form::Integer(1, NODES_MAX), "How many client nodes.";
     on_demand: Form::Switch, "It starts only when the operator runs it; implied if an [[operator]] names it.";
+    ends_bootstrap: Form::Switch, "`budget.after_bootstrap`, which this implies, waits for a success of this workload.";
 };
 
 impl Form {

@@ -219,6 +219,9 @@ fn read_workloads(top: &Section<'_>, groups: &mut Vec<Group>) {
         if !knobs.contains(&"on_demand") && section.read("on_demand") == Some(true) {
             group.make_command();
         }
+        if !knobs.contains(&"ends_bootstrap") && section.read("ends_bootstrap") == Some(true) {
+            group.let_end_bootstrap();
+        }
         groups.push(group);
     }
 }

@@ -58,7 +58,12 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
     for group in workloads {
         let count = (group.count != 1).then(|| group.count.to_string());
         let on_demand = group.is_command().then(|| true.to_string());
-        let head = [("name", Some(quoted(group.role.name))), ("count", count), ("on_demand", on_demand)];
+        let head = [
+            ("name", Some(quoted(group.role.name))),
+            ("count", count),
+            ("on_demand", on_demand),
+            ("ends_bootstrap", group.ends_bootstrap().then(|| true.to_string())),
+        ];
         table(&mut text, "[[workload]]", head.into_iter().chain(knobs(group)));
     }
     for (index, fault) in scenario.faults.iter().enumerate() {
