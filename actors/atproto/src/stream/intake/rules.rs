@@ -58,7 +58,10 @@ impl Intake {
                 }
                 Next::Pass(What::Identity)
             }
-            Kind::Account(_) if event.is_replayed => Next::Drop,
+            Kind::Account(off) if event.is_replayed => {
+                self.sources[server].replay_status(&event.did, off.is_none());
+                Next::Drop
+            }
             Kind::Account(off) => self.change_status(server, event, off, ctx),
         }
     }
@@ -163,10 +166,19 @@ impl Intake {
             Home::Asked => return Next::Lookup,
             Home::Elsewhere | Home::Nowhere => return self.refuse(server, event, signed, "server", ctx),
         };
+        // The account's status of today says nothing about an old commit. As at the first reading, its server is asked.
+        let was_inactive = event.is_replayed && self.sources[server].inactive_in_replay.contains(&event.did);
         match self.check(server, event, &key, ctx) {
             None => Next::Check,
             Some(Verified::Valid(_)) if is_known => self.refuse(server, event, signed, "known", ctx),
             Some(Verified::Valid(_)) if is_inactive => self.reactivate(server, event, signed, ctx),
+            Some(Verified::Valid(_)) if was_inactive && event.status.is_none() => {
+                self.ask_status(server, &event.did, ctx);
+                Next::Lookup
+            }
+            Some(Verified::Valid(_)) if was_inactive && matches!(event.status, Some(Status::Inactive)) => {
+                self.refuse(server, event, signed, "inactive", ctx)
+            }
             Some(Verified::Valid(_))
                 if self.config.planted.has(Defect::KnownByRecords) && self.seen_records.repeats(event) =>
             {

@@ -14,7 +14,7 @@ use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
 use component::{Answer, Ctx, Service, To, once};
 use contract::{Blob, Time, limit, mark};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// An event must still be a valid frame with the relay's number, and with the fields that its server has left out.
 const MESSAGE_BYTES: usize = FRAME_BYTES_MAX - 64;
@@ -24,6 +24,9 @@ const QUEUE: usize = 256;
 const SERVER_MESSAGES: usize = 4;
 /// The same for all servers together. Beyond it, each has only one batch.
 const ALL_MESSAGES: usize = 64;
+
+/// The most inactive accounts that a replay keeps track of.
+const INACTIVE_MAX: usize = 1 << 16;
 
 /// A server that is followed.
 #[derive(Clone, Debug, Default)]
@@ -61,6 +64,8 @@ pub(super) struct Source {
     pub(super) rewound: Rewound,
     /// Whether more events from before `rewound` may come. Held accounts have not had them all, and stay held until then.
     pub(super) is_replaying: bool,
+    /// The accounts that were inactive at the point that the replay has reached.
+    pub(super) inactive_in_replay: BTreeSet<String>,
     pub(super) joiner: Joiner,
     pub(super) queue: VecDeque<Event>,
     pub(super) queue_bytes: usize,
@@ -274,6 +279,7 @@ impl Source {
         let latest = if self.latest.time > 0 { self.latest } else { Stamp { time: ctx.wall().0 / 1_000, seq: 0 } };
         self.rewound = Rewound { seq: self.rewound.seq.max(self.seq), latest };
         self.is_replaying = true;
+        self.inactive_in_replay.clear();
         self.was_doubted = false;
         self.seq = 0;
         self.queued = 0;
@@ -292,10 +298,22 @@ impl Source {
         self.prepared = self.prepared.saturating_sub(1);
         self.seq = self.seq.max(event.seq);
         self.is_replaying &= event.is_replayed;
+        if !self.is_replaying && self.held.is_empty() {
+            self.inactive_in_replay.clear();
+        }
         let time = event.time.min(wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS));
         self.latest = self.latest.max(Stamp { time, seq: event.seq });
         if time < event.time {
             self.latest.seq = CLAMPED;
+        }
+    }
+
+    /// A replayed event has changed an account's status. Its next commits are judged by that status.
+    pub(super) fn replay_status(&mut self, did: &str, is_active: bool) {
+        if is_active {
+            self.inactive_in_replay.remove(did);
+        } else if self.inactive_in_replay.len() < INACTIVE_MAX {
+            self.inactive_in_replay.insert(did.to_owned());
         }
     }
 
