@@ -55,7 +55,7 @@ impl Omissions {
     /// A server's stream has nothing after event `before` up to event `last`.
     pub(super) fn skip<S: Service>(&mut self, server: &str, before: u64, last: u64, ctx: &mut Ctx<'_, S>) {
         if last > before {
-            ctx.mark(mark!("intake.numbers_skipped", first = before + 1, last = last));
+            ctx.mark(mark!("intake.numbers_skipped", server = server.to_owned(), first = before + 1, last = last));
             self.skipped.entry(server.to_owned()).or_default().0.add(before + 1..=last);
             self.changed.insert(server.to_owned());
         }

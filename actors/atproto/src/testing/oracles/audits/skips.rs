@@ -2,24 +2,32 @@
 
 use super::Audits;
 use crate::fact::Fact;
+use crate::testing::server::address;
 use component::oracle::Violation;
 use component::{Facts, Judge, Unreadable};
 use contract::{Mark, Observed, ProcessId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// [`Audits`] as scenarios run it. It also follows the numbers that servers skip, which no [`Fact`] states.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AuditsWithSkips {
     audits: Audits,
-    skipped: Vec<RangeInclusive<u64>>,
+    /// By the server's address.
+    skipped: BTreeMap<String, Vec<RangeInclusive<u64>>>,
     /// Commits that a server sent with a skipped number, after it had gone back.
     late: BTreeSet<u64>,
 }
 
+impl AuditsWithSkips {
+    fn was_skipped(&self, server: u32, seq: u64) -> bool {
+        self.skipped.get(&address(server)).is_some_and(|all| all.iter().any(|numbers| numbers.contains(&seq)))
+    }
+}
+
 component::facts! {
     pub(crate) enum Skip {
-        Numbers { first: u64, last: u64 } = "intake.numbers_skipped",
+        Numbers { server: String, first: u64, last: u64 } = "intake.numbers_skipped",
     }
 }
 
@@ -57,13 +65,13 @@ impl Judge for AuditsWithSkips {
     fn see(&mut self, fact: FactOrSkip, seen: &Observed) -> Result<(), Violation> {
         let fact = match fact {
             FactOrSkip::Fact(fact) => fact,
-            FactOrSkip::Skip(Skip::Numbers { first, last }) => {
-                self.skipped.push(first..=last);
+            FactOrSkip::Skip(Skip::Numbers { server, first, last }) => {
+                self.skipped.entry(server).or_default().push(first..=last);
                 return Ok(());
             }
         };
         match fact {
-            Fact::Sent { seq, commit, .. } if self.skipped.iter().any(|numbers| numbers.contains(&seq)) => {
+            Fact::Sent { server, seq, commit, .. } if self.was_skipped(server, seq) => {
                 self.late.insert(commit);
             }
             Fact::Verdict { commit, .. } if self.late.contains(&commit) && !self.audits.hidden.contains(&commit) => {

@@ -89,17 +89,18 @@ fn what_was_hidden_is_found() {
 
 #[test]
 fn a_commit_with_a_skipped_number_is_unverifiable_only_until_it_is_hidden() {
-    let sent = |seq: u64| {
+    let sent = |server: u32, seq: u64| {
         format!(
-            "relay intake.numbers_skipped first=5 last=9
-            pds server.sent server=0 seq={seq} did=anna rev=r1 commit=11 key=k1"
+            "relay intake.numbers_skipped server=https://pds-0.test first=5 last=9
+            pds server.sent server={server} seq={seq} did=anna rev=r1 commit=11 key=k1"
         )
     };
     let hidden = "relay relay.hidden did=anna commit=11";
     let verdict = "audit audit.verdict commit=11 verdict=unverifiable after_us=5";
-    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish", sent(5)));
-    after_a_sighting(&format!("{}\n{hidden}\n{verdict}\nfinish   <- M3", sent(5)));
-    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish   <- M3", sent(10)));
+    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish", sent(0, 5)));
+    after_a_sighting(&format!("{}\n{hidden}\n{verdict}\nfinish   <- M3", sent(0, 5)));
+    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish   <- M3", sent(0, 10)));
+    after_a_sighting(&format!("{}\n{verdict}\n{hidden}\nfinish   <- M3", sent(1, 5)));
 }
 
 #[test]
