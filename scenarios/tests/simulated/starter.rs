@@ -94,7 +94,7 @@ fn the_help_names_the_program_and_a_scenario_of_its_own() {
     let args = ["target/debug/counter", "run", "--help"].map(std::ffi::OsString::from);
     runner::cli::execute(&registry(), None, args, &mut console);
     let help = String::from_utf8(out).unwrap();
-    assert!(help.contains("  counter run scenarios/forgetful.toml --seed 42"), "{help}");
+    assert!(help.contains("  counter run scenarios/forgetful.toml --seed 43"), "{help}");
     assert!(!help.contains("stormproof run") && !help.contains("edge_custody"), "{help}");
 }
 

@@ -77,8 +77,8 @@ enum Command {
 
 Examples:
   stormproof run scenarios/fast/edge_custody.toml
-  stormproof run scenarios/fast/edge_custody.toml --seed 42 --trace
-  stormproof run scenarios/fast/edge_custody.toml --seed 42 --check-determinism
+  stormproof run scenarios/fast/edge_custody.toml --seed 43 --trace
+  stormproof run scenarios/fast/edge_custody.toml --seed 43 --check-determinism
   stormproof run scenarios/negative/p01_teardown_unlink.toml --seed 0 --record lost.recording
   stormproof run scenarios/fast/edge_custody.toml --real
   stormproof run scenarios/fast/rcs_engines.toml --real --engine rcs=etcd://127.0.0.1:2379
@@ -135,9 +135,9 @@ The exit code is that of the run: 0 means that the failure is gone.")]
 Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
   stormproof explain SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof explain scenarios/fast/edge_custody.toml --seed 42 --text
+  stormproof explain scenarios/fast/edge_custody.toml --seed 43 --text
   stormproof explain lost_ack.toml --since origin/main
-  stormproof explain scenarios/fast/edge_custody.toml --seed 42 --perfetto trace.json
+  stormproof explain scenarios/fast/edge_custody.toml --seed 43 --perfetto trace.json
 The page is one self-contained file. The exit code is that of the run.")]
     Explain(explain::ExplainArgs),
     /// Steps through a run, forward and back.
@@ -146,13 +146,13 @@ The page is one self-contained file. The exit code is that of the run.")]
 Examples:
   stormproof debug scenarios/negative/p01_teardown_unlink.toml --seed 0
   stormproof debug SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof debug scenarios/fast/edge_custody.toml --seed 42 --script commands.txt
+  stormproof debug scenarios/fast/edge_custody.toml --seed 43 --script commands.txt
   printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
 On the terminal, `?` shows the keys. A script exits with the code of the run, or with 0 if the run is not over.")]
     Debug(debug::DebugArgs),
     /// Reduces a failing run to a small, commented scenario file.
     #[command(after_help = "Examples:
-  stormproof shrink scenarios/fast/edge_custody.toml --seed 42 --out lost_ack.toml
+  stormproof shrink scenarios/fast/edge_custody.toml --seed 43 --out lost_ack.toml
   stormproof shrink SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
   stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 3 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
@@ -184,8 +184,8 @@ Exit 6 if --limit-time ends the check early, or if the run has no effects.")]
     CrashPoints(crash_points::CrashPointsArgs),
     /// Exports the history of a run as JSON lines or Jepsen's EDN.
     #[command(after_help = "Examples:
-  stormproof history scenarios/fast/edge_custody.toml --seed 42 > marks.jsonl
-  stormproof history scenarios/fast/edge_custody.toml --seed 42 --format edn --out history.edn
+  stormproof history scenarios/fast/edge_custody.toml --seed 43 > marks.jsonl
+  stormproof history scenarios/fast/edge_custody.toml --seed 43 --format edn --out history.edn
 The exit code says whether it was written. How the run ended is printed on standard error.")]
     History(history::HistoryArgs),
     /// Checks a file protocol exhaustively for crash safety.
