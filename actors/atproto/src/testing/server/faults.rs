@@ -33,6 +33,8 @@ pub(super) struct Faults {
     carries: bool,
     /// How many of the next events expire unread.
     pub(super) expiring: u64,
+    /// The commits that were sent while their accounts were inactive.
+    pub(super) careless: BTreeSet<u64>,
     /// Whether the next event is left out silently.
     pub(super) is_omitting: bool,
     /// How many of the next HTTP responses are errors, cut off or forged.
@@ -140,6 +142,23 @@ impl ServerV2 {
             ctx.state(Fact::WentBack { server });
             self.outlet.add(seq, outlet::outdated(outlet::TOO_OLD), &self.config.outlet);
         }
+    }
+
+    /// Lets a commit of an inactive account expire with the deactivation. It is signed, so nothing else shows that it is wrong.
+    pub(super) fn expire_careless_commits(&mut self) {
+        if self.faults.careless.is_empty() {
+            return;
+        }
+        let mut deactivated = BTreeSet::new();
+        let careless = &self.faults.careless;
+        self.outlet.retain(|message| match Frame::decode(message) {
+            Ok(Frame::Account(event)) if !event.active => {
+                deactivated.insert(event.did.to_owned());
+                true
+            }
+            Ok(Frame::Commit(event)) => !careless.contains(&id(&event.commit)) || deactivated.contains(event.repo),
+            _ => true,
+        });
     }
 
     /// Sends events to the consumers that wait, and loses them, so that their numbers are used again.

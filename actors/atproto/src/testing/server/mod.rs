@@ -346,6 +346,9 @@ impl ServerV2 {
                 let commit = id(&event.commit);
                 let is_known = self.account(event.repo).repository.commit() == event.commit;
                 if !is_known {
+                    if self.account(event.repo).status == Status::Deactivated {
+                        self.faults.careless.insert(commit);
+                    }
                     ctx.state(Fact::Forged { server, seq, did, commit });
                 }
             }
@@ -360,6 +363,7 @@ impl ServerV2 {
             _ => {}
         }
         self.publish(seq, message, ctx);
+        self.expire_careless_commits();
     }
 
     fn report_status(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
