@@ -17,6 +17,7 @@ mod outages;
 mod planted;
 mod relay;
 mod role;
+mod standby;
 pub mod view;
 
 use crate::fact::Fact;

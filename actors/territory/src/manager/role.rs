@@ -1,6 +1,7 @@
 //! The service of the role `manager`: a [`Manager`], and the messages and settings that its released types have no room for.
 
 use super::downtime::millis;
+use super::standby::{Route, Standby};
 use super::{Config, Heard, Manager, Timer};
 use crate::hubs::message::{Barrier, Pulse};
 use crate::message::{Feed, Fetch, Ordain, Order, Relocate, Request};
@@ -25,9 +26,17 @@ component::config! {
     pub(crate) struct Settings {
         manager: Arc<Config> = part(),
         readers: Readers = part(),
+        managers: Vec<To<Relocate>> = at("manager", "manager"),
         decay_time: Duration =
             millis(30 * DAY_MS, 1_000..=3_650 * DAY_MS, "length of an outage that halves the weights of a territory"),
         planted: storage::Planted = planted(),
+    }
+}
+
+impl Settings {
+    fn route(&self) -> Route {
+        let managers = self.managers.iter().map(|manager| manager.process()).collect();
+        Route { managers, patience: 2 * self.manager.ttl, timeout: self.manager.host_timeout() }
     }
 }
 
@@ -66,6 +75,8 @@ component::hears! {
         FullyReported(Answer<FullOrder>),
         Feed(Ask<Feed>),
         Fed(Answer<Feed>),
+        Relocated(Answer<Relocate>),
+        Ordained(Answer<Ordain>),
         Reported(Answer<Order>),
         Relocate(Ask<Relocate>),
         Ordain(Ask<Ordain>),
@@ -87,6 +98,8 @@ pub(crate) struct ManagerRole {
     polled_at: Option<Time>,
     /// The nodes that have not confirmed the format in the last poll.
     awaited: Readers,
+    relocations: Standby<Relocate>,
+    policies: Standby<Ordain>,
 }
 
 impl Service for ManagerRole {
@@ -100,10 +113,13 @@ impl Service for ManagerRole {
             settings: Arc::clone(config),
             polled_at: None,
             awaited: Readers::default(),
+            relocations: Standby::new(),
+            policies: Standby::new(),
         })
     }
 
     fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let is_standby = !self.manager.is_leading();
         let mut forward = |heard| self.manager.hear(heard, &mut ctx.lend());
         match input {
             Input::Format(answer) => self.on_format(&answer, ctx),
@@ -122,6 +138,10 @@ impl Service for ManagerRole {
                 let call = self.manager.relays.feeds.remove(&id);
                 self.manager.return_reply(call, answer, &mut ctx.lend());
             }
+            Input::Relocate(ask) if is_standby => self.relocations.refuse_or_relay(&ask, &self.settings.route(), ctx),
+            Input::Ordain(ask) if is_standby => self.policies.refuse_or_relay(&ask, &self.settings.route(), ctx),
+            Input::Relocated(reply) => self.relocations.on_reply(reply, ctx),
+            Input::Ordained(reply) => self.policies.on_reply(reply, ctx),
             Input::Reported(it) => forward(Heard::Reported(it))?,
             Input::Relocate(it) => forward(it.into())?,
             Input::Ordain(it) => forward(it.into())?,
