@@ -3,6 +3,8 @@
 //! A [`Client`] only decides which request comes next. The driver does the rest: the rate, the limit on open requests,
 //! retries, the history for oracles, and the end. Clients never give up, so an operation that never completes means
 //! that the system has not converged.
+//!
+//! Each request is a step with the draws of [`Client::next`], so the shrinker can remove any one.
 
 use crate::ask::{Answer, Question, To};
 use crate::config::{Place, Settings};
@@ -11,6 +13,7 @@ use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::knobs::Knob;
 use contract::plan::PlanError;
+use contract::step::NextStep;
 use contract::{Duration, Halt, Value, mark};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -104,14 +107,53 @@ impl<C: Client> Driver<C> {
 
     /// Sets the timer for the next request, or reports that the client is done.
     fn pause(&self, ctx: &mut Ctx<'_, Self>) {
-        if self.issued < self.pace.requests {
-            if !ctx.timer_is_set(()) {
-                ctx.set_timer_about((), self.pace.rate);
+        let next = next_step(ctx);
+        let has_more = if next == NextStep::Any { self.issued < self.pace.requests } else { next != NextStep::Done };
+        if !has_more {
+            if ctx.open::<C::Question>() == 0 {
+                ctx.mark(mark!("workload.done", client = self.pace.client));
             }
-        } else if ctx.open::<C::Question>() == 0 {
-            ctx.mark(mark!("workload.done", client = self.pace.client));
+        } else if !ctx.timer_is_set(()) {
+            let usual = ctx.random_between(self.pace.rate / 2, self.pace.rate + self.pace.rate / 2);
+            let after = match next {
+                _ if self.skips(next) => Duration::ZERO,
+                // A step that is overdue waits for room in the window.
+                NextStep::Listed { wait: Some(wait), .. } if !wait.is_zero() || self.has_room(ctx) => wait,
+                _ => usual,
+            };
+            ctx.set_timer((), after);
         }
     }
+
+    fn has_room(&self, ctx: &Ctx<'_, Self>) -> bool {
+        ctx.open::<C::Question>() < self.pace.window
+    }
+
+    /// Whether the next request was removed from the list. Its timer still fires, because the fate of every later message
+    /// is drawn from the chain of events that led to it.
+    fn skips(&self, next: NextStep) -> bool {
+        matches!(next, NextStep::Listed { id, .. } if id > u64::from(self.issued))
+    }
+
+    fn issue(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let id = (u64::from(self.pace.client) << 32) | u64::from(self.issued);
+        self.issued += 1;
+        if let Some(steps) = ctx.parts().0.steps() {
+            steps.begin();
+        }
+        let (to, question) = self.client.next(ctx);
+        let words = format!("{question:?}");
+        if let Some(steps) = ctx.parts().0.steps() {
+            steps.describe(&words);
+            steps.end();
+        }
+        ctx.invoke(Op { id, action: C::action_of(&question), input: Value::from(words) });
+        self.ask(id, to, question, ctx);
+    }
+}
+
+fn next_step<S: Service>(ctx: &mut Ctx<'_, S>) -> NextStep {
+    ctx.parts().0.steps().map_or(NextStep::Any, |steps| steps.next_step())
 }
 
 impl<C: Client> Service for Driver<C> {
@@ -140,12 +182,10 @@ impl<C: Client> Service for Driver<C> {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if ctx.open::<C::Question>() < self.pace.window {
-            let id = (u64::from(self.pace.client) << 32) | u64::from(self.issued);
+        if self.skips(next_step(ctx)) {
             self.issued += 1;
-            let (to, question) = self.client.next(ctx);
-            ctx.invoke(Op { id, action: C::action_of(&question), input: Value::from(format!("{question:?}")) });
-            self.ask(id, to, question, ctx);
+        } else if self.has_room(ctx) {
+            self.issue(ctx);
         }
         self.pause(ctx);
         Ok(())

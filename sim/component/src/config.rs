@@ -46,7 +46,8 @@ pub enum Source {
     Knob(Knob),
     /// The process of that name on the same node; for a list, all numbered ones.
     Here(&'static str),
-    /// The process of that name on the first node of that role; for a list, on all of them.
+    /// The process of that name on the first node of that role; for a list, on all of them. Without a name, the number of
+    /// those nodes.
     At(&'static str, &'static str),
     /// The process of that name on the node of that role that belongs to this one; for a list, all numbered ones there.
     /// If the role has fewer nodes than this one, several nodes share one.
@@ -98,6 +99,10 @@ pub fn here(process: &'static str) -> Source {
 /// A process on the first node of a role; for a list on every one.
 pub fn at(role: &'static str, process: &'static str) -> Source {
     Source::At(role, process)
+}
+/// The number of nodes of a role, for example to compute a quorum.
+pub fn nodes_of(role: &'static str) -> Source {
+    Source::At(role, "")
 }
 /// A process on the node of a role that belongs to this one; for a list every `process-0`, `process-1` ... there.
 pub fn near(role: &'static str, process: &'static str) -> Source {
@@ -230,6 +235,7 @@ macro_rules! numbers {
             fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError> {
                 let number = match source {
                     Source::Knob(knob) if matches!(knob.unit, Unit::Count | Unit::Bytes) => place.site.knobs.get(field),
+                    Source::At(role, "") => place.site.directory.count(role) as u64,
                     Source::Index => place.site.index as u64,
                     Source::Nth => place.nth() as u64,
                     Source::Share => {

@@ -3,6 +3,7 @@
 use crate::ask::{Answer, Asking, Heard, Question, To, once};
 use crate::facts::Facts;
 use crate::family::Supervision;
+use contract::actor::Handlers;
 use contract::calls::Retry;
 use contract::message::Refused;
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
@@ -268,6 +269,10 @@ impl<S: Service> Actor for Serving<S> {
                 Ok(())
             }
         }
+    }
+
+    fn handler_addresses() -> Handlers {
+        Handlers::at(S::boot as *const (), S::hear as *const (), S::wake as *const ())
     }
 }
 

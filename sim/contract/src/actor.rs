@@ -26,6 +26,28 @@ pub trait Actor: Clone + Debug + Send + Sized + 'static {
 
     /// Handles a timer that has fired. Replaced and cancelled timers never get here.
     fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Context<'_, Self>) -> Result<(), Halt>;
+
+    /// Where its code is, for reports.
+    #[doc(hidden)]
+    fn handler_addresses() -> Handlers {
+        Handlers::at(Self::boot as *const (), Self::on_message as *const (), Self::on_timer as *const ())
+    }
+}
+
+/// The addresses of an actor's handlers.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Handlers {
+    pub boot: usize,
+    pub message: usize,
+    pub timer: usize,
+}
+
+impl Handlers {
+    pub fn at(boot: *const (), message: *const (), timer: *const ()) -> Handlers {
+        Handlers { boot: boot.addr(), message: message.addr(), timer: timer.addr() }
+    }
 }
 
 /// The process cannot continue: it exits, and its supervisor restarts it after a pause.

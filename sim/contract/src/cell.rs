@@ -1,6 +1,6 @@
 //! Type-erased actors, as hosts run them.
 
-use crate::actor::{Actor, Halt};
+use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
@@ -28,10 +28,27 @@ pub trait Cell: Send {
     fn clone_cell(&self) -> Box<dyn Cell>;
     /// The actor's state as `Debug` text.
     fn inspect(&self) -> String;
+    /// What a report needs besides the effects; `None` if it is no single actor.
+    #[doc(hidden)]
+    fn glimpse(&self) -> Option<Glimpse> {
+        None
+    }
     /// What its machine sends when the process is killed, as an operating system closes a process's connections.
     fn on_kill(&mut self) -> Vec<Farewell> {
         Vec::new()
     }
+}
+
+/// An actor between two events.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Glimpse {
+    /// Its `Debug` text, without the line breaks of `{:#?}`.
+    pub state: String,
+    /// The timers that are set, with their `Debug` text.
+    pub timers: Vec<(Alarm, String)>,
+    pub handlers: Handlers,
 }
 
 /// A message that a machine sends for a process that was killed.
@@ -146,5 +163,9 @@ impl<A: Actor> Cell for Running<A> {
     }
     fn inspect(&self) -> String {
         format!("{:#?}", self.actor)
+    }
+    fn glimpse(&self) -> Option<Glimpse> {
+        let timers = self.timers.all_armed().map(|(alarm, timer)| (alarm, format!("{timer:?}"))).collect();
+        Some(Glimpse { state: format!("{:?}", self.actor), timers, handlers: A::handler_addresses() })
     }
 }

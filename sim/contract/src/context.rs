@@ -80,7 +80,7 @@ impl<'c, A: Actor> Context<'c, A> {
     /// with a bias below 2^-32 for small bounds).
     pub fn random_below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "no number lies below zero");
-        ((u128::from(self.host.random()) * u128::from(bound)) >> 64) as u64
+        self.host.random_below(bound)
     }
 
     /// A uniform duration in `from..=to`.

@@ -4,6 +4,7 @@ use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
+use crate::step::{self, Steps};
 use crate::time::{Duration, Time, Wall};
 use crate::timer::Alarm;
 
@@ -66,6 +67,20 @@ pub trait Host {
     fn limit(&mut self, _name: &'static str, _least: u64, usual: u64) -> u64 {
         usual
     }
+
+    /// A uniform random number below `bound`, which is not zero.
+    #[doc(hidden)]
+    fn random_below(&mut self, bound: u64) -> u64 {
+        step::below(self.random(), bound)
+    }
+    /// The steps of this process, if the host keeps them.
+    #[doc(hidden)]
+    fn steps(&mut self) -> Option<&mut dyn Steps> {
+        None
+    }
+    /// Adds a sentence to the report about the current event. Only runs that are explained format it.
+    #[doc(hidden)]
+    fn narrate(&mut self, _sentence: std::fmt::Arguments<'_>) {}
 
     // The rest is for the layer that runs children inside a process, not for actors.
 

@@ -34,6 +34,8 @@ mod limit;
 pub mod mark;
 pub mod message;
 pub mod plan;
+#[doc(hidden)]
+pub mod step;
 pub mod time;
 pub mod timer;
 

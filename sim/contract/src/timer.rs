@@ -79,6 +79,12 @@ impl<T: Copy + Ord> Timers<T> {
         self.armed(timer).is_some()
     }
 
+    /// The armed timers, each with its current alarm.
+    pub(crate) fn all_armed(&self) -> impl Iterator<Item = (Alarm, T)> {
+        let armed = self.slots.iter().zip(0..).filter(|(it, _)| it.armed);
+        armed.map(|(it, slot)| (Alarm { slot, generation: it.generation }, it.timer))
+    }
+
     /// Whether `alarm` has not been replaced, cancelled or fired.
     pub fn is_live(&self, alarm: Alarm) -> bool {
         self.slots.get(alarm.slot as usize).is_some_and(|slot| slot.generation == alarm.generation)

@@ -80,6 +80,15 @@ fn replay(boot: &Boot, tape: Tape) -> Process {
     process
 }
 
+/// Where each thread waits. The threads must run to show their stacks, so this uses a copy of the process.
+fn waits(boot: &Boot, tape: Tape) -> Vec<String> {
+    let mut process = replay(boot, tape);
+    process.os().ask_for_stacks();
+    let now = process.os().outside.now;
+    process.turn(now, Input::Time, None);
+    std::mem::take(&mut process.os().waits)
+}
+
 struct Hosted {
     boot: Boot,
     /// In a cell, so that looking at a clone can replay it.
@@ -174,7 +183,12 @@ impl Cell for Hosted {
     }
 
     fn inspect(&self) -> String {
-        let shown = || format!("{:#?}", self.state.borrow_mut().process(&self.boot).os());
+        let shown = || {
+            let mut state = self.state.borrow_mut();
+            let os = state.process(&self.boot).os();
+            let waits = waits(&self.boot, os.outside.tape.clone());
+            format!("{:#?}", std::fmt::from_fn(|out| os.show(&waits, out)))
+        };
         catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())
     }
 

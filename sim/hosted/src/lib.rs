@@ -24,6 +24,7 @@
 //! | name a function in scenario files | [`system`], [`client`] |
 //! | test a storage engine for crash safety | [`store`] |
 //! | vary an option with the seed | [`choose`] |
+//! | let `shrink` remove single operations | [`steps`] |
 //! | report to oracles | [`report`], [`mark`], or a `tracing` event with the field `fact` |
 //! | find the other nodes | [`node`], [`nodes`] |
 //!
@@ -53,6 +54,7 @@ mod sim;
 pub mod store;
 
 pub use guest::handle::{choose, mark, node, nodes, report};
+pub use guest::steps::{Step, Steps, steps};
 #[doc(hidden)]
 pub use os::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, system};

@@ -5,6 +5,7 @@
 use crate::machine::host::Lent;
 use crate::packet::Packet;
 use contract::disk::{Stat, Storage};
+use contract::step::Steps;
 use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -189,6 +190,36 @@ impl Outside {
 
     pub fn expects_panic(&mut self, message: &str) -> bool {
         self.number(message, |host| Ok(host.expects_panic(message).into())) == Ok(1)
+    }
+
+    /// Asks the host's steps, if it keeps any. Unlike [`Outside::ask`], this does not read the clock.
+    pub fn ask_steps(&mut self, ask: impl FnOnce(Option<&mut dyn Steps>) -> u64) -> u64 {
+        let Some(host) = self.host.get() else { return self.number_from_tape() };
+        let number = ask(host.steps());
+        self.tape.push(Entry::Answer { now: self.now, answer: Ok(Answer::Number(number)) });
+        number
+    }
+
+    fn number_from_tape(&mut self) -> u64 {
+        let Some(Entry::Answer { answer: Ok(Answer::Number(number)), .. }) = self.tape.get(self.replayed) else {
+            panic!("{DIVERGED}")
+        };
+        self.replayed += 1;
+        *number
+    }
+
+    pub fn describe_step(&mut self, id: u64, words: &str) {
+        self.narrate(format_args!("step {id}: {words}"));
+        if let Some(steps) = self.host.get().and_then(|host| host.steps()) {
+            steps.describe(words);
+        }
+    }
+
+    /// Adds a sentence to the report about the current event.
+    pub fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
+        if let Some(host) = self.host.get() {
+            host.narrate(sentence);
+        }
     }
 
     /// Asks the host and records its answer, or replays the answer.

@@ -40,6 +40,7 @@ pub mod queue;
 pub mod settings;
 mod slot;
 mod span;
+mod steps;
 mod syscall;
 mod topology;
 pub mod trace;
@@ -60,6 +61,8 @@ pub use limits::HostLimits;
 pub use note::{DiskNote, Finder, Note, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Profile, Settings, Span};
+#[doc(hidden)]
+pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};
 pub use traffic::Traffic;
 pub use world::{Progress, World};

@@ -5,6 +5,7 @@ use crate::note::{DiskNote, Note};
 use crate::syscall::ProcessHost;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
+use contract::step::Steps;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
 
@@ -94,6 +95,15 @@ impl Host for Narrator<'_, '_> {
     }
     fn random(&mut self) -> u64 {
         self.host.random()
+    }
+    fn random_below(&mut self, bound: u64) -> u64 {
+        self.host.random_below(bound)
+    }
+    fn steps(&mut self) -> Option<&mut dyn Steps> {
+        Some(self.host)
+    }
+    fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
+        self.host.world.trace.note(self.host.event, Note::Text(sentence.to_string()));
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
         self.host.send(to, payload);

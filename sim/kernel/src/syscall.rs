@@ -10,6 +10,7 @@ use crate::process::Process;
 use crate::world::World;
 use contract::disk::Storage;
 use contract::host::{Identity as SystemIdentity, Liveness};
+use contract::step;
 use contract::time::nanos;
 use contract::timer::Alarm;
 use contract::{Duration, Host, Mark, NodeId, Payload, Pid, ProcessId, Time, Wall};
@@ -212,7 +213,18 @@ impl Host for ProcessHost<'_> {
 
     #[inline]
     fn random(&mut self) -> u64 {
-        self.world.streams[self.process.0 as usize].next_u64()
+        let bits = self.world.streams[self.process.0 as usize].next_u64();
+        self.world.steps.draw(self.process, bits, u64::MAX)
+    }
+
+    #[inline]
+    fn random_below(&mut self, bound: u64) -> u64 {
+        let drawn = step::below(self.world.streams[self.process.0 as usize].next_u64(), bound);
+        self.world.steps.draw(self.process, drawn, bound - 1)
+    }
+
+    fn steps(&mut self) -> Option<&mut dyn step::Steps> {
+        Some(self)
     }
 
     #[inline]

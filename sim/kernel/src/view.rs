@@ -37,6 +37,12 @@ impl World {
         self.processes.get(process.0 as usize)?.cell.as_ref().map(|cell| cell.inspect())
     }
 
+    /// What a report needs to know about an actor; `None` while it is down, and for other kinds of process.
+    #[doc(hidden)]
+    pub fn glimpse(&self, process: ProcessId) -> Option<contract::cell::Glimpse> {
+        self.processes.get(process.0 as usize)?.cell.as_ref()?.glimpse()
+    }
+
     /// Whether a node's disk has no unsynced changes, so that a power loss now has only one possible result.
     pub fn is_settled(&self, node: NodeId) -> bool {
         self.nodes.get(node.0 as usize).is_none_or(|node| node.disk.is_settled(self.now))

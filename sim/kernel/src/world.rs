@@ -20,6 +20,7 @@ use crate::process::{Node, Process, Table};
 use crate::queue::Queue;
 use crate::settings::Settings;
 use crate::slot::Slot;
+use crate::steps::StepState;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
 use crate::trace::{Record, Trace, What};
@@ -66,6 +67,7 @@ pub struct World {
     /// `None` if every limit of the actors has its production value.
     pub(crate) lowered: Option<Lowered>,
     pub(crate) work: Work,
+    pub(crate) steps: StepState,
     pub(crate) marks: Marks,
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
@@ -97,6 +99,7 @@ impl World {
             limits: HostLimits::default(),
             lowered: None,
             work: Work::default(),
+            steps: StepState::default(),
             marks: Marks::default(),
             trace: Trace::new(settings),
             effects: None,
@@ -419,6 +422,7 @@ impl World {
 
     /// Drops everything that an incarnation holds, but not its effects.
     pub(crate) fn release(&mut self, process: ProcessId) {
+        self.steps.end(process);
         let state = &mut self.processes[process];
         state.cell = None;
         state.mailbox.clear();

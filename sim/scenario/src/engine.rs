@@ -147,6 +147,9 @@ impl Engine {
         if scenario.protects_bootstrap() {
             world.protect_bootstrap(scenario.bootstrap_clients());
         }
+        if let Some(steps) = scenario.steps() {
+            world.list_steps(steps);
+        }
         operator::install(&mut world, &scenario, drawn);
         Engine {
             world,

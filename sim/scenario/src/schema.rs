@@ -48,6 +48,9 @@ fn property(key: &Key, registry: &Registry) -> Value {
         Form::Text | Form::File => json!({ "type": "string" }),
         Form::Marks => json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] }),
         Form::Integer(least, most) => json!({ "type": "integer", "minimum": least, "maximum": most }),
+        Form::Occurrences if key.name == "draws" => {
+            json!({ "type": "array", "items": { "type": "integer", "minimum": 0 } })
+        }
         Form::Occurrences => {
             json!({ "type": "array", "items": { "type": "integer", "minimum": 1, "maximum": u32::MAX } })
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
-use stormproof::hosted::{Result, Sim, choose, nodes, report};
+use stormproof::hosted::{Result, Sim, choose, nodes, report, steps};
 use stormproof::prelude::config;
 
 const PORT: u16 = 7280;
@@ -44,17 +44,28 @@ async fn peer(peer: Peer) -> Result {
     };
     let handle = spawn_chitchat(config, Vec::new(), &UdpTransport).await?;
     let (shared, mut reported) = (handle.chitchat(), BTreeMap::new());
-    for round in 0.. {
+    let mut changes = steps(peer.changes);
+    let mut is_settled = false;
+    loop {
+        let step = if is_settled { None } else { changes.next_async().await };
         let mut chitchat = shared.lock().await;
         let own = chitchat.self_node_state();
         let key = format!("key{}", choose(0..4));
-        if round == peer.changes {
-            report(Fact::Settled { node: peer.index, digest: digest(own) });
-        } else if round < peer.changes && choose([true, false]) {
-            own.delete(&key);
-        } else if round < peer.changes {
-            let letters = (0..=choose(0..peer.value_bytes)).map(|_| char::from(b'a' + choose(0..25)));
-            own.set(key, letters.collect::<String>());
+        match step {
+            Some(step) if choose([true, false]) => {
+                step.describe(format_args!("delete {key}"));
+                own.delete(&key);
+            }
+            Some(step) => {
+                step.describe(format_args!("set {key}"));
+                let letters = (0..=choose(0..peer.value_bytes)).map(|_| char::from(b'a' + choose(0..25)));
+                own.set(key, letters.collect::<String>());
+            }
+            None if is_settled => {}
+            None => {
+                is_settled = true;
+                report(Fact::Settled { node: peer.index, digest: digest(own) });
+            }
         }
         for (node, digest) in view(&chitchat)? {
             if reported.insert(node, digest) != Some(digest) {
@@ -64,7 +75,6 @@ async fn peer(peer: Peer) -> Result {
         drop(chitchat);
         tokio::time::sleep(peer.interval * choose(1..4)).await;
     }
-    Ok(())
 }
 
 /// The digest of each node's latest generation, which is the last in order.

@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
-use stormproof::hosted::{Result, Sim, choose, client};
+use stormproof::hosted::{Result, Sim, choose, client, steps};
 use stormproof::prelude::config;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -66,7 +66,8 @@ config! {
 
 async fn fetch(share: Share) -> Result {
     let mut idle = None;
-    for _ in 0..share.requests {
+    let mut steps = steps(share.requests);
+    while let Some(step) = steps.next_async().await {
         let mut stream = match idle.take() {
             Some(stream) => stream,
             None => connect().await,
@@ -77,6 +78,7 @@ async fn fetch(share: Share) -> Result {
         let mut head = format!("POST /{len} HTTP/1.1\r\nhost: server\r\ncontent-length: {}\r\n", sent.len());
         head += if closes { "connection: close\r\n" } else { "" };
         head += if is_ignored { "ignore-body: 1\r\n" } else { "" };
+        step.describe(format_args!("{head:?}{}", if shuts_down { ", then shut down" } else { "" }));
         let exchange = async {
             stream.write_all(&[head.as_bytes(), b"\r\n", &sent].concat()).await?;
             if shuts_down {

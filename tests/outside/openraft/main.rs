@@ -11,7 +11,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Machine, Store, Types};
-use stormproof::hosted::{Result, Sim, choose, client, nodes, report};
+use stormproof::hosted::{Result, Sim, choose, client, nodes, report, steps};
 use stormproof::prelude::config;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -103,7 +103,10 @@ async fn writer(writer: Writer) {
     let hosts = nodes("member");
     // The highest id wins a tied election.
     let mut link = Link::to(hosts.last().expect("there are members"));
-    for value in (0..writer.requests).map(|nth| writer.client << 32 | nth) {
+    let mut steps = steps(writer.requests);
+    while let Some(step) = steps.next_async().await {
+        let value = writer.client << 32 | step.id;
+        step.describe(format_args!("write {value}"));
         let index: u64 = loop {
             if let Ok(Ok(index)) = timeout(Duration::from_secs(1), link.call(Request::Write(value))).await {
                 break index;

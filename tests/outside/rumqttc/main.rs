@@ -5,7 +5,7 @@ mod broker;
 use judges::delivery::{Delivery, Fact};
 use rumqttc::{AsyncClient, MqttOptions, QoS};
 use std::time::Duration;
-use stormproof::hosted::{Result, Sim, choose, client, node, report};
+use stormproof::hosted::{Result, Sim, choose, client, node, report, steps};
 use stormproof::prelude::config;
 use tokio::time::sleep;
 
@@ -34,7 +34,10 @@ async fn publisher(publisher: Publisher) -> Result {
         }
     });
     let quality = if publisher.exactly_once { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
-    for message in (0..publisher.messages).map(|nth| publisher.index << 32 | nth) {
+    let mut steps = steps(publisher.messages);
+    while let Some(step) = steps.next_async().await {
+        let message = publisher.index << 32 | step.id;
+        step.describe(format_args!("publish {message}"));
         client.publish("numbers", quality, false, message.to_be_bytes()).await?;
         report(Fact::Accepted { message });
         sleep(Duration::from_millis(choose([0, 0, 0, 50]))).await;

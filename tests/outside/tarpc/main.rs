@@ -1,7 +1,7 @@
 //! tarpc promises each call its own response, or an error by its deadline of ten seconds.
 
 use std::time::Duration;
-use stormproof::hosted::{Result, Sim, choose, client};
+use stormproof::hosted::{Result, Sim, choose, client, steps};
 use stormproof::prelude::config;
 use tarpc::client::Channel;
 use tarpc::context;
@@ -44,7 +44,10 @@ config! {
 
 async fn caller(caller: Caller) -> Result {
     let mut channel = connect().await;
-    for round in 0..caller.requests {
+    let mut steps = steps(caller.requests);
+    while let Some(step) = steps.next_async().await {
+        step.describe("make two calls");
+        let round = step.id;
         let (first, second) = tokio::join!(call(&channel, 2 * round), call(&channel, 2 * round + 1));
         if let Err(error) = first.and(second) {
             assert!(caller.may_fail, "a call failed on a healthy network: {error}");

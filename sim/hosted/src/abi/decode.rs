@@ -36,6 +36,7 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
             .or_else(|| metadata_call(registers))
             .or_else(|| new_socket(registers))
             .or_else(|| system_call(registers))
+            .or_else(|| step_call(registers))
             .unwrap_or(Syscall::Other)
     }
 }
@@ -317,6 +318,17 @@ unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'
             SYS_prctl if a as i32 == PR_GET_AUXV => AuxiliaryVector { into: Sink::new(b, c) },
             _ => return None,
         }
+    }))
+}
+
+unsafe fn step_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
+    Some(Syscall::Step(match number as i64 {
+        private::NEXT_STEP => StepCall::Next { has_more: a != 0 },
+        private::BEGIN_STEP => StepCall::Begin,
+        private::DRAW => StepCall::Draw { drawn: a as u64, bound: b as u64 },
+        // SAFETY: only `guest` makes this call, and it passes a C string.
+        private::DESCRIBE_STEP => StepCall::Describe { words: unsafe { Text::new(a, UNLIMITED) }, id: b as u64 },
+        _ => return None,
     }))
 }
 

@@ -59,4 +59,12 @@ pub mod private {
     pub const REFUSE: i64 = 0x5006;
     /// The thread has made no call for a long time.
     pub const SPIN: i64 = 0x5007;
+    /// Whether the workload wants another step. Returns the nanoseconds until the next one, or -1 if there is none.
+    pub const NEXT_STEP: i64 = 0x5008;
+    /// Returns the id of the step.
+    pub const BEGIN_STEP: i64 = 0x5009;
+    /// A number and its bound. Returns the number to use instead.
+    pub const DRAW: i64 = 0x500a;
+    /// A text, and the id of the step.
+    pub const DESCRIBE_STEP: i64 = 0x500b;
 }

@@ -23,8 +23,17 @@ pub(crate) enum Syscall<'c> {
     System(SystemCall<'c>),
     End(EndCall<'c>),
     Mark(GuestMark<'c>),
+    Step(StepCall<'c>),
     Mapped(Result<usize, Errno>),
     Other,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum StepCall<'c> {
+    Next { has_more: bool },
+    Begin,
+    Draw { drawn: u64, bound: u64 },
+    Describe { words: Text<'c>, id: u64 },
 }
 
 /// `Fcntl` and `Ioctl` stand for the commands whose argument is not a pointer, or is unknown.

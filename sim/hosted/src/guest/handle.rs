@@ -4,6 +4,7 @@ use crate::abi::private;
 use crate::setup::Setup;
 use component::Facts;
 use contract::{Mark, ProcessId};
+use std::ffi::CString;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
 
@@ -49,12 +50,24 @@ pub fn nodes(role: &str) -> Vec<String> {
 
 /// One of the options, each as likely as the others. In the simulator the seed decides.
 ///
+/// Within a [step](crate::steps), the shrinker prefers earlier options, so put the simplest first.
+///
 /// # Panics
 /// If there is none.
 pub fn choose<T>(options: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>) -> T {
     let mut options = options.into_iter();
-    let drawn = random().checked_rem(options.len() as u64).and_then(|nth| options.nth(nth as usize));
-    drawn.expect("there is an option to choose")
+    let count = options.len();
+    let drawn = random().checked_rem(count as u64).map(|nth| super::steps::draw(nth as usize, count));
+    drawn.and_then(|nth| options.nth(nth)).expect("there is an option to choose")
+}
+
+pub(super) fn is_simulated() -> bool {
+    CLUSTER.get().is_some()
+}
+
+/// A text for a call to the host.
+pub(super) fn text(text: &str) -> CString {
+    CString::new(text.replace('\0', "\\0")).unwrap_or_default()
 }
 
 /// Each `RandomState` has other keys, and the first ones come from `getrandom`.
@@ -69,7 +82,7 @@ pub fn report(fact: impl Facts) {
 
 /// Reports a mark to the oracles. Does nothing outside the simulator.
 pub fn mark(mark: &Mark) {
-    if CLUSTER.get().is_some() {
+    if is_simulated() {
         // SAFETY: this is a copy, and the call takes a reference to a mark.
         unsafe { super::call(private::MARK, [std::ptr::from_ref(mark) as usize]) };
     }

@@ -12,6 +12,7 @@ pub mod heap;
 pub mod imports;
 mod lookup;
 pub mod start;
+pub mod steps;
 mod threads;
 mod wrappers;
 

@@ -1,10 +1,10 @@
 //! The start and the end of a process.
 
+use super::handle::text;
 use super::{call, environment, handle, heap, threads};
 use crate::abi::private;
 use crate::setup::{Entry, Setup};
 use libc::c_char;
-use std::ffi::CString;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
@@ -57,10 +57,6 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
         };
     }
     unreachable!("the process has ended")
-}
-
-fn text(text: &str) -> CString {
-    CString::new(text.replace('\0', "\\0")).unwrap_or_default()
 }
 
 /// A runtime would catch the panic of a task, and the run would pass.

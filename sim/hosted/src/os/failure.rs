@@ -127,6 +127,8 @@ impl Os {
     pub(super) fn print(&mut self, bytes: &[u8]) {
         static IS_SHOWN: LazyLock<bool> =
             LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
+        let text = std::fmt::from_fn(|out| out.write_str(&String::from_utf8_lossy(bytes)));
+        self.outside.narrate(format_args!("prints: {text}"));
         let Evidence { output, is_in_line, .. } = &mut self.failure;
         output.extend(&bytes[bytes.len().saturating_sub(OUTPUT_KEPT)..]);
         output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
@@ -147,11 +149,17 @@ impl Os {
         if self.failure.is_deadlocked {
             self.report_deadlock();
         } else if self.threads.is_deadlocked() {
-            self.failure.is_deadlocked = true;
-            self.threads.wake(|_, _| true);
+            self.ask_for_stacks();
             return self.threads.next(&mut self.outside.random);
         }
         None
+    }
+
+    /// Lets each thread run up to its next call, where it shows its stack. Then the program ends.
+    #[cold]
+    pub fn ask_for_stacks(&mut self) {
+        self.failure.is_deadlocked = true;
+        self.threads.wake(|_, _| true);
     }
 
     #[cold]
@@ -164,15 +172,15 @@ impl Os {
     fn report_deadlock(&mut self) {
         let mut stacks = std::mem::take(&mut self.failure).stacks;
         stacks.sort_by_key(|(thread, _)| thread.index());
-        let mut message = "deadlock: every thread waits for another one".to_owned();
         let mut place = None;
         for (thread, origin) in stacks {
             let lines = lines(&origin);
             place = place.or(lines.first().map(shown));
             let frames: Vec<String> = lines.iter().take(FRAMES_SHOWN).map(shown).collect();
             let frames = if frames.is_empty() { "a library".to_owned() } else { frames.join(", called from ") };
-            message += &format!("\n{} waits in {frames}", self.threads.name(thread));
+            self.waits.push(format!("{} waits in {frames}", self.threads.name(thread)));
         }
+        let message = format!("deadlock: every thread waits for another one\n{}", self.waits.join("\n"));
         self.fail(Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None });
     }
 }

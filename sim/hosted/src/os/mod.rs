@@ -9,6 +9,7 @@ mod files;
 mod ids;
 pub mod net;
 mod poll;
+mod steps;
 mod system;
 pub mod threads;
 mod time;
@@ -55,6 +56,8 @@ pub struct Os {
     pub refused: &'static [String],
     /// Set when the program ends, until the cell takes it.
     pub end: Option<End>,
+    /// Where each thread waits, once they have shown their stacks.
+    pub waits: Vec<String>,
     descriptors: Descriptors,
     /// Descriptions whose readiness may have grown, until they are announced.
     changed: Vec<Handle>,
@@ -64,6 +67,7 @@ pub struct Os {
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
     failure: failure::Evidence,
+    steps_begun: u64,
     idle_calls: u32,
     turn_calls: u32,
     backoff: Duration,
@@ -84,6 +88,7 @@ impl Os {
             threads: Threads::default(),
             refused: &[],
             end: None,
+            waits: Vec::new(),
             descriptors,
             changed: Vec::new(),
             timers: Vec::new(),
@@ -94,6 +99,7 @@ impl Os {
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
             failure: failure::Evidence::default(),
+            steps_begun: 0,
             idle_calls: 0,
             turn_calls: 0,
             backoff: FIRST_BACKOFF,
@@ -173,6 +179,9 @@ impl Os {
         if self.failure.is_deadlocked {
             return self.show_stack();
         }
+        if let Syscall::Step(operation) = *syscall {
+            return Next::Return(self.step_call(operation));
+        }
         let before = self.outside.now;
         if !call.has_waited {
             call.began = before;
@@ -242,16 +251,18 @@ impl Os {
                 self.outside.mark(mark.to_mark());
                 Ok(0)
             }
+            Syscall::Step(_) => unreachable!("`attempt` answers it"),
             Syscall::Mapped(result) => Ok(result?),
             Syscall::Other => self.other_call(call.number),
         }
     }
 }
 
-/// For the debugger. The variables of the program cannot be shown.
-impl std::fmt::Debug for Os {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl Os {
+    /// For the debugger and for reports. The variables of the program cannot be shown.
+    pub fn show(&self, waits: &[String], out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Os { threads, net, files, .. } = self;
-        f.debug_struct("Hosted").field("threads", threads).field("sockets", net).field("files", files).finish()
+        let mut shown = out.debug_struct("Hosted");
+        shown.field("threads", threads).field("waits", &waits).field("sockets", net).field("files", files).finish()
     }
 }

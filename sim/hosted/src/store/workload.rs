@@ -6,7 +6,7 @@ use super::oracle::Fact;
 use super::{Batch, Change, Store};
 use crate::guest::handle::random;
 use crate::outside::Random;
-use crate::{Result, choose, report};
+use crate::{Result, Step, choose, report, steps};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
@@ -36,18 +36,29 @@ pub fn run<S: Store>(config: Config) -> Result {
 
 fn work<S: Store>(config: &Config) -> Result {
     let mut store = open::<S>(config)?;
-    for _ in 0..config.steps {
+    for step in steps(config.steps) {
         std::thread::sleep(config.pause * choose(0..11) / 10);
         let done = match choose(0..16) {
             0 => {
+                step.describe("close the store, open it, and read all keys");
                 store.close()?;
                 store = open(config)?;
                 continue;
             }
-            1 => store.abandon(&Planned::draw(config).batch),
-            2 => store.maintain(),
-            3 => read_back(&mut store, config),
-            _ => commit(&mut store, config),
+            1 => {
+                let planned = Planned::draw(config);
+                step.describe(format_args!("roll back a batch: {}", planned.words()));
+                store.abandon(&planned.batch)
+            }
+            2 => {
+                step.describe("maintain the store");
+                store.maintain()
+            }
+            3 => {
+                step.describe("read all keys");
+                read_back(&mut store, config)
+            }
+            _ => commit(&mut store, config, &step),
         };
         if done.is_err() && (!config.persists || choose(0..4) == 0) {
             return done;
@@ -81,8 +92,11 @@ fn open<S: Store>(config: &Config) -> Result<S> {
     Ok(store)
 }
 
-fn commit(store: &mut impl Store, config: &Config) -> Result {
-    let Planned { number, puts, deletes, batch } = Planned::draw(config);
+fn commit(store: &mut impl Store, config: &Config, step: &Step) -> Result {
+    let planned = Planned::draw(config);
+    let kind = if planned.batch.is_durable { "durable" } else { "buffered" };
+    step.describe(format_args!("commit a {kind} batch: {}", planned.words()));
+    let Planned { number, puts, deletes, batch } = planned;
     report(Fact::Began { batch: number, puts, deletes });
     store.commit(&batch)?;
     report(Fact::Committed { batch: number, durable: batch.is_durable });
@@ -117,13 +131,26 @@ struct Planned {
 impl Planned {
     fn draw(config: &Config) -> Planned {
         let number = random();
-        let keys: BTreeSet<u64> = (0..=random() % config.batch_keys).map(|_| random() % config.keys).collect();
+        let below = |bound: u64| choose(0..bound as usize) as u64;
+        let keys: BTreeSet<u64> = (0..=below(config.batch_keys)).map(|_| below(config.keys)).collect();
         let (deletes, puts): (Vec<u64>, Vec<u64>) = keys.into_iter().partition(|_| choose(0..8) == 0);
         let len = || VALUE_BYTES_MIN.max(choose(0..config.value_bytes + 1) >> choose([0, 0, 3, 6]));
         let put = |key: &u64| Change { key: name(*key), value: Some(value(number, *key, len())) };
         let delete = |key: &u64| Change { key: name(*key), value: None };
         let changes = puts.iter().map(put).chain(deletes.iter().map(delete)).collect();
         Planned { number, puts, deletes, batch: Batch { changes, is_durable: choose(0..4) > 0 } }
+    }
+
+    fn words(&self) -> String {
+        let mut words = Vec::new();
+        for Change { key, value } in &self.batch.changes {
+            let key = String::from_utf8_lossy(key);
+            words.push(match value {
+                Some(value) => format!("put {} bytes in {key}", value.len()),
+                None => format!("delete {key}"),
+            });
+        }
+        words.join(", ")
     }
 }
 

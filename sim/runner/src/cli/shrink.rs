@@ -6,7 +6,7 @@ use clap::Args;
 use contract::Time;
 use scenario::units::counted;
 use scenario::{Exit, Scenario, parallel, units};
-use search::shrink::{self, Annotated, Options, Progress, Shrunk};
+use search::shrink::{self, Annotated, Options, Progress, Shrunk, StepCounts};
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -51,8 +51,8 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let result = shrink::until(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
-    let Annotated { shrunk, stall } = result.map_err(|refusal| {
+    let result = shrink::with_step_counts(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let (Annotated { shrunk, stall }, steps) = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)
     })?;
@@ -67,7 +67,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     if let Some(file) = &args.record {
         record::shrunk(session, file, &shrunk, args.out.as_deref())?;
     }
-    report(session, args, &scenario, &shrunk, started.elapsed());
+    report(session, args, &scenario, &shrunk, steps, started.elapsed());
     Ok(Exit::Passed)
 }
 
@@ -87,7 +87,7 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     let seconds = elapsed.as_secs_f64();
     // These steps are named for what they do, not for what they count.
     let unit = match dimension {
-        "elsewhere" | "times" | "turned" => "events",
+        "draws" | "elsewhere" | "times" | "turned" => "events",
         "redraw" => "requests",
         "script" => "drawn faults",
         "nodes" => "more clients",
@@ -97,23 +97,30 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     console.note(format!("{seconds:>7.1} s  {:>12}  {unit:<12} {before:>6} -> {after}", counted(runs, "run")));
 }
 
-fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, shrunk: &Shrunk, elapsed: Duration) {
+fn report(
+    session: &mut Session<'_, '_>,
+    args: &ShrinkArgs,
+    origin: &Scenario,
+    shrunk: &Shrunk,
+    steps: StepCounts,
+    elapsed: Duration,
+) {
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
         let Shrunk { seed, signature, oracle, before, after, runs, minimal, text, .. } = shrunk;
         return session.console.say(json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
-            "minimal": minimal, "file": file, "text": text,
+            "steps": steps, "minimal": minimal, "file": file, "text": text,
         }));
     }
     let console = &mut *session.console;
     let Some(file) = file else {
         // Only the scenario goes to standard output, so that it can be piped.
         console.say(shrunk.text.trim_end());
-        return console.note(summary(shrunk, elapsed).join("\n"));
+        return console.note(summary(shrunk, steps, elapsed).join("\n"));
     };
-    console.say_all(summary(shrunk, elapsed));
+    console.say_all(summary(shrunk, steps, elapsed));
     if shrunk.minimal {
         console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
@@ -124,8 +131,11 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Scenario, s
 }
 
 /// The signature, and the sizes before and after, one per line.
-fn summary(shrunk: &Shrunk, elapsed: Duration) -> Vec<String> {
+fn summary(shrunk: &Shrunk, steps: StepCounts, elapsed: Duration) -> Vec<String> {
     let mut lines = vec![shrunk.signature.clone(), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
+    if steps.before > 0 {
+        lines.push(format!("{:<14} {:>10} {:>10}", "steps", steps.before, steps.after));
+    }
     for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
         if before > 0 || after > 0 {
             lines.push(format!("{name:<14} {before:>10} {after:>10}"));

@@ -7,6 +7,7 @@
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
 //! | `swarm.tempo`, `swarm.limits`, `budget.after_bootstrap`, the least of `limits.requests` | the same |
 //! | `on_demand`, `ends_bootstrap`, the least number of nodes | such an entry of its own group |
+//! | `steps` | numbers after the groups' entries in `budget.damage`; see `steps.rs` |
 //!
 //! The text is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as JSON unless they are
 //! the defaults. It is never written to a file.

@@ -136,6 +136,7 @@ pub const TOP: &[Key] = keys! {
     seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
     seeds: Form::Seeds, "The seeds of `sweep` when none are given.";
     forks: Form::Text, "Where other seeds take over: MOMENT.SEED, the moment in nanoseconds, several joined by +.";
+    steps: Form::Tables(STEP), "The only operations that the workloads take, as `shrink` writes them.";
 };
 
 /// The keys of [`TOP`] that a file with `like` may have; everything else comes from the sound scenario.
@@ -249,6 +250,16 @@ pub const OPERATOR: &[Key] = keys! {
 pub const HOST: &[Key] = keys! {
     message_bytes: Form::Sizes, "The size of an encoded message between two nodes; each seed draws from a span.";
     mailbox: Form::Numbers(1, MANY), "Messages that wait for one process, or in the send queue of one link.";
+};
+
+/// An entry of `steps`.
+pub const STEP: &[Key] = keys! {
+    node: Form::Name(Vocabulary::Target), "The node that takes the step.";
+    process: Form::Integer(0, 4_095), "Which process of that node takes it, from 0.";
+    id: Form::Integer(0, 1_000_000_000), "Its number among the steps of that process; by default the next one.";
+    at: Form::Time, "It begins no earlier than this.";
+    // The released `Form` has no other list of numbers. This one may hold any.
+    draws: Form::Occurrences, "Its random draws, in order; a missing one is 0.";
 };
 
 /// `[budget]`

@@ -20,6 +20,7 @@ mod reader;
 pub(crate) mod sizes;
 #[doc(hidden)]
 pub mod slot;
+mod steps;
 mod value;
 pub mod write;
 

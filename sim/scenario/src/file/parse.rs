@@ -69,6 +69,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     read_damage(top, &mut scenario);
     scenario.faults = read_slots(top, &mut scenario);
     read_host(top, &mut scenario);
+    super::steps::read(top, &mut scenario);
     scenario
 }
 

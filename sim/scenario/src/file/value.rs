@@ -189,6 +189,18 @@ impl Value for BTreeSet<u32> {
     }
 }
 
+/// The draws of a step.
+impl Value for Vec<u64> {
+    fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        let bad = || Bad::Content(format!("`{}` must be a list of whole numbers from 0, such as [1, 0, 16]", key.name));
+        let items = value.as_array().ok_or_else(bad)?;
+        items.iter().map(|item| integer(item.get_ref()).and_then(Result::ok).ok_or_else(bad)).collect()
+    }
+    fn write(&self, _: &Key) -> String {
+        format!("{self:?}")
+    }
+}
+
 /// Identities of messages, in the form in which they are printed.
 impl Value for BTreeSet<u64> {
     fn read(_: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {

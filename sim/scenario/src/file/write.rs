@@ -6,7 +6,7 @@ use crate::file::keys::{self, Key};
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use crate::file::value::{Value, names, quoted};
-use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob};
+use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob, steps};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -27,6 +27,12 @@ type Row = (&'static str, Option<String>);
 
 /// Formats a scenario as the text of a file.
 pub fn write(scenario: &Scenario, comments: &Comments) -> String {
+    write_with_steps(scenario, comments, &[])
+}
+
+/// Like [`write()`], with a comment above each of the listed steps.
+#[doc(hidden)]
+pub fn write_with_steps(scenario: &Scenario, comments: &Comments, step_comments: &[Vec<String>]) -> String {
     let mut text = String::new();
     comment(&mut text, &comments.head);
     let (systems, workloads): (Vec<&Group>, Vec<&Group>) =
@@ -40,6 +46,7 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         ("nodes", counts(systems.iter().map(|group| (group.role.name, group.counts())))),
     ];
     table(&mut text, "", rows);
+    step_list(&mut text, scenario, step_comments);
     let is_length = |name: &str| ["requests", "safety", "liveness"].contains(&name);
     let mut limits = fields(scenario, keys::LIMITS, is_length);
     limits[0] = ("requests", Some(numbers(scenario.requests())));
@@ -56,15 +63,7 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
         table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
     }
     for group in workloads {
-        let count = (group.count != 1).then(|| group.count.to_string());
-        let on_demand = group.is_command().then(|| true.to_string());
-        let head = [
-            ("name", Some(quoted(group.role.name))),
-            ("count", count),
-            ("on_demand", on_demand),
-            ("ends_bootstrap", group.ends_bootstrap().then(|| true.to_string())),
-        ];
-        table(&mut text, "[[workload]]", head.into_iter().chain(knobs(group)));
+        table(&mut text, "[[workload]]", workload_rows(group).into_iter().chain(knobs(group)));
     }
     for (index, fault) in scenario.faults.iter().enumerate() {
         text.push('\n');
@@ -86,6 +85,28 @@ pub fn write(scenario: &Scenario, comments: &Comments) -> String {
     ];
     table(&mut text, "[expect]", rows);
     text
+}
+
+fn step_list(text: &mut String, scenario: &Scenario, comments: &[Vec<String>]) {
+    let Some(listed) = scenario.steps() else { return };
+    let names = scenario.node_names();
+    text.push_str("\nsteps = [\n");
+    for (index, step) in listed.iter().enumerate() {
+        let mut lines = String::new();
+        comment(&mut lines, comments.get(index).map_or(&[], Vec::as_slice));
+        lines += &format!("{},", steps::show(step, &names));
+        text.extend(lines.lines().map(|line| format!("    {line}\n")));
+    }
+    text.push_str("]\n");
+}
+
+fn workload_rows(group: &Group) -> [Row; 4] {
+    [
+        ("name", Some(quoted(group.role.name))),
+        ("count", (group.count != 1).then(|| group.count.to_string())),
+        ("on_demand", group.is_command().then(|| true.to_string())),
+        ("ends_bootstrap", group.ends_bootstrap().then(|| true.to_string())),
+    ]
 }
 
 fn budget_rows(scenario: &Scenario) -> Vec<Row> {

@@ -1,22 +1,42 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
-use super::Shrunk;
 use super::failure::STALL_FACTOR;
+use super::{Shrunk, StepCounts, steps};
 use contract::time::nanos;
-use kernel::Decision;
+use kernel::{Decision, FaultKind, Step, What, World};
 use scenario::Scenario;
 use scenario::file::procedure::Procedure;
-use scenario::file::write::Comments;
+use scenario::file::write::{Comments, write_with_steps};
 use scenario::run::Finished;
 use scenario::units::counted;
 
 /// Comments are wrapped at this width.
 const WIDTH: usize = 116;
 
-/// The comments of the file; `last` is the run of the shrunk scenario.
-pub fn comments(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>) -> Comments {
+/// What the comments say besides the result.
+pub struct Notes<'a> {
+    pub stall: Option<&'a str>,
+    pub steps: StepCounts,
+    /// The steps of the shrunk run.
+    pub taken: &'a [Step],
+}
+
+/// The file with its comments; `last` is the run of the shrunk scenario.
+pub fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> String {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
-    Comments { head: head(origin, shrunk, last, stall), faults }
+    let comments = Comments { head: head(origin, shrunk, last, notes), faults };
+    let listed = shrunk.scenario.steps().unwrap_or_default();
+    let steps: Vec<Vec<String>> = listed.iter().map(|listed| step(listed, notes.taken)).collect();
+    write_with_steps(&shrunk.scenario, &comments, &steps)
+}
+
+fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
+    match taken.iter().find(|it| steps::is_same(listed, it)) {
+        None => vec!["The run ends before it.".to_owned()],
+        Some(step) if step.words.is_empty() => Vec::new(),
+        Some(step) if step.words.chars().count() < WIDTH - 4 => vec![step.words.clone()],
+        Some(step) => vec![format!("{:.1$}...", step.words, WIDTH - 8)],
+    }
 }
 
 /// Says whether a stall outlasts the longer limit.
@@ -31,11 +51,14 @@ pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
     }
 }
 
-fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>) -> Vec<String> {
+fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
-    lines.extend(stall.into_iter().flat_map(wrapped));
+    lines.extend(notes.stall.into_iter().flat_map(wrapped));
     let mut sizes = Vec::new();
+    if notes.steps.before > 0 {
+        sizes.push(format!("steps {} -> {}", notes.steps.before, notes.steps.after));
+    }
     for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
         match before {
             0 => {}
@@ -46,8 +69,9 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, stall: Option<&str>
     lines.extend(wrapped(&format!("Shrunk from {}, seed {}: {}.", origin.path, shrunk.seed, sizes.join(", "))));
     let runs = counted(shrunk.runs, "run");
     lines.extend(wrapped(&if shrunk.minimal {
+        let work = if shrunk.scenario.steps().is_some() { "step" } else { "last request" };
         format!(
-            "Certified 1-minimal by {runs}: no single fault, occurrence, message, request, client or knob can go \
+            "Certified 1-minimal by {runs}: no single fault, occurrence, message, {work}, client or knob can go \
              without losing the failure, lengthening the run or leaving what the original scenario allows."
         )
     } else {
@@ -82,6 +106,7 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
                 format!("for {}", seconds(lasts))
             };
             let about = scenario.faults[slot as usize].variant().map_or(kind.about(), |variant| variant.about());
+            let at = kill_time(world, kind, decision).map_or(at, seconds);
             lines.extend(wrapped(&format!("At {at} on {node}, {end}: {about}.")));
         } else if scenario.faults[slot as usize].messages.is_some() {
             lines.push(format!("At {at} it affects message {:016x} from {node}.", decision.key));
@@ -92,6 +117,17 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
         fired => format!("It takes effect {fired} times."),
     });
     lines
+}
+
+/// When a crash or a power loss ended its first process. It may have waited for that process to do something.
+fn kill_time(world: &World, kind: FaultKind, decision: &Decision) -> Option<u64> {
+    if !matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss) {
+        return None;
+    }
+    let is_own =
+        |it: &kernel::Happening<'_>| it.at.0 == decision.at && it.fault.is_some_and(|it| it.0 == decision.slot);
+    let mut later = world.happenings().skip_while(|it| !is_own(it));
+    later.find(|it| it.what == What::Crash && it.node == Some(decision.node)).map(|it| it.at.0)
 }
 
 /// Nanoseconds as seconds, to the microsecond.

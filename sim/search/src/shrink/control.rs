@@ -4,6 +4,7 @@
 //! one request shows the bug today and never converges once it is fixed. The bug cannot be switched off to find that
 //! out, but the faults can. Where no run without faults passes, there is no evidence and the work stays.
 
+use super::dimension::STEPS;
 use contract::time::Duration;
 use scenario::engine::{End, Engine};
 use scenario::{Registry, Scenario, draw};
@@ -22,6 +23,10 @@ struct Work {
     safety: Duration,
 }
 
+fn requests(scenario: &Scenario) -> u64 {
+    scenario.limits.requests.max((STEPS.count)(scenario) as u64)
+}
+
 /// Runs the controls of one search, each once.
 pub struct Controls<'a> {
     registry: &'a Registry,
@@ -37,6 +42,9 @@ impl<'a> Controls<'a> {
     pub fn new(origin: &Scenario, start: &Scenario, registry: &'a Registry) -> Self {
         let mut fault_free = Scenario { faults: Vec::new(), forks: Vec::new(), ..start.clone() };
         fault_free.swarm.liveness = false;
+        // A control has as many requests as its candidate has steps.
+        fault_free.limits.requests = requests(start);
+        fault_free.set_steps(None);
         // The search moves to the very edge of what is accepted, so the edge needs a margin.
         fault_free.limits.liveness /= 2;
         let healed_from = if origin.swarm.liveness { origin.quiet() } else { start.limits.safety };
@@ -61,7 +69,7 @@ impl<'a> Controls<'a> {
     fn work(&self, scenario: &Scenario) -> Work {
         let is_hurried = scenario.limits.safety < self.healed_from;
         Work {
-            requests: scenario.limits.requests,
+            requests: requests(scenario),
             counts: scenario.groups.iter().map(|group| group.count).collect(),
             safety: if is_hurried { scenario.limits.safety } else { self.fault_free.limits.safety },
         }

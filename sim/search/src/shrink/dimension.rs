@@ -80,6 +80,17 @@ pub const SETTINGS: Dimension = list(
     },
 );
 
+/// Listed steps of the workloads.
+pub const STEPS: Dimension = list(
+    "steps",
+    |scenario| scenario.steps().map_or(0, |steps| steps.len()),
+    |scenario, gone| {
+        let Some(mut steps) = scenario.steps() else { return };
+        steps.drain(gone.clone());
+        scenario.set_steps(Some(&steps));
+    },
+);
+
 /// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
 pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 

@@ -6,7 +6,7 @@ use super::stall::Stall;
 use super::trial::{Failing, Injection};
 use contract::NodeId;
 use scenario::draw::{self, Drawn};
-use scenario::engine::{End, Phase};
+use scenario::engine::{Alarm, End, Phase};
 use scenario::run::{self, Finished, Keep};
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario};
@@ -35,6 +35,8 @@ pub struct Outcome {
     pub failing: Option<Failing>,
     /// The events that it took to find out.
     pub spent: u64,
+    /// Whether the alarm ended it.
+    pub is_late: bool,
 }
 
 /// A finished run, with details that its verdict lacks.
@@ -43,6 +45,7 @@ struct Observed {
     failing: Failing,
     /// The healed nodes, if the run is a stall.
     stalled: Option<BTreeSet<NodeId>>,
+    is_late: bool,
 }
 
 impl<'a> Failure<'a> {
@@ -54,7 +57,7 @@ impl<'a> Failure<'a> {
         verdict: &'a Verdict,
     ) -> Option<(Self, Failing)> {
         let drawn = drawn(start)?;
-        let Observed { finished, failing, stalled } = observe(start, registry, &drawn);
+        let Observed { finished, failing, stalled, .. } = observe(start, registry, &drawn, None);
         if finished.verdict.signature != verdict.signature {
             return None;
         }
@@ -63,7 +66,7 @@ impl<'a> Failure<'a> {
             // A copy runs only after the run itself has passed, which may take far more events.
             let mut alone = start.clone();
             alone.swarm.liveness = false;
-            events += observe(&alone, registry, &drawn).finished.verdict.events;
+            events += observe(&alone, registry, &drawn, None).finished.verdict.events;
         }
         let mut failure = Failure {
             envelope: Envelope(origin),
@@ -84,7 +87,7 @@ impl<'a> Failure<'a> {
     }
 
     /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
-    pub fn test(&self, candidate: &Scenario, events_max: u64) -> Outcome {
+    pub fn test(&self, candidate: &Scenario, events_max: u64, alarm: Alarm) -> Outcome {
         let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
             return Outcome::default();
         };
@@ -92,7 +95,7 @@ impl<'a> Failure<'a> {
         let runs_on = self.verdict.exit == Exit::NotConverged || candidate.swarm.liveness;
         let cut = if runs_on { self.events_max } else { with_slack(events_max).min(self.events_max) };
         drawn.settings.events_max = drawn.settings.events_max.min(cut);
-        let Observed { finished, failing, stalled } = observe(candidate, self.registry, &drawn);
+        let Observed { finished, failing, stalled, is_late } = observe(candidate, self.registry, &drawn, Some(alarm));
         let stalls_alike = |original: &Stall| {
             stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
         };
@@ -102,7 +105,7 @@ impl<'a> Failure<'a> {
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.stall.as_ref().is_none_or(stalls_alike)
             && self.controls.vouch_for(candidate);
-        Outcome { failing: is_same.then_some(failing), spent: finished.verdict.events }
+        Outcome { failing: is_same.then_some(failing), spent: finished.verdict.events, is_late }
     }
 
     /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
@@ -114,7 +117,7 @@ impl<'a> Failure<'a> {
     fn outlasts(&self, stalled: &Scenario) -> bool {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
-        drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn).finished.verdict.failed())
+        drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn, None).finished.verdict.failed())
     }
 }
 
@@ -127,16 +130,20 @@ fn drawn(scenario: &Scenario) -> Option<Drawn> {
     draw::draw(scenario, scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
 }
 
-fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Observed {
+fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Option<Alarm>) -> Observed {
     let mut engine = run::checked(scenario, registry, drawn);
     engine.explains = false;
+    engine.alarm = alarm;
+    engine.world_mut().record_steps();
     run::memoizing(drawn.seed, || engine.run_out());
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
+    let is_late = *engine.phase() == Phase::Over(End::Late);
     let world = engine.world();
     let failing = Failing {
         injections: world.decisions().iter().map(|it| Injection { decision: *it, lasts: world.lasting(it) }).collect(),
         events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),
         copied_at: engine.check.as_ref().map(|check| check.at),
+        steps: world.taken_steps().into(),
     };
-    Observed { finished: run::finished(scenario, drawn.seed, engine.run()), failing, stalled }
+    Observed { finished: run::finished(scenario, drawn.seed, engine.run()), failing, stalled, is_late }
 }

@@ -1,12 +1,13 @@
 //! Reduces a failing run to the smallest scenario that fails the same way.
 //!
-//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`until`],
+//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`with_step_counts`],
 //! then `Search::run`.
 //!
 //! | step | module | result |
 //! |---|---|---|
 //! | write out what the seed drew | `explicit` | removing one part no longer changes the draws of the others |
 //! | delta debugging | `search`, `dimension` | fewer faults, clients, requests and knobs |
+//! | list the steps | `steps` | each operation has its own draws and time, so that any one can be removed |
 //! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
 //! | tune | `knobs` | knob values that shorten the run |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
@@ -31,6 +32,7 @@ mod script;
 mod search;
 mod size;
 mod stall;
+mod steps;
 mod trial;
 
 pub use dimension::{DIMENSIONS, Dimension, Shape};
@@ -41,7 +43,6 @@ use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::Failure;
-use scenario::file::write::write;
 use scenario::run::{self, Keep};
 use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, draw};
@@ -52,7 +53,7 @@ use trial::Trials;
 /// Options of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Starts no run after this time; `None` for no limit.
+    /// Ends the search after this time; `None` for no limit.
     pub time: Option<Duration>,
     /// Worker threads. The result does not depend on them.
     pub jobs: usize,
@@ -130,6 +131,15 @@ pub struct Annotated {
     pub stall: Option<String>,
 }
 
+/// How many steps the workloads took; 0 if they take none from the simulator.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
+pub struct StepCounts {
+    pub before: u64,
+    pub after: u64,
+}
+
 /// Like [`shrink`], but ends with the smallest scenario so far when `stop` is set.
 #[doc(hidden)]
 pub fn until(
@@ -140,6 +150,19 @@ pub fn until(
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Annotated, Refusal> {
+    with_step_counts(stop, scenario, registry, seed, options, on_progress).map(|(result, _)| result)
+}
+
+/// Like [`until`], and also counts the steps.
+#[doc(hidden)]
+pub fn with_step_counts(
+    stop: &AtomicBool,
+    scenario: &Scenario,
+    registry: &Registry,
+    seed: u64,
+    options: &Options,
+    on_progress: &mut dyn FnMut(Progress),
+) -> Result<(Annotated, StepCounts), Refusal> {
     let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
@@ -148,7 +171,7 @@ pub fn until(
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
-    let before = Size::of(scenario, &drawn, &first);
+    let size = Size::of(scenario, &drawn, &first);
     let mut start = explicit(scenario, &drawn);
     // A smaller run need not reach all marks that the original file demands.
     start.expect.reached.clear();
@@ -163,8 +186,14 @@ pub fn until(
         ),
     })?;
     let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
-    let mut search = Search::new(Trials::new(failure, options, stop), start, failing, options.effort, on_progress);
+    // The idle tail of a stall costs a reader nothing.
+    let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
+    let steps_before = failing.steps.len() as u64;
+    let mut search =
+        Search::new(Trials::new(failure, failing.events, options, stop), start, failing, options.effort, on_progress);
     let minimal = search.run();
+    let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
+    let taken = search.failing.steps;
     let found = Shrunk {
         scenario: search.current,
         text: String::new(),
@@ -172,11 +201,12 @@ pub fn until(
         oracle: first.verdict.oracle.clone(),
         seed,
         before,
-        after: before,
+        after: Size { events: search.failing.events, ..before },
         runs: search.trials.runs,
         minimal,
     };
-    Ok(Annotated { shrunk: finish(scenario, registry, found, stall.as_deref())?, stall })
+    let notes = comment::Notes { stall: stall.as_deref(), steps, taken: &taken };
+    Ok((Annotated { shrunk: finish(scenario, registry, found, &notes)?, stall }, steps))
 }
 
 /// The size of a run and its verdict. Fails only if the plan cannot be built.
@@ -187,7 +217,12 @@ pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(S
 }
 
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
-fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Option<&str>) -> Result<Shrunk, Refusal> {
+fn finish(
+    origin: &Scenario,
+    registry: &Registry,
+    mut shrunk: Shrunk,
+    notes: &comment::Notes<'_>,
+) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not reproduce the failure: {why}");
         Refusal { exit: Exit::NotDeterministic, why }
@@ -195,10 +230,12 @@ fn finish(origin: &Scenario, registry: &Registry, mut shrunk: Shrunk, stall: Opt
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
     shrunk.scenario.expect.reached = reached::choose(origin, &shrunk.scenario, registry, seed);
-    let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
+    // The comments say when each crash came, so they need the events.
+    let drawn = draw::draw(&shrunk.scenario, seed, Keep::ALL.trace, false).map_err(unbuilt)?;
     let mut last = run::run_with_details(&shrunk.scenario, registry, &drawn);
-    shrunk.after = Size::of(&shrunk.scenario, &drawn, &last);
-    shrunk.text = write(&shrunk.scenario, &comment::comments(origin, &shrunk, &last, stall));
+    let size = Size::of(&shrunk.scenario, &drawn, &last);
+    shrunk.after = Size { events: if notes.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
+    shrunk.text = comment::text(origin, &shrunk, &last, notes);
     let read = Scenario::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
     let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;

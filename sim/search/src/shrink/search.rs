@@ -3,15 +3,11 @@
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script};
+use super::{Progress, knobs, redraw, restart, script, steps};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
 use scenario::file::{FaultAsk, Scenario};
-
-/// Dimensions searched first: they make all later runs cheaper.
-const COARSE: [Dimension; 5] =
-    [dimension::FAULTS, dimension::SETTINGS, dimension::NODES, dimension::REQUESTS, dimension::SAFETY_PHASE];
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +67,8 @@ pub struct Search<'a> {
     /// run.
     pub(super) tuned: bool,
     effort: u32,
+    /// The least time between two steps of a process in the original run, in nanoseconds.
+    least_gap: u64,
     on_progress: &'a mut dyn FnMut(Progress),
 }
 
@@ -83,7 +81,8 @@ impl<'a> Search<'a> {
         effort: u32,
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Search<'a> {
-        Search { trials, current, failing, schedules: 0, seeds: 0, tuned: false, effort, on_progress }
+        let least_gap = steps::least_gap(&failing.steps);
+        Search { trials, current, failing, schedules: 0, seeds: 0, tuned: false, effort, least_gap, on_progress }
     }
 
     /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
@@ -108,8 +107,7 @@ impl<'a> Search<'a> {
                 }
                 let minimal = self.minimise();
                 fruitless += 1;
-                if (minimal || !best.minimal) && self.cost() < best.cost && self.trials.failure.confirms(&self.current)
-                {
+                if self.cost() < best.cost && self.trials.failure.confirms(&self.current) {
                     best = self.snapshot(minimal);
                     fruitless = 0;
                 }
@@ -124,9 +122,7 @@ impl<'a> Search<'a> {
         // Faults that came after the failure must not take over when its own are removed.
         self.restrict(|fault| !fault.scripted, |_| false);
         self.drop_liveness_checks();
-        for dimension in &COARSE {
-            self.reduce(dimension);
-        }
+        self.reduce_coarsely();
         let minimal = self.minimise();
         if self.trials.confirms_each || self.trials.failure.confirms(&self.current) {
             return self.snapshot(minimal);
@@ -135,6 +131,14 @@ impl<'a> Search<'a> {
         self.trials.confirms_each = true;
         self.resume(start);
         self.first_result(start)
+    }
+
+    /// Reduces what makes all later runs cheaper.
+    fn reduce_coarsely(&mut self) {
+        for dimension in [dimension::FAULTS, dimension::SETTINGS, dimension::NODES, dimension::REQUESTS] {
+            self.reduce(&dimension);
+        }
+        self.reduce(&dimension::SAFETY_PHASE);
     }
 
     /// Switches the healed copies off, if the failure does not need nodes that stay broken. The run itself is then
@@ -175,9 +179,7 @@ impl<'a> Search<'a> {
             return self.reported_step("elsewhere", events, |search| restart::restart(search, start));
         }
         if route == Route::CoarseRedrawn {
-            for dimension in &COARSE {
-                self.reduce(dimension);
-            }
+            self.reduce_coarsely();
         }
         self.reported_step("redraw", |search| search.current.limits.requests as usize, redraw::redraw)
     }
@@ -186,7 +188,7 @@ impl<'a> Search<'a> {
     fn cost(&self) -> u64 {
         let counts = |it: &&Injection| !it.decision.message || meets_messages(self.current.faults[it.slot()].kind);
         let injections = self.failing.injections.iter().filter(counts);
-        let items = [dimension::NODES, dimension::REQUESTS, dimension::KNOBS, dimension::TIMING];
+        let items = [dimension::STEPS, dimension::NODES, dimension::REQUESTS, dimension::KNOBS, dimension::TIMING];
         let items: usize = items.iter().map(|dimension| (dimension.count)(&self.current)).sum();
         (injections.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
     }
@@ -195,15 +197,21 @@ impl<'a> Search<'a> {
     ///
     /// Each step may make further parts removable, so delta debugging follows each.
     fn minimise(&mut self) -> bool {
+        steps::list(self);
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
         self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
         self.reduce_all();
         // Scripting costs runs for each occurrence, so it waits until few are left.
         self.reported_step("script", unscripted, script::script);
+        // The run has changed, so a list that did not repeat it before may do so now.
+        steps::list(self);
         self.reduce_all();
         self.reported_step("times", events, script::simplify);
         self.reduce_all();
+        if self.reported_step("draws", events, |search| steps::simplify(search, search.least_gap)) {
+            self.reduce_all();
+        }
         while self.reported_step("turned", events, knobs::tune) && !self.trials.is_stopped {
             self.reported_step("times", events, script::simplify);
             self.reduce_all();
@@ -216,7 +224,7 @@ impl<'a> Search<'a> {
         let mut progressed = true;
         while progressed && !self.trials.is_stopped {
             progressed = false;
-            for dimension in DIMENSIONS.iter().chain([&dimension::SETTINGS]) {
+            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain([&dimension::SETTINGS]) {
                 progressed |= self.reduce(dimension);
             }
         }

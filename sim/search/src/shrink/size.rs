@@ -24,7 +24,7 @@ pub struct Size {
     pub nodes: u64,
     /// Knobs that are not at their default.
     pub knobs: u64,
-    /// Events.
+    /// Events. In the result of a search, a stall counts only until it is healed.
     pub events: u64,
     /// Virtual time in nanoseconds; written to JSON in seconds.
     #[serde(serialize_with = "seconds::serialize")]
@@ -44,7 +44,7 @@ impl Size {
             faults: drawn.settings.faults.iter().filter(|spec| spec.limit > 0).count() as u64,
             occurrences: decisions.iter().filter(|decision| !decision.message).count() as u64,
             messages: decisions.iter().filter(|it| it.message && meets_messages(kind(it.slot))).count() as u64,
-            requests: scenario.limits.requests,
+            requests: scenario.limits.requests.max((super::dimension::STEPS.count)(scenario) as u64),
             operations: coverage.get(contract::history::INVOKE).copied().unwrap_or(0),
             nodes: scenario.groups.iter().map(|group| group.count as u64).sum(),
             knobs: off_default.sum(),

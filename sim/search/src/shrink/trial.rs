@@ -10,10 +10,12 @@ use super::Options;
 use super::failure::{Failure, Outcome};
 use contract::Time;
 use contract::time::Duration;
-use kernel::Decision;
+use kernel::{Decision, Step};
+use scenario::engine::Alarm;
 use scenario::file::write::{Comments, write};
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
@@ -26,6 +28,8 @@ pub struct Trials<'a> {
     jobs: usize,
     deadline: Option<Instant>,
     stop: &'a AtomicBool,
+    /// The length of the original run. No candidate may be longer.
+    events_max: u64,
     /// Candidates that do not fail, by the hash of their text.
     passed: BTreeSet<u64>,
     /// Runs so far, not counting those that only another thread had started.
@@ -44,6 +48,8 @@ pub struct Failing {
     pub events: u64,
     /// The time of the liveness check, if the failure is in a healed copy of the run.
     pub copied_at: Option<Time>,
+    /// The steps that the workloads took.
+    pub steps: Arc<[Step]>,
 }
 
 /// An occurrence of a fault, or its effect on one message.
@@ -87,8 +93,9 @@ enum Attempt {
 
 impl<'a> Trials<'a> {
     /// Tries candidates for `failure`, until the time is up or `stop` is set.
-    pub fn new(failure: Failure<'a>, options: &Options, stop: &'a AtomicBool) -> Self {
+    pub fn new(failure: Failure<'a>, events_max: u64, options: &Options, stop: &'a AtomicBool) -> Self {
         Trials {
+            events_max,
             failure,
             confirms_each: false,
             stop,
@@ -172,7 +179,13 @@ impl<'a> Trials<'a> {
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
             return Attempt::Skipped;
         }
-        let Outcome { failing, spent: events } = self.failure.test(&candidate, events_max);
+        let deadline = self.deadline;
+        let alarm: Alarm = Arc::new(move || deadline.is_some_and(|deadline| Instant::now() >= deadline));
+        let Outcome { failing, spent: events, is_late } =
+            self.failure.test(&candidate, events_max.min(self.events_max), alarm);
+        if is_late {
+            return Attempt::Stopped;
+        }
         match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {
             Some(failing) => Attempt::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
             None => Attempt::Passed { hash, events },

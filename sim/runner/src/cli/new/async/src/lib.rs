@@ -37,8 +37,11 @@ config! {
 }
 
 async fn customer(config: CustomerConfig) {
-    for nth in 0..config.orders {
-        let order = config.index * 1_000_000 + nth;
+    // The simulator hands the steps out, so that `shrink` can remove any one.
+    let mut steps = hosted::steps(config.orders);
+    while let Some(step) = steps.next_async().await {
+        let order = config.index * 1_000_000 + step.id;
+        step.describe(format_args!("place order {order}"));
         // A role's name is also a host name.
         service::client::place("shop:8080", order).await;
         tokio::time::sleep(config.pause).await;

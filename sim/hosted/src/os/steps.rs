@@ -1,0 +1,40 @@
+//! Answers the calls of [`steps`](crate::steps). They take no time and let no other thread run, so they change no schedule.
+
+use super::Os;
+use crate::abi::syscall::StepCall;
+use contract::step::NextStep;
+use contract::time::nanos;
+
+/// The result of [`StepCall::Next`] if no step is left.
+const NONE_LEFT: u64 = u64::MAX;
+
+impl Os {
+    #[cold]
+    pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> isize {
+        let result = match operation {
+            StepCall::Next { has_more } => self.outside.ask_steps(|steps| {
+                let Some(steps) = steps else { return if has_more { 0 } else { NONE_LEFT } };
+                steps.end();
+                match steps.next_step() {
+                    NextStep::Any if has_more => 0,
+                    NextStep::Listed { wait, .. } => wait.map_or(0, nanos).min(isize::MAX as u64),
+                    _ => NONE_LEFT,
+                }
+            }),
+            StepCall::Begin => {
+                // A real host keeps no steps, so there the ids begin again after a crash.
+                let own = self.steps_begun;
+                self.steps_begun += 1;
+                self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
+            }
+            StepCall::Draw { drawn, bound } => {
+                self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
+            }
+            StepCall::Describe { words, id } => {
+                self.outside.describe_step(id, &words.to_string_lossy().unwrap_or_default());
+                0
+            }
+        };
+        result as isize
+    }
+}

@@ -1,0 +1,150 @@
+//! Turns the operations of a run into a list of steps, and simplifies those that remain.
+//!
+//! A listed step keeps its draws and its time. So removing one changes no other, and a scripted fault still meets the same
+//! step at the same point.
+
+use super::dimension::STEPS;
+use super::search::Search;
+use contract::Time;
+use contract::time::{Duration, nanos};
+use kernel::{Span, Step};
+use scenario::Scenario;
+
+/// A run with more steps is first shortened by `limits.requests`, because each candidate holds a copy of the list.
+const LISTED_MAX: usize = 2_000;
+/// Draws and times are simplified only if at most so many steps remain. Each costs several runs.
+const SIMPLIFIED_MAX: usize = 24;
+const MILLISECOND: u64 = 1_000_000;
+
+/// Lists the steps of the failing run, if it has any and the list gives the same failure.
+pub fn list(search: &mut Search<'_>) {
+    let taken = &search.failing.steps;
+    if search.current.steps().is_some() || taken.is_empty() || taken.len() > LISTED_MAX {
+        return;
+    }
+    let listed = with_steps(&search.current, taken);
+    search.adopt_first(u64::MAX, [listed]);
+}
+
+/// Closes the gaps that removed steps have left, and lowers the draws. Returns whether anything changed.
+pub fn simplify(search: &mut Search<'_>, least_gap: u64) -> bool {
+    if !(1..=SIMPLIFIED_MAX).contains(&(STEPS.count)(&search.current)) {
+        return false;
+    }
+    let mut changed = edit(search, renumber);
+    let mut index = 0;
+    while index < (STEPS.count)(&search.current) {
+        changed |= close_gap(search, index, least_gap);
+        changed |= lower_draws(search, index);
+        index += 1;
+    }
+    let taken = search.failing.steps.clone();
+    edit(search, |steps| drop_unused_draws(steps, &taken));
+    changed |= edit(search, |steps| round_times(steps));
+    changed
+}
+
+/// The least time between two steps of one process. A workload is never made faster than that.
+pub fn least_gap(taken: &[Step]) -> u64 {
+    let mut least = None;
+    for (index, step) in taken.iter().enumerate().take(LISTED_MAX) {
+        if let Some(before) = taken[..index].iter().rfind(|it| is_same_process(it, step)) {
+            let gap = time(step).saturating_sub(time(before));
+            least = Some(least.map_or(gap, |least: u64| least.min(gap)));
+        }
+    }
+    least.unwrap_or(u64::MAX)
+}
+
+/// Whether a listed step is this one of a run.
+pub fn is_same(listed: &Step, taken: &Step) -> bool {
+    is_same_process(listed, taken) && listed.id == taken.id
+}
+
+fn is_same_process(one: &Step, other: &Step) -> bool {
+    one.node == other.node && one.process == other.process
+}
+
+fn time(step: &Step) -> u64 {
+    step.at.map_or(0, |at| at.0)
+}
+
+fn with_steps(base: &Scenario, steps: &[Step]) -> Scenario {
+    let mut scenario = base.clone();
+    scenario.set_steps(Some(steps));
+    scenario
+}
+
+/// Adopts a change of the list, if the failure remains and its run gets no longer.
+fn edit(search: &mut Search<'_>, change: impl FnOnce(&mut [Step])) -> bool {
+    let Some(before) = search.current.steps() else { return false };
+    let mut steps = before.clone();
+    change(&mut steps);
+    steps != before && search.adopt_first(search.failing.events, [with_steps(&search.current, &steps)])
+}
+
+fn renumber(steps: &mut [Step]) {
+    for index in 0..steps.len() {
+        steps[index].id = steps[..index].iter().filter(|it| is_same_process(it, &steps[index])).count() as u64;
+    }
+}
+
+fn round_times(steps: &mut [Step]) {
+    for at in steps.iter_mut().filter_map(|step| step.at.as_mut()) {
+        at.0 -= at.0 % MILLISECOND;
+    }
+}
+
+fn drop_unused_draws(steps: &mut [Step], taken: &[Step]) {
+    for step in steps {
+        let used = taken.iter().find(|it| is_same(step, it)).map_or(0, |it| it.draws.len());
+        step.draws.truncate(used);
+        while step.draws.pop_if(|draw| *draw == 0).is_some() {}
+    }
+}
+
+/// Moves a step closer to the one before it, together with all later steps and scripted faults.
+fn close_gap(search: &mut Search<'_>, index: usize, least_gap: u64) -> bool {
+    let Some(steps) = search.current.steps().filter(|steps| steps[index].at.is_some()) else { return false };
+    let from = index.checked_sub(1).map_or(0, |before| time(&steps[before]));
+    let gap = time(&steps[index]).saturating_sub(from);
+    let base = search.current.clone();
+    let gaps = [64, 8, 2].map(|part| (gap / part).max(least_gap));
+    let savings = gaps.map(|shorter| gap.saturating_sub(shorter) / MILLISECOND * MILLISECOND);
+    let candidates = savings.into_iter().filter(|saving| *saving > 0).map(move |saving| {
+        let mut steps = steps.clone();
+        for at in steps[index..].iter_mut().filter_map(|step| step.at.as_mut()) {
+            *at = Time(at.0.saturating_sub(saving));
+        }
+        let mut scenario = with_steps(&base, &steps);
+        for every in scenario.faults.iter_mut().filter(|it| it.scripted).filter_map(|it| it.every.as_mut()) {
+            if nanos(every.least) > from + saving {
+                *every = Span::exactly(every.least - Duration::from_nanos(saving));
+            }
+        }
+        scenario
+    });
+    // Idle time that has no events costs a reader nothing.
+    search.adopt_first(search.failing.events.saturating_sub(1), candidates)
+}
+
+/// Lowers each draw of a step as Hypothesis does: to zero, or else by halves.
+fn lower_draws(search: &mut Search<'_>, index: usize) -> bool {
+    let draws = |search: &Search<'_>| search.current.steps().and_then(|it| Some(it.get(index)?.draws.clone()));
+    if draws(search).is_some_and(|draws| !draws.is_empty()) && edit(search, |steps| steps[index].draws.clear()) {
+        return true;
+    }
+    let mut changed = false;
+    let mut nth = 0;
+    while let Some(draw) = draws(search).and_then(|draws| draws.get(nth).copied()) {
+        let mut lower = [0, draw / 16, draw / 2].into_iter().filter(|lower| *lower < draw);
+        if lower.any(|lower| edit(search, |steps| steps[index].draws[nth] = lower)) {
+            changed = true;
+        } else if search.trials.is_stopped {
+            break;
+        } else {
+            nth += 1;
+        }
+    }
+    changed
+}
