@@ -11,6 +11,7 @@
 //! | write an actor | [`Service`](actor::Service) | [`actor`] |
 //! | keep its state | [`Log`](storage::Log) | [`storage`] |
 //! | check its guarantees | [`Oracle`](oracle::Oracle) | [`oracle`] |
+//! | use a ready-made oracle | its facts, such as [`durability::Fact`](general::durability::Fact) | [`general`] |
 //! | put it under load | [`Client`](workload::Client) | [`workload`] |
 //! | sweep a scenario in `cargo test` | [`Test`](testing::Test) | [`testing`] |
 //! | get the simulator's commands | [`main`] | |
@@ -68,6 +69,33 @@ pub fn main(registry: &testing::Registry) -> ExitCode {
     #[cfg(not(feature = "real"))]
     let real = None;
     runner::main(registry, real, std::env::args_os())
+}
+
+/// The facts that the general oracles check. An actor emits them, and a scenario names the oracle.
+///
+/// ```
+/// use stormproof::actor::{Ctx, Service};
+/// use stormproof::general::durability::Fact;
+///
+/// /// Call this once the entry is durable, and before the reply.
+/// fn acknowledge<S: Service>(index: u64, amount: u64, ctx: &mut Ctx<'_, S>) {
+///     ctx.emit(Fact::Acked { log: "ledger".into(), index, digest: amount.into() });
+/// }
+///
+/// /// Call this in `boot`, with all entries that were recovered.
+/// fn recovered<S: Service>(amounts: &[u64], ctx: &mut Ctx<'_, S>) {
+///     let digests = amounts.iter().map(|amount| (*amount).into()).collect();
+///     ctx.emit(Fact::Read { log: "ledger".into(), from: 1, until: None, since: None, digests });
+/// }
+/// ```
+pub mod general {
+    #[doc(inline)]
+    pub use contract::history;
+    #[doc(inline)]
+    pub use oracles::{
+        agreement, bounded_growth, causal, cycles, durability, fold, leadership, linearizability, mutual_exclusion,
+        prefix, sessions,
+    };
 }
 
 /// Tests in the simulator: [`Test`](testing::Test) sweeps a scenario, and [`Stepper`](testing::Stepper) runs one interleaving.

@@ -15,7 +15,9 @@ use std::ops::Range;
 component::facts! {
     /// Facts about a log.
     pub enum Fact {
-        /// The entry is about to be acknowledged by whoever promises to keep it.
+        /// The entry is about to be acknowledged by whoever promises to keep it. It may be stated again, for example for
+        /// a repeated request, but only with the same digest and not below a `Trimmed`. After a restart, state a `Read` of
+        /// what was recovered instead.
         Acked { log: String, index: u64, digest: Value } = "log.acked",
         /// A reader asked for all entries from `from` on, or up to but not including `until`, and got these
         /// without gaps. `since` is when the read began: only entries acknowledged before that must be there.
