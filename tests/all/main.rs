@@ -7,6 +7,7 @@ mod operator;
 mod oracles;
 mod shrinking;
 mod stepper;
+mod story;
 mod tempo;
 mod tidy;
 

@@ -22,6 +22,8 @@ OUT = TARGET / "outside" / "bench"
 NEW_INTERFACE = {"chitchat": (0, 11), "redb": (5,), "tarpc": (0, 30)}
 # The exit codes of a run that violates an invariant, does not converge or panics.
 FAILURES = (1, 3, 4)
+# A fixed version may never meet the fault of a shrunk file.
+VACUOUS = 6
 
 Json = dict[str, Any]
 
@@ -51,7 +53,8 @@ class Program:
         environment = os.environ | {"STORMPROOF_SUSPECT": self.crate}
         before = processor_seconds()
         done = subprocess.run(command, cwd=HERE, env=environment, capture_output=True, text=True)
-        if done.returncode not in (0, *FAILURES):
+        is_single_run = arguments[0] == "run"
+        if done.returncode not in (0, *FAILURES) and not (is_single_run and done.returncode == VACUOUS):
             sys.exit(f"{' '.join(map(str, command))} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         return Output([json.loads(line) for line in done.stdout.splitlines()], processor_seconds() - before)
 

@@ -1,6 +1,7 @@
 """`make outside-bugs`: looks for each bug of bugs.toml in both of its versions, and prints the book's table.
 
-It fails if a bug is not found although no reason is given, or if a good version fails in any way.
+It fails if a bug is not found although no reason is given, or if a good version fails in any way. A shrunk file must
+fail on the bad version and pass on the good one.
 """
 
 import argparse
@@ -15,10 +16,8 @@ from pathlib import Path
 from programs import HERE, OUT, Json, Program, build, seeds_of
 
 SHRINK_TIME = "5s"
-# As in the measurement of mutants.
-NEAR_LINES = 5
-FOUND = """| bug | bad | good | seeds to failure | seconds | good passes | events | shrunk | line named | aimed |
-|---|---|---|--:|--:|--:|--:|--:|---|---|"""
+FOUND = """| bug | bad | good | seeds to failure | seconds | good passes | steps | shrunk | events | shrunk | file shown | aimed |
+|---|---|---|--:|--:|--:|--:|--:|--:|--:|---|---|"""
 MISSED = """| missed | bad | good | seeds | reason |
 |---|---|---|--:|---|"""
 
@@ -60,18 +59,16 @@ def failures_of(program: Program, scenario: str) -> list[Json]:
     return list(program.sweep(scenario, seeds_of(scenario)).lines[-1]["scenarios"][0]["failures"])
 
 
-def line_named(program: Program, shrunk: Path, fix: Json | None) -> str:
-    explained = program.run("explain", shrunk).lines[-1]
-    shrunk.with_suffix(".json").write_text(json.dumps(explained))
-    if not explained["places"]:
-        return "no"
+def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:
+    """Whether a step on the screen has a line of the file that the fix changed."""
     assert fix, "a bug that is found needs its `fix` in bugs.toml"
-    near = range(fix["lines"][0] - NEAR_LINES, fix["lines"][1] + NEAR_LINES + 1)
-    is_named = any(it["file"].endswith(fix["file"]) and it["line"] in near for it in explained["places"])
-    return "yes" if is_named else "another"
+    story = program.run("explain", shrunk).lines[-1]["story"]
+    shrunk.with_suffix(".json").write_text(json.dumps(story))
+    places = [step["place"] for step in story["steps"] if step["place"] and step["rank"] <= story["shown"]]
+    return any(place["file"].endswith(fix["file"]) for place in places)
 
 
-def measure(bug: Bug, scenario: str, seed: int) -> str:
+def measure(bug: Bug, scenario: str, seed: int, problems: list[str]) -> str:
     """The row of a bug that this seed shows first."""
     bad, seeds = build(bug.crate, bug.bad), seeds_of(scenario)
     tried = seeds[: seeds.index(seed) + 1]
@@ -79,9 +76,14 @@ def measure(bug: Bug, scenario: str, seed: int) -> str:
     file = OUT / f"{bug.crate}-{bug.link.rsplit('/', 1)[1]}.toml"
     options = ["--seed", str(seed), "--time", SHRINK_TIME, "--jobs", "1"]
     shrunk = bad.run("shrink", scenario, *options, "--out", file).lines[-1]
+    if bad.run("run", file).lines[-1]["signature"] != shrunk["signature"]:
+        problems.append(f"{file} does not fail on {bug.bad}")
+    if signature := build(bug.crate, bug.good).run("run", file).lines[-1]["signature"]:
+        problems.append(f"{file} fails on {bug.good}: {signature}")
+    steps = f"{shrunk['steps']['before']:,} | {shrunk['steps']['after']:,}"
     events = f"{shrunk['before']['events']:,} | {shrunk['after']['events']:,}"
-    named = line_named(bad, file, bug.fix)
-    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", events, named, bug.aimed)
+    is_shown = shows_fixed_file(bad, file, bug.fix)
+    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", steps, events, "yes" if is_shown else "no", bug.aimed)
 
 
 def main() -> None:
@@ -92,7 +94,8 @@ def main() -> None:
     crates = parser.parse_args().crates or known
     if unknown := set(crates) - set(known):
         parser.error(f"bugs.toml has no bug of {', '.join(unknown)}; choose from {', '.join(known)}")
-    missed, problems = [], []
+    missed: list[str] = []
+    problems: list[str] = []
     print(FOUND, flush=True)
     for bug in (bug for bug in bugs if bug.crate in crates):
         if bug.scenario is None:
@@ -105,7 +108,7 @@ def main() -> None:
             missed.append(bug.row(len(seeds_of(bug.scenario)), "both versions fail"))
             problems.append(f"{bug.crate} {bug.good} fails {bug.scenario}: {failures}")
         else:
-            print(measure(bug, bug.scenario, seed), flush=True)
+            print(measure(bug, bug.scenario, seed, problems), flush=True)
     print("", MISSED, *missed, sep="\n")
     if problems:
         sys.exit("\n".join(problems))

@@ -62,7 +62,7 @@ use_the_program() (
     expect 0 'replay: ' stormproof sweep "$bug"
     expect 0 minimal.toml stormproof shrink "$bug" --seed 3 --effort 0 --out minimal.toml
     expect 1 report.html stormproof explain minimal.toml --out report.html
-    expect 1 ' decides, at ' stormproof explain minimal.toml --text
+    expect 1 ' decides, at ' stormproof explain minimal.toml --text --guess
     grep 'No place in the code was found' "$work/said"
     # It checks the cluster file, and starts no node.
     expect 0 certs stormproof certs deploy/secure.toml

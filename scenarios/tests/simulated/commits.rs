@@ -1,4 +1,4 @@
-//! `bisect` and `prove`, with real git and Cargo. The program at each commit only prints the result of a sweep, so that
+//! `bisect`, `prove` and `explain --since`, with real git and Cargo. The program at each commit only prints the result of a sweep, so that
 //! it builds in a moment.
 
 #![cfg(feature = "planted")]
@@ -81,6 +81,26 @@ fn bisect_builds_little_and_blames_only_what_it_has_seen() {
     let suspects =
         ["One of 3", "broken: does not build (error[E0425]", "other: fails in another way (slow)", "again: fails"];
     project.check("bisect red.toml", 6, &suspects);
+}
+
+#[test]
+fn since_builds_the_old_commit_and_shows_where_it_differs() {
+    let project = Project::new("since");
+    let failing = include_str!("../../negative/p01_teardown_unlink.toml");
+    project.commit("red.toml", failing, "failing scenario");
+    project.commit("src/main.rs", "fn main() { typo }", "broken");
+    let answer = r#"{"divergence": {"event": 9, "failing": "a: 1 -> 3", "other": "a: 1 -> 2"}}"#;
+    let has_transcript = "assert!(std::fs::metadata(std::env::args().last().unwrap()).unwrap().len() > 1000)";
+    project.commit("src/main.rs", &format!("fn main() {{ {has_transcript}; println!(\"{{}}\", {answer:?}) }}"), "good");
+    let shown = ["Event 9 is the first that differs from HEAD:\n  then: a: 1 -> 2\n  now:  a: 1 -> 3", "\n      9  "];
+    project.check("explain red.toml --seed 3 --since HEAD", 1, &shown);
+    project.check("explain red.toml --seed 3 --since HEAD --json", 1, &["\"commit\":\"HEAD\""]);
+    project.check(
+        "explain red.toml --seed 3 --since HEAD~1",
+        1,
+        &["the run was not repeated at HEAD~1: error", " steps "],
+    );
+    project.check("explain red.toml --seed 3 --since nowhere", 2, &["`nowhere` is not a commit"]);
 }
 
 #[test]

@@ -175,7 +175,8 @@ fn what_once_failed_passes() {
 
 #[test]
 fn an_explanation_names_the_condition_that_lets_the_run_pass_the_other_way() {
-    let text = check(&["explain", "scenarios/negative/p01_teardown_unlink.toml", "--seed", "1", "--text"], 1);
+    let text =
+        check(&["explain", "scenarios/negative/p01_teardown_unlink.toml", "--seed", "1", "--text", "--guess"], 1);
     if let Some(why) = text.lines().find(|line| line.contains("traced line by line: this machine")) {
         return skip::because(why);
     }

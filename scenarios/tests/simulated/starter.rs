@@ -72,13 +72,8 @@ fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     };
     let said = run(None);
     assert!(said.contains("small/S1: the sum is large (20 of 20 runs)"), "{said}");
-    assert!(said.contains("changed the state of counter-0/main:") && said.contains("  sum: "), "{said}");
-    if let Some(why) = said.lines().find(|line| line.contains("traced line by line: this machine")) {
-        skip::because(why);
-    } else {
-        // The counter is sound, and the oracle is no suspect.
-        assert!(said.contains("No place in the code was found.") && !said.contains("could not be traced"), "{said}");
-    }
+    assert!(said.contains("counter-0 hears from ") && said.contains("~ sum: "), "{said}");
+    assert!(!said.contains("place in the code") && !said.contains("look first at"), "no guess by default: {said}");
     let again = said.lines().find_map(|line| line.strip_prefix("once more: STORMPROOF_SCENARIO=")).unwrap();
     let (file, command) = again.split_once(' ').unwrap();
     assert!(command.ends_with(&format!(" {test} -- --exact")), "{command}");

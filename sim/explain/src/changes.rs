@@ -64,7 +64,7 @@ struct Open {
 
 /// The trimmed lines of a state, without the table of open requests that the framework prints after each service. Its
 /// fields would be taken for the service's own.
-fn own_lines(state: &str) -> Vec<&str> {
+pub(crate) fn own_lines(state: &str) -> Vec<&str> {
     let mut own = Vec::<&str>::new();
     let mut lines = state.lines();
     while let Some(line) = lines.next() {

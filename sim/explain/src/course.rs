@@ -5,6 +5,7 @@
 //! see the same events.
 
 use crate::nearest::quiet;
+use contract::Time;
 use scenario::draw::Drawn;
 use scenario::engine::{End, Engine, Phase};
 use scenario::liveness::Check;
@@ -44,6 +45,20 @@ impl Course {
             engine.advance();
         }
         Course { last: whole.last.min(engine.world().events() + TAIL), ..whole }
+    }
+
+    /// Covers the events up to `last` of the run, or of the healed copy that is made at `copied_at`.
+    pub fn until(
+        scenario: &Scenario,
+        registry: &Registry,
+        drawn: &Drawn,
+        copied_at: Option<Time>,
+        last: u64,
+    ) -> Course {
+        let mut end = run::checked(scenario, registry, &quiet(drawn));
+        let check = end.checks.iter().find(|check| Some(check.at) == copied_at).cloned();
+        end.follow(check.as_ref(), last + 1);
+        Course { last, end }
     }
 
     /// The liveness check whose copy failed, if one did.

@@ -33,7 +33,7 @@ struct Met {
     took: Option<u64>,
 }
 
-fn sentence(run: &Run, index: usize) -> String {
+pub(crate) fn sentence(run: &Run, index: usize) -> String {
     let window = &run.windows[index];
     if let Some(action) = window.action(run) {
         let name = window.name(run);
@@ -57,8 +57,14 @@ fn sentence(run: &Run, index: usize) -> String {
         did.push("never took effect".to_owned());
     }
     let outlasts_healing = run.healed.is_some_and(|healed| healed < window.to) && window.to == run.end;
+    // A crash may wait for its victim to do something, so the window says nothing about its time.
+    let kill = events.iter().find(|event| event.what == What::Crash);
+    if let Some(kill) = kill.filter(|_| !outlasts_healing) {
+        return format!("{}, at {}, {}", window.name(run), moment(kill.at), did.join("; it "));
+    }
+    let from = kill.map_or(window.from, |kill| kill.at);
     let to = if outlasts_healing { "the end".to_owned() } else { moment(window.to) };
-    format!("{}, {} to {to}, {}", window.name(run), moment(window.from), did.join("; it "))
+    format!("{}, {} to {to}, {}", window.name(run), moment(from), did.join("; it "))
 }
 
 /// The facts of what the operator changed, such as `; knob="history" value=10`.

@@ -1,9 +1,9 @@
-//! Explains why a run failed, by its causes and by comparison with the nearest run that passes.
+//! Explains why a run failed: as a [`Story`], by its causes, and by comparison with the nearest run that passes.
 //!
 //! [`record`] repeats the run with notes and builds its [`model`]. [`causes`] finds the causal slice and [`sites`] the
 //! code behind the evidence. [`nearest`] searches for the nearest passing run, and [`difference`] compares the two. The
 //! resulting [`Report`] becomes a self-contained page ([`page`]), a Perfetto trace ([`perfetto`]) or text ([`story`]).
-//! [`locate`] adds the lines that probably hold the bug, by experiments on a traced process.
+//! On request, [`locate`] guesses the lines that hold the bug, by experiments on a traced process.
 //!
 //! [`debug`] steps through a run, and [`recording`] keeps one for another build.
 //!
@@ -42,3 +42,4 @@ pub use locate::tracee::{Tracee, Twin};
 pub use model::Run;
 pub use report::{Passing, Report};
 pub use sites::Site;
+pub use story::Story;

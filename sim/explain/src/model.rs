@@ -258,17 +258,23 @@ impl Effect {
 
     /// A description without the time.
     pub fn words(&self, run: &Run) -> String {
-        let words = match &self.deed {
-            Deed::Send { to, kind, .. } => format!("send {} to {}", run.kinds[*kind], run.process_name(*to)),
-            Deed::Disk(call) => call.to_string(),
-            Deed::Mark { text, .. } => text.clone(),
-        };
+        let words = self.deed.words(run);
         if self.taken_back { format!("{words} (taken back by the crash)") } else { words }
     }
 }
 
+impl Deed {
+    pub(crate) fn words(&self, run: &Run) -> String {
+        match self {
+            Deed::Send { to, kind, .. } => format!("send {} to {}", run.kinds[*kind], run.process_name(*to)),
+            Deed::Disk(call) => call.to_string(),
+            Deed::Mark { text, .. } => text.clone(),
+        }
+    }
+}
+
 /// Whether a process is a hosted program. Only those take packets.
-fn is_program(process: &ProcessPlan) -> bool {
+pub(crate) fn is_program(process: &ProcessPlan) -> bool {
     process.blueprint.accepts(Protocol::of("ip.packet/1"))
 }
 

@@ -17,8 +17,8 @@ const MESSAGES_MAX: usize = 12;
 const OCCURRENCES_MAX: usize = 48;
 /// Maximum number of other seeds that are tried.
 const SEEDS_MAX: u64 = 64;
-/// Event budget of the whole search: about ten seconds.
-const EVENTS_MAX: u64 = 10_000_000;
+/// Event budget of the whole search: about a second.
+const EVENTS_MAX: u64 = 1_000_000;
 
 /// How the input of the passing run differs from that of the failing one.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,6 +6,7 @@ use crate::locate::{self, Spot};
 use crate::model::{Deed, Effect, Event, Run, Window};
 use crate::report::Report;
 use crate::sites::Site;
+use crate::story::Story;
 use crate::summary;
 use kernel::{Family, What};
 use scenario::places::Place;
@@ -14,12 +15,13 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 const PAGE: &str = include_str!("page/page.html");
-const STYLE: &str = include_str!("page/page.css");
-const SCRIPTS: [&str; 5] = [
+const STYLE: &str = concat!(include_str!("page/page.css"), include_str!("page/story.css"));
+const SCRIPTS: [&str; 6] = [
     include_str!("page/model.js"),
     include_str!("page/layout.js"),
     include_str!("page/draw.js"),
     include_str!("page/details.js"),
+    include_str!("page/story.js"),
     include_str!("page/page.js"),
 ];
 
@@ -28,12 +30,23 @@ const CODE_LINES: u32 = 3;
 
 /// Renders the page.
 pub fn html(report: &Report) -> String {
+    render(report, &data(report))
+}
+
+/// Renders the page with a story on its first screen.
+pub fn html_with_story(report: &Report, story: &Story) -> String {
+    let mut data = data(report);
+    data["story"] = story.page_data(report);
+    render(report, &data)
+}
+
+fn render(report: &Report, data: &Value) -> String {
     let title = format!("{} (seed {})", report.title, report.failing.verdict.seed);
     let values = [
         ("{{title}}", output::escape_html(&title)),
         ("{{style}}", STYLE.to_owned()),
         ("{{script}}", SCRIPTS.join("\n")),
-        ("{{data}}", embeddable(&data(report))),
+        ("{{data}}", embeddable(data)),
     ];
     // A single pass, so that placeholder names inside a value are not replaced.
     let mut page = String::with_capacity(PAGE.len() + values.iter().map(|(_, value)| value.len()).sum::<usize>());

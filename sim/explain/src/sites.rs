@@ -135,10 +135,19 @@ fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<
     };
     let is_end = matches!(run.events[event].what, What::Crash | What::Halt);
     let after = if is_end { (event..run.events.len()).find(is_handler) } else { Some(event) };
-    let [before, after] = [(0..event).rfind(is_handler), after].map(|index| {
+    let before = (0..event).rfind(is_handler);
+    let is_cut = |index: &usize| run.events[*index].effects.iter().any(|effect| effect.taken_back);
+    let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
+    let [before_cut, before, after] = [before_cut, before, after].map(|index| {
         engine.follow(course.check(), run.events[index?].number);
         engine.world().inspect(ProcessId(process as u32))
     });
-    let changes = changes::between(&before.unwrap_or_default(), &after.unwrap_or_default());
+    let after = after.unwrap_or_default();
+    let mut changes = changes::between(&before.unwrap_or_default(), &after);
+    // A recovery that returns to the state before an unfinished handler has forgotten nothing.
+    if let Some(before_cut) = before_cut {
+        let others = changes::between(&before_cut, &after);
+        changes.retain(|change| others.iter().any(|other| other.split(": ").next() == change.split(": ").next()));
+    }
     changes.iter().map(|change| legible::short(change)).collect()
 }

@@ -14,7 +14,7 @@ pub mod test;
 
 /// Explains why a run failed, by its causes and by comparison with the nearest run that passes.
 pub mod explain {
-    pub use ::explain::{Near, Passing, Report, Run, Site, Slice, Spot, Tracee, Twin};
+    pub use ::explain::{Near, Passing, Report, Run, Site, Slice, Spot, Story, Tracee, Twin};
     pub use ::explain::{causes, changes, deciding, difference, faults, model, nearest, page, perfetto};
     pub use ::explain::{locate, record, report, sites, story};
     #[doc(hidden)]

@@ -5,7 +5,9 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
+use explain::story::{Divergence, Transcript};
 use scenario::Scenario;
+use scenario::file::Strategy;
 use scenario::file::write::{Comments, write};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -86,6 +88,37 @@ fn hunks(diff: &[String], root: &Path) -> Changes {
     changes
 }
 
+/// Repeats a run at `commit`, and finds the first event that differs from the transcript.
+#[doc(hidden)]
+pub fn divergence(
+    scenario: &Scenario,
+    seed: u64,
+    commit: &str,
+    cargo: &[String],
+    transcript: &Transcript,
+) -> Result<Option<Divergence>, String> {
+    // A token's strategy and forks are not in its file.
+    let is_changed = scenario.strategy != Strategy::Uniform || !scenario.forks.is_empty();
+    let checkout = Checkout::open(scenario, cargo)?;
+    checkout.switch(commit)?;
+    let built = checkout.build()?;
+    let file = built.scenario.with_file_name("transcript.json");
+    let broken = |error| format!("cannot write beside {}: {error}", file.display());
+    if is_changed {
+        fs::write(&built.scenario, write(scenario, &Comments::default())).map_err(broken)?;
+    }
+    fs::write(&file, serde_json::json!(transcript).to_string()).map_err(broken)?;
+    let mut explain = Command::new(&built.program);
+    explain.arg("explain").arg(&built.scenario).arg(format!("--seed={seed}")).arg("--against").arg(&file);
+    let printed = succeeds(&mut explain).map_err(|why| match why.to_string() {
+        why if why.contains("--against") => "its release of Stormproof cannot compare runs; use `bisect`".to_owned(),
+        why => why,
+    })?;
+    let answer: Value =
+        serde_json::from_str(printed.lines().last().unwrap_or_default()).map_err(|why| why.to_string())?;
+    serde_json::from_value(answer["divergence"].clone()).map_err(|why| why.to_string())
+}
+
 /// Our folder below Cargo's target folder.
 pub fn scratch() -> Result<PathBuf, String> {
     let printed = succeeds(Command::new("cargo").args(["metadata", "--no-deps", "--format-version=1"]))?;
@@ -141,7 +174,9 @@ impl Checkout {
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
         let lock = File::create(folder.join("lock")).map_err(broken)?;
-        lock.try_lock().map_err(|_| format!("another `bisect` or `prove` uses {}; wait for it", folder.display()))?;
+        lock.try_lock().map_err(|_| {
+            format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
+        })?;
         // Older commits understand the file best as it is written, but a `like` would lead nowhere.
         let text = match scenario.like {
             Some(_) => write(scenario, &Comments::default()),

@@ -8,7 +8,7 @@ agree=0
 for file in tests/bench/deciding/*.toml; do
     expected=$(sed -n '1s/^# Decided by event \([0-9]*\).*/\1/p' "$file")
     begun=$(date +%s%N)
-    named=$("$1" explain "$file" --out "$2/$(basename "$file" .toml).html" 2>/dev/null | sed -n 's/^Event \([0-9]*\) decides.*/\1/p')
+    named=$("$1" explain "$file" --text --out "$2/$(basename "$file" .toml).html" 2>/dev/null | sed -n 's/^Event \([0-9]*\) decides.*/\1/p')
     echo "$file: expected $expected, named ${named:-none}, explained in $((($(date +%s%N) - begun) / 1000000)) ms"
     if [ "$expected" = "$named" ]; then agree=$((agree + 1)); fi
 done

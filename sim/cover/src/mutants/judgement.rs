@@ -1,5 +1,6 @@
 //! Keeps apart what found a mutant: a failing run, a sweep's report, or a test.
 
+use super::reading::Reading;
 use super::suite::Tested;
 use super::trial::Outcome;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ pub struct Judgement {
     /// The result of its crate's tests; `None` if they did not run.
     #[serde(default)]
     pub tests: Option<Tested>,
+    /// Where the story of its failure has the faulty event; `None` if the failure was not explained.
+    #[serde(default)]
+    pub reading: Option<Reading>,
 }
 
 /// How many of some mutants were found in which way. Each counts once.

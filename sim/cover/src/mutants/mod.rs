@@ -1,4 +1,4 @@
-//! Measures how many random mistakes sweeps find, and how often `explain` names their line.
+//! Measures how many random mistakes sweeps find, and how soon `explain` shows the faulty event.
 //!
 //! A sample is drawn from all places of the sources, whether or not any run reaches them. One build holds all its
 //! mutants, each behind a switch, and each gets a [`trial`]. Those that survive it face their crate's own tests, the [`Suite`].
@@ -7,12 +7,14 @@ mod child;
 mod harness;
 mod judgement;
 mod places;
+mod reading;
 mod score;
 mod suite;
 pub mod trial;
 
 pub use judgement::{Finds, Judgement};
 pub use places::{Kind, Mutant};
+pub use reading::{Reading, Readings};
 pub use score::{Journal, Score};
 pub use suite::{Suite, Tested};
 

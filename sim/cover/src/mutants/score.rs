@@ -52,7 +52,7 @@ impl Journal {
     /// # Errors
     /// If the file cannot be written.
     pub fn add(&self, outcome: &Outcome) -> Result<(), String> {
-        self.add_judgement(&Judgement { outcome: outcome.clone(), reported: None, tests: None })
+        self.add_judgement(&Judgement { outcome: outcome.clone(), reported: None, tests: None, reading: None })
     }
 
     /// Adds a judgement, which replaces any earlier one of its mutant.

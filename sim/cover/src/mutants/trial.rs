@@ -1,12 +1,13 @@
 //! Treats one mutant as a user would treat a change: sweeps for its file, shrinks the first failure, and explains it.
 
 use super::child::{self, End, Ended};
-use super::{Judgement, Kind, Mutant};
+use super::{Judgement, Kind, Mutant, Reading};
 use anyhow::{Context, Result, bail};
 use scenario::panics::without_numbers;
 use search::sweep::{changed, ran};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -83,34 +84,36 @@ impl Trials<'_> {
     /// # Errors
     /// If the program cannot run, or also fails without the mutant.
     pub fn run(&self, mutant: &Mutant) -> Result<Outcome, String> {
-        self.judge(mutant, None).map(|judgement| judgement.outcome)
+        self.try_mutant(mutant, None, true).map(|judgement| judgement.outcome).map_err(crate::describe)
     }
 
-    /// Like [`Trials::run`], and also counts the sweep's reports. `record` is a `ran.txt` to use in place of the project's.
+    /// Like [`Trials::run`], and also counts the sweep's reports. It guesses places only if `STORMPROOF_GUESS` asks for
+    /// them. `record` is a `ran.txt` to use in place of the project's.
     ///
     /// # Errors
     /// If the program cannot run, or also fails without the mutant.
     pub fn judge(&self, mutant: &Mutant, record: Option<&Path>) -> Result<Judgement, String> {
-        self.try_mutant(mutant, record).map_err(crate::describe)
+        self.try_mutant(mutant, record, search::sweep::findings::guesses()).map_err(crate::describe)
     }
 
-    fn try_mutant(&self, mutant: &Mutant, record: Option<&Path>) -> Result<Judgement> {
+    fn try_mutant(&self, mutant: &Mutant, record: Option<&Path>, guesses: bool) -> Result<Judgement> {
         let mut sweep = self.sweep(mutant, record, u64::MAX);
         sweep.env(probe::MUTANT, mutant.number.to_string()).args(self.paths);
         let ended = self.finish(&mut sweep, self.time)?;
         let summary = summary(&ended).cloned();
-        let outcome = self.outcome(mutant, ended)?;
+        let (outcome, reading) = self.outcome(mutant, ended, guesses)?;
         let reported = match summary {
             Some(summary) if outcome.reached && outcome.found.is_none() => self.report(mutant, record, &summary)?,
             _ => None,
         };
-        Ok(Judgement { outcome, reported, tests: None })
+        Ok(Judgement { outcome, reported, tests: None, reading })
     }
 
-    fn outcome(&self, mutant: &Mutant, ended: Ended) -> Result<Outcome> {
+    fn outcome(&self, mutant: &Mutant, ended: Ended, guesses: bool) -> Result<(Outcome, Option<Reading>)> {
         let Ended { end, took, notes, .. } = ended;
         let mut scenario = None;
         let mut places = Vec::new();
+        let mut reading = None;
         let found = match end {
             End::Printed(failure) if failure["signature"].is_string() => {
                 // A path may have spaces and quotes, which the command has escaped.
@@ -118,7 +121,10 @@ impl Trials<'_> {
                 let token =
                     replay.find("SP1:").map_or("", |at| replay[at..].trim_end_matches('\'')).replace(r"'\''", "'");
                 self.check_control(&token)?;
-                places = self.places(mutant, token)?;
+                if let Some(subject) = self.shrunk(mutant, token)? {
+                    reading = self.reading(mutant, &subject)?;
+                    places = if guesses { self.places(mutant, &subject)? } else { Vec::new() };
+                }
                 scenario = failure["scenario"].as_str().map(str::to_owned);
                 failure["signature"].as_str().map(str::to_owned)
             }
@@ -132,18 +138,11 @@ impl Trials<'_> {
         };
         let Mutant { id, kind, file, lines, change, .. } = mutant.clone();
         let reached = found.is_some() || notes.iter().any(|it| it == probe::REACHED);
-        Ok(Outcome {
-            id,
-            kind,
-            file,
-            line: *lines.start(),
-            change,
-            reached,
-            found,
-            scenario,
-            seconds: took.as_secs_f64(),
-            places,
-        })
+        let seconds = took.as_secs_f64();
+        Ok((
+            Outcome { id, kind, file, line: *lines.start(), change, reached, found, scenario, seconds, places },
+            reading,
+        ))
     }
 
     /// A sweep for the mutant's file, so far without the mutant and without scenarios.
@@ -187,17 +186,35 @@ impl Trials<'_> {
         }
     }
 
-    fn places(&self, mutant: &Mutant, token: String) -> Result<Vec<Shown>> {
-        let Some(time) = self.shrink_time else { return Ok(Vec::new()) };
+    /// The shrunk file, or the token if shrinking fails. `None` if failures are not explained.
+    fn shrunk(&self, mutant: &Mutant, token: String) -> Result<Option<OsString>> {
+        let Some(time) = self.shrink_time else { return Ok(None) };
         let file = self.folder.join(format!("{}.toml", mutant.id));
         let mut shrink = self.command(Some(mutant), "shrink");
         shrink.args([&token, "--json", "--jobs=1", &format!("--time={}ms", time.as_millis()), "--out"]).arg(&file);
-        let subject = match self.finish(&mut shrink, time + STEP_MAX)?.end {
+        Ok(Some(match self.finish(&mut shrink, time + STEP_MAX)?.end {
             End::Printed(_) => file.into_os_string(),
             _ => token.into(),
+        }))
+    }
+
+    /// The story is told without the sound build, which then names the first event that differs.
+    fn reading(&self, mutant: &Mutant, subject: &OsStr) -> Result<Option<Reading>> {
+        let transcript = self.folder.join(format!("{}.transcript", mutant.id));
+        let explain = |mutant: Option<&Mutant>, flag: &str| {
+            self.finish(self.command(mutant, "explain").arg(subject).arg(flag).arg(&transcript), STEP_MAX)
         };
+        let End::Printed(story) = explain(Some(mutant), "--transcript")?.end else { return Ok(None) };
+        let compared = explain(None, "--against")?.end;
+        let _ = std::fs::remove_file(&transcript);
+        let End::Printed(compared) = compared else { return Ok(None) };
+        Ok(Some(Reading::of(&story, compared["divergence"]["event"].as_u64())))
+    }
+
+    /// The places that `explain` guesses.
+    fn places(&self, mutant: &Mutant, subject: &OsStr) -> Result<Vec<Shown>> {
         let End::Printed(report) =
-            self.finish(self.command(Some(mutant), "explain").arg(subject).arg("--json"), STEP_MAX)?.end
+            self.finish(self.command(Some(mutant), "explain").arg(subject).args(["--json", "--guess"]), STEP_MAX)?.end
         else {
             return Ok(Vec::new());
         };

@@ -26,6 +26,13 @@ use switching::{Edits, Similar, Suspect, suspect};
 use tracee::Tracee;
 use trail::{Line, Program};
 
+/// Whether `STORMPROOF_GUESS=1` asks every report for places in the code.
+#[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "it changes what a report shows, and no event of a run")]
+pub fn is_requested() -> bool {
+    std::env::var("STORMPROOF_GUESS").is_ok_and(|value| value == "1")
+}
+
 /// A place to look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spot {
@@ -144,7 +151,12 @@ pub(crate) fn search(run: &Run, tracee: &Tracee) -> io::Result<Search> {
             }
         }
     }
+    // Forcing an assertion removes any failure that it reports.
+    leads.retain(|lead| !sources.is_assertion(&lead.line));
     leads.dedup_by(|one, other| one.line.file == other.line.file && one.line.line.abs_diff(other.line.line) <= NEAR);
+    if leads.is_empty() {
+        return Ok(Search::Nothing("Only the assertion that reports the failure stands out.".to_owned()));
+    }
     let trails = tracee.follow(&program, &leads.iter().map(|lead| lead.event).collect()).unwrap_or_default();
     let spot = |Lead { line, event, reason }| {
         let file = Path::new(&line.file);
@@ -163,9 +175,17 @@ fn among_changes(case: &Case<'_>, sources: &mut Sources) -> Vec<Lead> {
     if typical.len() > 1
         && let Ok(repaired) = edited(case, &|line, sources| recent::is_changed(changes, line, sources), sources)
     {
-        return vec![repaired.into(), typical.swap_remove(0).into()];
+        typical.retain(separates);
+        return [repaired.into()].into_iter().chain(typical.into_iter().take(1).map(Lead::from)).collect();
     }
+    typical.retain(separates);
     typical.into_iter().take(2).map(Lead::from).collect()
+}
+
+/// Whether some passing run does not reach the line. Otherwise nothing but the change speaks against it.
+fn separates(telltale: &Telltale) -> bool {
+    let (hits, runs) = telltale.spectrum.passing;
+    hits < runs
 }
 
 fn edited(

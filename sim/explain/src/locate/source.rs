@@ -86,6 +86,12 @@ impl Sources {
             || TRACING.iter().any(|name| rest.starts_with(name))
     }
 
+    /// Whether a line begins an assertion.
+    pub fn is_assertion(&mut self, line: &Line) -> bool {
+        let text = self.lines(&line.file).get((line.line as usize).wrapping_sub(1)).map_or("", String::as_str);
+        ["assert!(", "assert_eq!(", "assert_ne!("].iter().any(|name| text.contains(name))
+    }
+
     /// Whether two lines count as one place: they are in one function, or in one excerpt.
     pub fn is_one_place(&mut self, one: &Line, other: &Line) -> bool {
         one.file == other.file

@@ -65,7 +65,7 @@ function brief(event) {
   const from = event.x === undefined ? "nobody" : SHORT.processes[event.x];
   if (event.w === "deliver") return "← " + from + "  " + kind;
   if (event.w === "drop") return "never gets " + kind + " from " + from + ": " + (faultNames(run, event.h) || "it is down");
-  if (event.w === "timer") return "timer";
+  if (event.w === "timer") return (run === RUNS.failing && DATA.story?.steps.find((step) => step.event === event.i)?.what) || "timer";
   if (event.w === "strike" || event.w === "relief") {
     const window = run.windows[event.g];
     return window ? faultName(window) + (event.w === "strike" ? " begins, for " + span(window.to - window.from) : " ends") : event.w;

@@ -30,7 +30,7 @@ function paint() {
 /// Sizes the diagram to fill the window below the bar, so that both are visible at once.
 function fitStage() {
   if (matchMedia("(max-width: 1100px)").matches) return by("stage").style.removeProperty("height");
-  const above = by("bar").getBoundingClientRect().bottom + scrollY;
+  const above = by("bar").getBoundingClientRect().height;
   return by("stage").style.setProperty("height", Math.max(520, innerHeight - above - 1) + "px");
 }
 
@@ -158,7 +158,7 @@ function spots() {
 
 /// The share of forks that fail after each event, the event that decides, and the changes of state.
 function curve() {
-  if (!DATA.failed) return [];
+  if (!DATA.failed || (DATA.story && !DATA.curve)) return [];
   const changes = DATA.state_changes.map((it) => element("div", { class: "state" }, element("p", {}, it.what),
     element("ul", {}, ...it.changes.map((change) => element("li", {}, change)))));
   const card = (...parts) => [element("div", { class: "card" }, element("h2", {}, "The deciding event"), ...parts, ...changes)];
@@ -362,7 +362,7 @@ function listen() {
   const keys = { ArrowDown: () => step(1), ArrowUp: () => step(-1), e: () => evidence(), d: difference, "+": () => zoom(1.35), "-": () => zoom(1 / 1.35), Escape: () => select(null),
     c: () => state.selected && state.selected.c !== undefined && select(state.selected.run.events[state.selected.c]) };
   document.addEventListener("keydown", (key) => {
-    if (key.ctrlKey || key.metaKey || key.altKey || /^(INPUT|SUMMARY|BUTTON)$/.test(document.activeElement.tagName)) return;
+    if (key.defaultPrevented || key.ctrlKey || key.metaKey || key.altKey || /^(INPUT|SUMMARY|BUTTON)$/.test(document.activeElement.tagName)) return;
     if (keys[key.key]) { key.preventDefault(); keys[key.key](); }
   });
   by("copy").onclick = async () => {
@@ -386,6 +386,7 @@ function start() {
   // The end of a stall shows only retries.
   const wanted = recall() || (DATA.verdict === "not_converged" && RUNS.failing.events[DATA.curve?.event]);
   fillHead();
+  fillStory();
   controls();
   fillLegend();
   fitStage();

@@ -14,4 +14,5 @@ mod network;
 mod process;
 mod raw;
 mod sockets;
+mod steps;
 mod store;

@@ -4,15 +4,19 @@ use super::{ChosenRun, Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use crate::show;
 use clap::Args;
-use explain::locate::tracee;
-use explain::{Report, Tracee, page, perfetto, story, summary};
-use scenario::draw;
+use explain::locate::{self, tracee};
+use explain::story::Transcript;
+use explain::{Report, Story, Tracee, page, perfetto, story, summary};
+use scenario::draw::{self, Drawn};
 use scenario::run::Keep;
+use scenario::{Exit, Scenario};
 use search::checkout;
+use serde_json::json;
 use std::path::{Path, PathBuf};
 
 /// The page's default file.
 const PAGE: &str = "explain.html";
+const TRANSCRIPT_BYTES_MAX: usize = 1 << 30;
 
 #[derive(Args)]
 pub struct ExplainArgs {
@@ -24,15 +28,27 @@ pub struct ExplainArgs {
     /// Writes a trace for ui.perfetto.dev or chrome://tracing to this file.
     #[arg(long, value_name = "FILE")]
     perfetto: Option<PathBuf>,
-    /// A commit at which the run passed. Lines that have changed since are examined first.
+    /// A commit at which the run passed. Builds it, and shows the first event that differs there.
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
-    /// Prints the chains of causes as text, oldest first.
+    /// Also guesses the lines that hold the bug, by experiments that take up to a minute. Most guesses are wrong.
+    #[arg(long)]
+    guess: bool,
+    /// Prints up to 100 steps in full, and the chains of causes.
     #[arg(long)]
     text: bool,
-    /// Prints one JSON object: the verdict, the deciding event, the changes of state and any places in the code.
+    /// Prints one JSON object: the verdict, the story, the deciding event and any guessed places.
     #[arg(long, conflicts_with = "text")]
     json: bool,
+    /// Writes what each event did to this file, for --against in another build, and prints the story as JSON.
+    #[arg(long, value_name = "FILE", hide = true)]
+    transcript: Option<PathBuf>,
+    /// Prints the first event that differs from this transcript as JSON.
+    #[arg(long, value_name = "FILE", hide = true)]
+    against: Option<PathBuf>,
+    /// With --since: arguments for `cargo build`, such as --release or -p NAME.
+    #[arg(last = true, requires = "since")]
+    cargo: Vec<String>,
 }
 
 impl ExplainArgs {
@@ -54,29 +70,39 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         let tracee = tracee::be(&scenario, session.registry, &drawn);
         return tracee.map_err(|error| Error::infrastructure(format!("this process cannot be traced: {error}")));
     }
-    let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(Error::usage)?;
-    let tracee = args.tracee().map(|tracee| tracee.with_changes(changes.unwrap_or_default()));
-    let tick = |nth: u64| {
-        if session.console.live && nth.is_multiple_of(8) {
-            session.console.note(format!("looking for the nearest passing run: {nth} tried"));
+    if let Some(path) = &args.against {
+        return against(session, path, &scenario, &drawn);
+    }
+    let since = args.since.as_deref().map(checkout::commit).transpose().map_err(Error::usage)?;
+    if let Some(path) = &args.transcript {
+        let report = Report::without_passing(&scenario, session.registry, &drawn);
+        let story = Story::new(&report, &scenario, session.registry, &drawn);
+        write_file(path, json!(story.transcript(&report)).to_string().as_bytes())?;
+        session.console.say(story.json(&report));
+        return Ok(report.failing.verdict.exit);
+    }
+    let report = report(session, args, &scenario, &drawn)?;
+    let mut story = Story::new(&report, &scenario, session.registry, &drawn);
+    if let Some((name, commit)) = args.since.as_deref().zip(since).filter(|_| report.failing.verdict.failed()) {
+        session.console.note(format!("building {name}"));
+        match checkout::divergence(&scenario, seed, &commit, &args.cargo, &story.transcript(&report)) {
+            Ok(divergence) => story.compared(&report, name, divergence),
+            Err(why) => session.console.note(format!("warning: the run was not repeated at {name}: {why}")),
         }
-    };
-    let report = Report::new(&scenario, session.registry, &drawn, tick)
-        .with_curve(&scenario, session.registry, &drawn)
-        .with_spots(tracee.as_ref());
+    }
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {
-        write(session, path, &page::html(&report))?;
+        write(session, path, &page::html_with_story(&report, &story))?;
     }
     if let Some(path) = &args.perfetto {
         write(session, path, &perfetto::trace(&report.failing, &report.slice).to_string())?;
     }
     if args.text {
-        session.console.say(story::text(&report).trim_end());
+        session.console.say(story::text_around(&report, &story.lines(&report)).trim_end());
     } else if args.json {
-        session.console.say(json(&report));
+        session.console.say(json(&report, &story));
     } else {
-        say(session, &report);
+        say(session, &report, &story);
         // A shrunk file names its run already, and is shorter than a token.
         if scenario.saved_seed() != Some(seed) {
             session.console.say(format!("replay: {}", report.failing.verdict.replay()));
@@ -85,15 +111,50 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     Ok(report.failing.verdict.exit)
 }
 
+/// The report, with the experiments that the outputs show.
+fn report(
+    session: &mut Session<'_, '_>,
+    args: &ExplainArgs,
+    scenario: &Scenario,
+    drawn: &Drawn,
+) -> Result<Report, Error> {
+    let tick = |nth: u64| {
+        if session.console.live && nth.is_multiple_of(8) {
+            session.console.note(format!("looking for the nearest passing run: {nth} tried"));
+        }
+    };
+    let mut report = Report::new(scenario, session.registry, drawn, tick);
+    let guesses = args.guess || locate::is_requested();
+    if guesses || args.text || args.json {
+        report = report.with_curve(scenario, session.registry, drawn);
+    }
+    if !guesses {
+        return Ok(report);
+    }
+    let changes = args.since.as_deref().map(checkout::changes).transpose().map_err(Error::usage)?;
+    let tracee = args.tracee().map(|tracee| tracee.with_changes(changes.unwrap_or_default()));
+    Ok(report.with_spots(tracee.as_ref()))
+}
+
+/// Compares the run with the transcript that another build has written.
+fn against(session: &mut Session<'_, '_>, path: &Path, scenario: &Scenario, drawn: &Drawn) -> Outcome {
+    let bytes = input::bytes(path, TRANSCRIPT_BYTES_MAX).map_err(|why| Error::usage(format!("cannot read {why}")))?;
+    let transcript: Transcript = serde_json::from_slice(&bytes)
+        .map_err(|why| Error::usage(format!("{} is not a transcript: {why}", path.display())))?;
+    session.console.say(json!({ "divergence": transcript.divergence(scenario, session.registry, drawn) }));
+    Ok(Exit::Passed)
+}
+
 fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), Error> {
     write_file(path, text.as_bytes())?;
     session.console.note(format!("wrote {} ({} KiB)", path.display(), text.len().div_ceil(1024)));
     Ok(())
 }
 
-fn json(report: &Report) -> serde_json::Value {
+fn json(report: &Report, story: &Story) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
     let mut object = failing.verdict.record();
+    object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();
     let deciding = curve.as_ref().and_then(|curve| curve.deciding(failing));
     object["deciding_event"] = deciding.map(|(index, ..)| failing.events[index].number).into();
@@ -104,21 +165,20 @@ fn json(report: &Report) -> serde_json::Value {
     object
 }
 
-fn say(session: &mut Session<'_, '_>, report: &Report) {
+fn say(session: &mut Session<'_, '_>, report: &Report, story: &Story) {
     let verdict = &report.failing.verdict;
     session.console.say_as(show::tone(verdict.exit), &report.sentence);
     for fact in &verdict.facts {
         session.console.say(format!("  {fact}"));
     }
-    session.console.say_all(story::look(report));
+    session.console.say_all(story.screen(report));
+    if report.curve.is_some() {
+        session.console.say_all(story::look(report));
+    } else {
+        session.console.say_all(story::places(report));
+    }
     if let Some(passing) = &report.passing {
         session.console.say(format!("nearest passing run: {}", passing.words));
-        if let Some(difference) = &passing.difference {
-            let at = contract::Time(difference.at);
-            session.console.say(format!("{} is at {at}, in the {}", difference.which(), difference.part));
-            session.console.say(format!("  failing: {}", difference.here_says));
-            session.console.say(format!("  passing: {}", difference.there_says));
-        }
     } else if let Some(why) = &report.alone {
         session.console.say_as(Tone::Doubtful, format!("no passing run was found nearby: {why}"));
     }

@@ -130,7 +130,8 @@ A recording (--record of run, sweep and shrink) also says where the run first de
 The exit code is that of the run: 0 means that the failure is gone.")]
     Replay(replay::ReplayArgs),
     /// Explains why a run failed, as HTML, text or a Perfetto trace.
-    #[command(after_help = "Shows a space-time diagram, the causes and the nearest run that passes.
+    #[command(
+        after_help = "Tells the steps that led to the failure: who heard what, what changed, and where in the code.
 
 Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
@@ -138,7 +139,8 @@ Examples:
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --text
   stormproof explain lost_ack.toml --since origin/main
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --perfetto trace.json
-The page is one self-contained file. The exit code is that of the run.")]
+The page is one self-contained file. The exit code is that of the run."
+    )]
     Explain(explain::ExplainArgs),
     /// Steps through a run, forward and back.
     #[command(after_help = "Shows states, disks, messages and oracles; injects faults and switches seeds.

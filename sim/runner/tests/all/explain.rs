@@ -4,7 +4,7 @@
 
 use crate::fixture::{Folder, command, registry};
 use kernel::{FaultKind, What};
-use runner::explain::{Near, Report, difference, model::Deed, model::Run, page, perfetto, story};
+use runner::explain::{Near, Report, Story, difference, model::Deed, model::Run, page, perfetto, story};
 use runner::run::Keep;
 use runner::{Exit, Scenario, draw};
 use serde_json::Value;
@@ -365,6 +365,39 @@ fn visit(browser: &str, folder: &Folder, page: &str, view: &str, picture: &str) 
     let size = std::fs::metadata(&picture).map_or(0, |it| it.len());
     assert!(size > 20_000, "the picture of {view} shows something: {size} bytes");
     Visit { root, console }
+}
+
+/// A script that clicks the first step, and writes what the page then shows into the attributes of its root.
+const CLICK: &str = r##"<script>
+const steps = [...document.querySelectorAll("#story-steps li")];
+steps.find((step) => step.textContent.includes("hears")).click();
+const details = document.getElementById("story-details");
+const names = [...document.querySelectorAll("#story-lanes text")].map((name) => name.textContent);
+Object.assign(document.documentElement.dataset, {
+  steps: steps.length,
+  below: Math.ceil(steps.at(-1).getBoundingClientRect().bottom - innerHeight),
+  names: names.filter((name) => DATA.processes.some((it) => it.name === name || it.name === name + "/main")).length - names.length,
+  code: details.querySelectorAll("pre .here").length,
+  state: details.querySelectorAll("pre.actor").length,
+  arrows: document.querySelectorAll("#story-steps .arrow").length,
+});
+</script></body>"##;
+
+#[test]
+fn the_first_screen_has_the_story_and_a_click_shows_state_and_source() {
+    let Some(browser) = browser() else {
+        return skip::because("no chromium, chromium-browser or google-chrome is in the path; run `make tools`");
+    };
+    let (folder, report) = report("explain-story", TINY);
+    let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap_or_else(|why| panic!("{why}"));
+    let drawn = draw::draw(&scenario, report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
+    let html = page::html_with_story(&report, &Story::new(&report, &scenario, &registry(), &drawn));
+    let seen = visit(browser, &folder, &folder.write("report.html", &html.replace("</body>", CLICK)), "", "story.png");
+    assert!(seen.console.is_empty(), "{:?}", seen.console);
+    let [steps, below, names, code, state, arrows] =
+        ["steps", "below", "names", "code", "state", "arrows"].map(|name| number(&seen.root, name) as i64);
+    assert!(steps >= 5 && arrows >= 3 && below <= 0, "{}", seen.root);
+    assert_eq!([names, code, state], [0, 1, 1], "{}", seen.root);
 }
 
 fn number(root: &str, name: &str) -> f64 {

@@ -52,11 +52,11 @@ fn a_long_stall_is_reported_from_its_beginning_and_without_its_tail() {
 fn without_tracing_the_report_says_why_it_names_no_place() {
     let folder = Folder::new("explain-untraced");
     let file = folder.write("T02.toml", &planted("T02", "caught_by = 'promise'"));
-    let printed = command(&registry(), &["explain", &file, "--json"]);
+    let printed = command(&registry(), &["explain", &file, "--json", "--guess"]);
     let json: Value = serde_json::from_str(&printed.out).unwrap();
     assert_eq!((printed.exit, &json["places"]), (Exit::Panicked, &Value::Array(Vec::new())));
     let why = json["no_place"].as_str().unwrap();
     assert!(why.starts_with("The code could not be traced line by line: "), "{why}");
-    let text = command(&registry(), &["explain", &file, "--text"]).out;
+    let text = command(&registry(), &["explain", &file, "--text", "--guess"]).out;
     assert!(text.contains(&format!("No place in the code was found. {why}")), "{text}");
 }

@@ -7,7 +7,7 @@ use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
 use contract::time::Duration;
-use explain::{Report, Tracee, page, story};
+use explain::{Report, Story, Tracee, locate, page, story};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
@@ -17,6 +17,9 @@ use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+
+#[doc(hidden)]
+pub use locate::is_requested as guesses;
 
 /// The most signatures of a sweep that are shrunk and explained: each may take the whole `--shrink-time`.
 pub const FINDINGS_MAX: usize = 20;
@@ -122,8 +125,8 @@ impl Finding<'_> {
             let facts = self.facts(minimal.as_ref().err(), report.as_ref());
             let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
             std::fs::write(temporary.join(FACTS), text)?;
-            if let Some(report) = report {
-                std::fs::write(temporary.join(REPORT), page::html(&report))?;
+            if let Some((report, story)) = report {
+                std::fs::write(temporary.join(REPORT), page::html_with_story(&report, &story))?;
             }
             super::folder::publish(&temporary, &path)?;
             Ok(facts)
@@ -144,16 +147,17 @@ impl Finding<'_> {
         }))
     }
 
-    fn facts(&self, not_shrunk: Option<&String>, report: Option<&Report>) -> Vec<String> {
+    fn facts(&self, not_shrunk: Option<&String>, report: Option<&(Report, Story)>) -> Vec<String> {
         let Verdict { seed, facts, .. } = self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
         lines.extend(not_shrunk.cloned());
-        if let Some(report) = report {
+        if let Some((report, story)) = report {
             if not_shrunk.is_none() {
                 lines.push(format!("The smallest run has {}.", counted(report.failing.verdict.events, "event")));
             }
-            lines.extend(story::look(report));
+            lines.extend(story.screen(report));
+            lines.extend(story::places(report));
         }
         lines
     }
@@ -167,7 +171,7 @@ impl Finding<'_> {
         minimal: Option<&String>,
         registry: &Registry,
         tracee: &dyn Fn(String) -> Option<Tracee>,
-    ) -> Option<Report> {
+    ) -> Option<(Report, Story)> {
         if !self.repeats() {
             return None;
         }
@@ -182,8 +186,12 @@ impl Finding<'_> {
             Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
             None => self.verdict.token().to_string(),
         };
-        let report = Report::new(scenario, registry, &drawn, |_| {}).with_curve(scenario, registry, &drawn);
-        Some(report.with_spots(tracee(subject).as_ref()))
+        let mut report = Report::new(scenario, registry, &drawn, |_| {});
+        if guesses() {
+            report = report.with_curve(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
+        }
+        let story = Story::new(&report, scenario, registry, &drawn);
+        Some((report, story))
     }
 
     /// Saves the smallest scenario among the regressions, never over another; `None` if this failure is already there.

@@ -2,7 +2,7 @@
 
 use crate::console::{Console, Tone};
 use cover::mutants::trial::NEAR;
-use cover::mutants::{Finds, Judgement, Kind, Score};
+use cover::mutants::{Finds, Judgement, Kind, Readings, Score};
 use scenario::units::counted;
 use serde::Serialize;
 use serde_json::json;
@@ -14,11 +14,15 @@ struct Sums {
     score: Score,
     #[serde(flatten)]
     finds: Finds,
+    #[serde(flatten)]
+    readings: Readings,
 }
 
 impl Sums {
     fn of<'j>(judgements: impl Iterator<Item = &'j Judgement> + Clone) -> Sums {
-        Sums { score: Score::of(judgements.clone().map(|it| &it.outcome)), finds: Finds::of(judgements) }
+        let score = Score::of(judgements.clone().map(|it| &it.outcome));
+        let readings = Readings::of(judgements.clone().filter_map(|it| it.reading.as_ref()));
+        Sums { score, finds: Finds::of(judgements), readings }
     }
 }
 
@@ -44,17 +48,23 @@ pub fn say(console: &mut Console<'_>, judgements: &[Judgement], places: usize, s
         }
         console.say("");
     }
-    console
-        .say_as(Tone::Strong, "             mutants  reached  by sweeps  by tests  survived  line named  wrong places");
+    let columns = "mutants  reached  by sweeps  by tests  survived  on the screen  rank  lines";
+    console.say_as(Tone::Strong, format!("{:13}{columns}", ""));
     for kind in Kind::ALL {
         console.say(row(kind.name(), &Sums::of(judgements.iter().filter(|it| it.outcome.kind == kind))));
     }
     let all = Sums::of(judgements.iter());
     console.say(row("all", &all));
-    console.say(format!(
-        "\nDrawn from {} with seed {seed}. A line is named if `explain` shows a place within {NEAR} lines.",
-        counted(places, "place")
-    ));
+    console.say(format!("\nDrawn from {} with seed {seed}.", counted(places, "place")));
+    if all.readings.explained > 0 {
+        console.say("The last three columns are about the faulty event, the first that differs from the sound build:");
+        console
+            .say("how often `explain` shows it, its median rank among the steps, and the median of the lines to read.");
+    }
+    if all.score.places > 0 {
+        let Score { places, wrong_places, .. } = all.score;
+        console.say(format!("Of {places} guessed places, {wrong_places} are more than {NEAR} lines from the mistake."));
+    }
     if all.finds.untested > 0 {
         console.say(format!("No tests ran on {}.", counted(all.finds.untested, "survivor")));
     }
@@ -78,9 +88,11 @@ fn heading_of(judgement: &Judgement) -> Option<&'static str> {
 }
 
 fn row(name: &str, sums: &Sums) -> String {
-    let Score { mutants, reached, named, places, wrong_places, .. } = sums.score;
+    let Score { mutants, reached, .. } = sums.score;
     let Finds { found_by_sweeps, found_by_tests, survived, .. } = sums.finds;
-    let wrong = format!("{wrong_places} of {places}");
+    let Readings { explained, on_screen, median_rank, median_lines, .. } = sums.readings;
+    let [rank, lines] = [median_rank, median_lines].map(|median| median.map_or("-".to_owned(), |it| it.to_string()));
+    let shown = format!("{on_screen} of {explained}");
     let finds = format!("{found_by_sweeps:>10} {found_by_tests:>9} {survived:>9}");
-    format!("{name:<12} {mutants:>7} {reached:>8} {finds} {named:>11} {wrong:>13}")
+    format!("{name:<12} {mutants:>7} {reached:>8} {finds} {shown:>14} {rank:>5} {lines:>6}")
 }

@@ -1,4 +1,4 @@
-//! Renders the report as plain text, with the causal slice oldest first.
+//! Renders a report as plain text, with the causal slice oldest first.
 
 use crate::causes::{Near, Slice};
 use crate::difference::phrase;
@@ -17,10 +17,15 @@ const STALL_ENDS: usize = 20;
 
 /// The whole report as text.
 pub fn text(report: &Report) -> String {
-    fmt::from_fn(|out| write_report(out, report)).to_string()
+    text_around(report, &[])
 }
 
-fn write_report(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
+/// The whole report, with the lines of its story after the verdict.
+pub fn text_around(report: &Report, story: &[String]) -> String {
+    fmt::from_fn(|out| write_report(out, report, story)).to_string()
+}
+
+fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> fmt::Result {
     let run = &report.failing;
     writeln!(out, "{}", report.sentence)?;
     for fact in &run.verdict.facts {
@@ -30,6 +35,9 @@ fn write_report(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
         writeln!(out, "  the oracle checks: {about}")?;
     }
     writeln!(out)?;
+    if !story.is_empty() {
+        writeln!(out, "{}\n", story.join("\n"))?;
+    }
     let look = look(report);
     if !look.is_empty() {
         writeln!(out, "{}\n", look.join("\n"))?;
@@ -52,6 +60,17 @@ fn write_report(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
 
 /// Where to look first: the deciding event, the changes of state, and each place with its evidence or why there is none.
 pub fn look(report: &Report) -> Vec<String> {
+    let mut lines = summary::deciding(report);
+    for change in summary::state_changes(report) {
+        lines.push(change.what);
+        lines.extend(change.site.changes.iter().map(|change| format!("  {change}")));
+    }
+    lines.extend(places(report));
+    lines
+}
+
+/// Each guessed place with its evidence, or why there is none. Empty if none was searched for.
+pub fn places(report: &Report) -> Vec<String> {
     let spot = |spot: &Spot| {
         let Place { file, line, function } = &spot.place;
         let code = spot.place.around(0).into_iter().map(|(_, code)| format!("\n      {}", code.trim()));
@@ -59,12 +78,7 @@ pub fn look(report: &Report) -> Vec<String> {
         let function = if function.is_empty() { String::new() } else { format!(" in {function}") };
         format!("  {file}:{line}{function}{}\n    {}", code.collect::<String>(), spot.why(&report.failing))
     };
-    let mut lines = summary::deciding(report);
-    for change in summary::state_changes(report) {
-        lines.push(change.what);
-        lines.extend(change.site.changes.iter().map(|change| format!("  {change}")));
-    }
-    lines.extend(report.untraced.iter().map(|why| format!("No place in the code was found. {why}")));
+    let mut lines = Vec::from_iter(report.untraced.iter().map(|why| format!("No place in the code was found. {why}")));
     lines.extend((!report.spots.is_empty()).then(|| "look first at".to_owned()));
     lines.extend(report.spots.iter().map(spot));
     lines

@@ -1,0 +1,206 @@
+//! Tells a failure as the steps that led to it.
+//!
+//! `watch` repeats the run and compares each actor's `state` before and after its events. `rank` chooses the steps,
+//! `words` phrases them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
+
+mod debug_text;
+mod details;
+mod rank;
+mod screen;
+mod state;
+mod step;
+mod transcript;
+mod unsynced;
+mod watch;
+mod words;
+
+pub use details::{look, text};
+#[doc(hidden)]
+pub use details::{places, text_around};
+#[doc(hidden)]
+pub use transcript::{Divergence, Transcript};
+
+use crate::changes::shortened;
+use crate::course::Course;
+use crate::report::Report;
+use contract::Time;
+use rank::Case;
+use scenario::draw::Drawn;
+use scenario::places::{Place, Symbols};
+use scenario::units::counted;
+use scenario::{Registry, Scenario};
+use screen::Room;
+use serde_json::{Value, json};
+use step::Step;
+use watch::Watched;
+
+/// The steps on one screen.
+pub const SHOWN: usize = 12;
+/// The lines that they share.
+const SCREEN_LINES: usize = 40;
+const WAITS_SHOWN: usize = 4;
+/// The steps in the full text and on the page.
+const TOLD_MAX: usize = 100;
+/// Characters of a state on the page.
+const STATE_CHARS: usize = 20_000;
+/// Lines of code before and after a place on the page.
+const CODE_LINES: u32 = 7;
+
+/// The steps that led to a failure. It has none if the run passed.
+#[derive(Default)]
+pub struct Story {
+    /// The most relevant steps, oldest first.
+    steps: Vec<Step>,
+    /// The events of all steps, the most relevant first.
+    ranked: Vec<usize>,
+    watched: Vec<Watched>,
+    /// Where the threads of programs wait at the end of a stall.
+    waits: Vec<String>,
+    first_watched: u64,
+    copied_at: Option<Time>,
+    /// The commit that the run was compared with, and where it differs.
+    since: Option<(String, Option<Divergence>)>,
+}
+
+impl Story {
+    /// The story of the run that `report` is about.
+    pub fn new(report: &Report, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Story {
+        let mut story = Story::default();
+        if !report.failing.verdict.failed() {
+            return story;
+        }
+        let course = Course::abridged(scenario, registry, drawn);
+        story.copied_at = course.check().map(|check| check.at);
+        story.first_watched = watch::first_event(&course, &report.failing);
+        story.watched = watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
+        if !report.failing.has_evidence() {
+            story.waits = watch::waits(&course);
+        }
+        story.ranked = rank::ranked(&story.case(report));
+        story.tell(report);
+        story
+    }
+
+    fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {
+        Case { run: &report.failing, slice: &report.slice, watched: &self.watched }
+    }
+
+    fn tell(&mut self, report: &Report) {
+        let case = self.case(report);
+        let mut symbols = Symbols::default();
+        let told = self.ranked.iter().zip(1..=TOLD_MAX);
+        let mut steps: Vec<Step> = told.map(|(event, rank)| Step::new(&case, *event, rank, &mut symbols)).collect();
+        steps.sort_by_key(|step| step.event);
+        self.steps = steps;
+    }
+
+    /// What the events did, for a comparison in another build.
+    #[doc(hidden)]
+    pub fn transcript(&self, report: &Report) -> Transcript {
+        Transcript::new(&report.failing, &self.watched, self.copied_at, self.first_watched)
+    }
+
+    /// Adds the result of a comparison with `commit`. The event that differs becomes the first step in rank.
+    #[doc(hidden)]
+    pub fn compared(&mut self, report: &Report, commit: &str, divergence: Option<Divergence>) {
+        if let Some(event) = divergence.as_ref().and_then(|it| report.failing.index(it.event)) {
+            self.ranked.retain(|other| *other != event);
+            self.ranked.insert(0, event);
+            self.tell(report);
+        }
+        self.since = Some((commit.to_owned(), divergence));
+    }
+
+    /// The most relevant steps, on one screen.
+    pub fn screen(&self, report: &Report) -> Vec<String> {
+        self.laid_out(report, SHOWN).0
+    }
+
+    /// Up to a hundred steps, with all of their changes and actions.
+    pub fn lines(&self, report: &Report) -> Vec<String> {
+        self.laid_out(report, TOLD_MAX).0
+    }
+
+    /// The lines for the steps up to a rank, and for each of those steps the number of its last line.
+    fn laid_out(&self, report: &Report, most: usize) -> (Vec<String>, Vec<(usize, usize)>) {
+        let shown: Vec<&Step> = self.steps.iter().filter(|step| step.rank <= most).collect();
+        if shown.is_empty() {
+            return Default::default();
+        }
+        let mut lines = vec![format!("{} (~ changed, > did, ! went wrong):", self.heading(shown.len()))];
+        let size =
+            |room: usize| shown.iter().map(move |it| screen::lines(it, &report.failing, Room::Lines(room)).len());
+        let fits = (3..=SCREEN_LINES).take_while(|room| size(*room).sum::<usize>() <= SCREEN_LINES).last();
+        let room = if most == SHOWN { Room::Lines(fits.unwrap_or(3)) } else { Room::Unlimited };
+        let mut ends = Vec::new();
+        for step in &shown {
+            lines.extend(screen::lines(step, &report.failing, room));
+            ends.push((step.event, lines.len()));
+        }
+        let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
+        lines.extend(waits.map(|wait| format!("In the end, {wait}")));
+        lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
+        (lines, ends)
+    }
+
+    fn heading(&self, shown: usize) -> String {
+        match self.ranked.len() {
+            all if all == shown => format!("The story has {}", counted(all, "step")),
+            all => format!("The {shown} most relevant of {all} steps"),
+        }
+    }
+
+    fn comparison(&self) -> Vec<String> {
+        match &self.since {
+            None => Vec::new(),
+            Some((commit, None)) => vec![format!("At {commit}, every event up to the failure is the same.")],
+            Some((commit, Some(Divergence { event, failing, other }))) => vec![
+                format!("Event {event} is the first that differs from {commit}:"),
+                format!("  then: {other}"),
+                format!("  now:  {failing}"),
+            ],
+        }
+    }
+
+    /// The story for programs. `line` is where a step ends on the screen, or else in the full text.
+    #[doc(hidden)]
+    pub fn json(&self, report: &Report) -> Value {
+        let run = &report.failing;
+        let ends = [self.laid_out(report, SHOWN).1, self.laid_out(report, TOLD_MAX).1].concat();
+        let step = |step: &Step| {
+            let event = &run.events[step.event];
+            json!({
+                "event": event.number, "rank": step.rank, "at": event.at, "who": step.who, "what": step.what,
+                "changes": step.changes, "actions": step.actions,
+                "place": step.place.as_ref().map(|it| json!({"file": it.file, "line": it.line, "function": it.function})),
+                "line": ends.iter().find(|(event, _)| *event == step.event).map(|(_, line)| line),
+            })
+        };
+        json!({
+            "shown": SHOWN,
+            "waits": self.waits,
+            "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
+            "ranked": self.ranked.iter().map(|event| run.events[*event].number).collect::<Vec<_>>(),
+            "since": self.since.as_ref().map(|(commit, divergence)| json!({"commit": commit, "divergence": divergence})),
+        })
+    }
+
+    /// The story with states and source code. Events are referenced by their index.
+    pub(crate) fn page_data(&self, report: &Report) -> Value {
+        let place = |it: &Place| json!({"file": it.file, "line": it.line, "function": it.function, "code": it.around(CODE_LINES)});
+        let step = |step: &Step| {
+            let state = self.watched[step.event].state.as_deref().map(|it| debug_text::readable(it, &report.failing));
+            json!({
+                "event": step.event, "rank": step.rank, "who": step.who, "what": step.what, "changes": step.changes,
+                "actions": step.actions, "place": step.place.as_ref().map(place),
+                "places": step.places.iter().map(|it| it.as_ref().map(|it| format!("{}:{}", it.file, it.line))).collect::<Vec<_>>(),
+                "state": state.map(|state| shortened(&debug_text::indented(&state, 48), STATE_CHARS)),
+            })
+        };
+        let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
+        json!({
+            "shown": SHOWN, "count": self.ranked.len(), "notes": ([self.waits.clone(), self.comparison()].concat()), "differs": differs,
+            "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
+        })
+    }
+}

@@ -1,0 +1,293 @@
+//! Decides which events are steps of the story, and which of those a reader should see first.
+//!
+//! Relevance flows backwards from the evidence: over messages, restarts, faults and files, to the earlier events of a
+//! process, and to whoever last wrote a field or a value that an event used. It fades with each step. A step then counts
+//! for more if its kind is rare, and for less if one of its kind is shown already or if it belongs to another component.
+
+use super::watch::{Watched, is_handler};
+use super::{unsynced, words};
+use crate::causes::{Because, Slice};
+use crate::model::{Deed, Event, Run, matters};
+use kernel::{FaultKind, What};
+use scenario::legible;
+use std::collections::{BTreeMap, BTreeSet};
+
+// The share of an event's relevance that passes to an earlier one. These numbers and the ones below were chosen on the
+// planted defects with even numbers.
+const OVER_MESSAGE: f64 = 0.95;
+const OVER_FAULT: f64 = 0.95;
+const OVER_FILE: f64 = 0.8;
+const OVER_TIMER: f64 = 0.8;
+const OVER_VALUE: f64 = 0.8;
+const OVER_FIELD: f64 = 0.75;
+const OVER_ORDER: f64 = 0.75;
+
+// The least relevance of an event that has a rare value of the verdict, that went wrong, that is the last one of its
+// process in a stall, or that may have influenced the evidence.
+const NAMED: f64 = 0.7;
+const TROUBLE: f64 = 0.6;
+const LAST_IN_STALL: f64 = 0.6;
+const IN_CONE: f64 = 0.3;
+
+/// A kind of step that occurs `n` times counts `n` to the power of minus this.
+const ROUTINE: f64 = 0.15;
+/// What the first step of a kind counts, compared with the most relevant one.
+const FIRST: f64 = 1.05;
+/// What a step counts for each one of its kind that is ranked before it.
+const REPEATED: f64 = 0.75;
+/// What a step counts if its role states no facts of the component that failed.
+const OTHER_ROLE: f64 = 0.5;
+
+/// What is known about the events of a run.
+pub(super) struct Case<'a> {
+    pub run: &'a Run,
+    pub slice: &'a Slice,
+    pub watched: &'a [Watched],
+}
+
+/// The events that are steps, the most relevant first.
+pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
+    let count = case.run.events.len();
+    let interest: Vec<f64> = (0..count).map(|index| case.interest(index)).collect();
+    let relevance = case.relevance(&interest);
+    let mut kinds = BTreeMap::<String, Vec<usize>>::new();
+    for index in (0..count).filter(|index| interest[*index] > 0.0 && relevance[*index] > 0.0) {
+        kinds.entry(case.kind(index)).or_default().push(index);
+    }
+    let judged = case.judged_roles();
+    let mut scored = Vec::new();
+    for steps in kinds.into_values() {
+        let mut own: Vec<(usize, f64)> = steps.iter().map(|it| (*it, relevance[*it] * interest[*it])).collect();
+        // If the code behind a kind is wrong, its first step shows that with the least damage around it.
+        own[0].1 = FIRST * own.iter().map(|(_, score)| *score).fold(0.0, f64::max);
+        own.sort_by(|a, b| b.1.total_cmp(&a.1).then(b.0.cmp(&a.0)));
+        let weight = if judged.contains(&case.role(steps[0])) { 1.0 } else { OTHER_ROLE };
+        let mut factor = (steps.len() as f64).powf(-ROUTINE);
+        for (index, score) in own {
+            let is_evidence = case.run.has_evidence() && case.slice.evidence.contains(&index);
+            scored.push((index, factor * (weight * score + f64::from(u8::from(is_evidence)))));
+            factor *= REPEATED;
+        }
+    }
+    scored.sort_by(|a, b| b.1.total_cmp(&a.1).then(b.0.cmp(&a.0)));
+    scored.into_iter().map(|(index, _)| index).collect()
+}
+
+impl Case<'_> {
+    /// How much an event can tell a reader, from 0 for one that is no step.
+    fn interest(&self, index: usize) -> f64 {
+        let Case { run, slice, watched } = self;
+        let event = &run.events[index];
+        let watched = &watched[index];
+        if run.has_evidence() && slice.evidence.contains(&index) {
+            return 1.0;
+        }
+        let has = |wanted: fn(&Deed) -> bool| {
+            event.effects.iter().any(|it| wanted(&it.deed) && matters(it) && !words::is_routine(it))
+        };
+        let is_client = event.process.is_some_and(|process| run.processes[process].client);
+        let is_driver = watched.state.as_ref().is_some_and(|state| state.starts_with("Driver {"));
+        match event.what {
+            What::Crash | What::Halt | What::Refuse => 1.0,
+            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event))),
+            What::Drop | What::Relief => 0.0,
+            _ if !watched.sentences.is_empty() => 1.0,
+            // What a client sends is told where it arrives.
+            _ if is_client && (watched.changes.is_empty() || is_driver) => 0.0,
+            _ if is_client => 0.6,
+            What::Boot if event.tag == 1 => 0.4,
+            What::Boot => 1.0,
+            _ if !watched.changes.is_empty() => 1.0,
+            _ if watched.has_expired || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
+            What::Deliver if has(|_| true) => 0.8,
+            What::Deliver => 0.5,
+            What::Timer if has(|_| true) => 0.4,
+            What::Timer => 0.0,
+        }
+    }
+
+    /// A crash is told where it ends a process, and a fault without an effect not at all.
+    fn is_fault_to_tell(&self, event: &Event) -> bool {
+        let Some(index) = event.window else { return false };
+        let window = &self.run.windows[index];
+        let is_first = self.run.events[window.event].number == event.number;
+        let is_crash = matches!(window.kind, FaultKind::ProcessCrash | FaultKind::PowerLoss);
+        is_first && (window.action(self.run).is_some() || !is_crash && self.slice.holds(window.event))
+    }
+
+    fn role(&self, index: usize) -> String {
+        self.run.place(&self.run.events[index]).replace(|c: char| c.is_ascii_digit(), "")
+    }
+
+    /// The roles that state facts of the same components as the evidence, with the faults. All, if there is no evidence.
+    fn judged_roles(&self) -> BTreeSet<String> {
+        let Case { run, slice, .. } = self;
+        let components = |index: usize| {
+            let kinds = run.events[index].effects.iter().filter_map(|effect| match &effect.deed {
+                Deed::Mark { kind, .. } => kind.split('.').next(),
+                _ => None,
+            });
+            kinds.filter(|component| !matches!(*component, "system" | "history" | "workload"))
+        };
+        let judged: BTreeSet<&str> = slice.evidence.iter().flat_map(|index| components(*index)).collect();
+        let is_judged = |index: &usize| {
+            let is_fault = run.events[*index].what == What::Strike;
+            !run.has_evidence() || is_fault || components(*index).any(|component| judged.contains(component))
+        };
+        (0..run.events.len()).filter(is_judged).map(|index| self.role(index)).collect()
+    }
+
+    /// Steps of one kind have the same role and input, change the same fields, and have the same kinds of effects.
+    fn kind(&self, index: usize) -> String {
+        let event = &self.run.events[index];
+        let watched = &self.watched[index];
+        let mut parts: BTreeSet<String> = watched.changes.iter().map(super::state::Change::field).collect();
+        for effect in &event.effects {
+            parts.insert(match &effect.deed {
+                Deed::Send { kind, .. } => kind.to_string(),
+                Deed::Disk(call) => format!("{} {}", call.call, call.outcome.is_ok()),
+                Deed::Mark { kind, .. } => kind.clone(),
+            });
+        }
+        let role = self.role(index);
+        let input = event.message.as_ref().map(|message| message.kind);
+        let timer = watched.timer.as_ref().map(|timer| timer.replace(|c: char| c.is_ascii_digit(), ""));
+        let fault = event.window.map(|window| self.run.windows[window].slot);
+        format!("{role} {:?} {input:?} {timer:?} {fault:?} {parts:?}", event.what)
+    }
+
+    fn relevance(&self, interest: &[f64]) -> Vec<f64> {
+        let values: Vec<Values> = (0..self.run.events.len()).map(|index| self.values(index)).collect();
+        let rarity = Rarity::of(&values);
+        let mut relevance = self.roots(interest, &values, &rarity);
+        let writers = self.writers(&values, &rarity);
+        for index in (0..relevance.len()).rev() {
+            if self.slice.holds(index) {
+                relevance[index] = relevance[index].max(IN_CONE);
+            }
+            let causes = self.slice.because[index].iter().map(|&(earlier, why)| (earlier, self.share(index, why)));
+            for (earlier, share) in causes.chain(writers[index].iter().copied()) {
+                // An event that tells nothing is no distance.
+                let share = if interest[index] > 0.0 { share } else { share.max(0.99) };
+                relevance[earlier] = relevance[earlier].max(relevance[index] * share);
+            }
+        }
+        relevance
+    }
+
+    fn share(&self, index: usize, why: Because) -> f64 {
+        match why {
+            Because::Cause if self.run.events[index].what == What::Timer => OVER_TIMER,
+            Because::Cause => OVER_MESSAGE,
+            Because::Restart | Because::Down | Because::Fault | Because::Lie => OVER_FAULT,
+            Because::Before => OVER_ORDER,
+            Because::File => OVER_FILE,
+        }
+    }
+
+    /// The evidence, the faults, and the events that have a value which the verdict names.
+    fn roots(&self, interest: &[f64], values: &[Values], rarity: &Rarity<'_>) -> Vec<f64> {
+        let Case { run, slice, .. } = self;
+        let named = tokens(&run.verdict.facts.join(" "));
+        let mut roots = vec![0.0; run.events.len()];
+        for (index, event) in run.events.iter().enumerate().filter(|(index, _)| slice.holds(*index)) {
+            let shared =
+                named.iter().filter(|it| values[index].used.contains(*it) || values[index].written.contains(*it));
+            roots[index] = NAMED * shared.map(|token| rarity.of_value(token)).fold(0.0, f64::max);
+            let is_trouble =
+                !is_handler(event) || event.effects.iter().any(|it| it.error().is_some() && !words::is_routine(it));
+            if is_trouble && interest[index] > 0.0 {
+                roots[index] = roots[index].max(TROUBLE);
+            }
+        }
+        for &index in &slice.evidence {
+            roots[index] = if run.has_evidence() { 1.0 } else { LAST_IN_STALL };
+        }
+        roots
+    }
+
+    fn values(&self, index: usize) -> Values {
+        let event = &self.run.events[index];
+        let mut values = Values { used: tokens(&event.text), written: BTreeSet::new() };
+        for effect in &event.effects {
+            match &effect.deed {
+                Deed::Mark { text, .. } => values.used.extend(tokens(text)),
+                Deed::Send { fate: Some(fate), .. } => values.used.extend(tokens(&self.run.events[*fate].text)),
+                _ => {}
+            }
+        }
+        for change in &self.watched[index].changes {
+            for text in [Some(&change.path), change.before.as_ref(), change.after.as_ref()].into_iter().flatten() {
+                values.written.extend(tokens(&legible::short(&crate::changes::shortened(text, 2_000))));
+            }
+        }
+        values
+    }
+
+    /// For each event, the earlier ones of its process that last wrote its fields, values and files, each with its share.
+    fn writers(&self, values: &[Values], rarity: &Rarity<'_>) -> Vec<Vec<(usize, f64)>> {
+        let mut of_value = BTreeMap::new();
+        let mut of_field = BTreeMap::new();
+        let mut of_file = BTreeMap::new();
+        let mut all = Vec::new();
+        for (index, event) in self.run.events.iter().enumerate() {
+            let mut writers = Vec::new();
+            for token in values[index].used.union(&values[index].written) {
+                let writer = of_value.get(&(event.process, token));
+                writers.extend(writer.map(|writer| (*writer, OVER_VALUE * rarity.of_value(token).sqrt())));
+            }
+            of_value.extend(values[index].written.iter().map(|token| ((event.process, token), index)));
+            for change in &self.watched[index].changes {
+                let writer = of_field.insert((event.process, &change.path), index);
+                writers.extend(writer.filter(|writer| *writer < index).map(|writer| (writer, OVER_FIELD)));
+            }
+            for effect in event.effects.iter().filter(|effect| !effect.taken_back) {
+                let Deed::Disk(call) = &effect.deed else { continue };
+                if call.is_change() {
+                    of_file.insert((event.node, &call.path), index);
+                } else if let Some(&writer) = of_file.get(&(event.node, &call.path)).filter(|writer| **writer < index) {
+                    writers.push((writer, OVER_FILE));
+                }
+            }
+            writers.extend(unsynced::at(self.run, index).into_iter().map(|(writer, _)| (writer, OVER_FAULT)));
+            all.push(writers);
+        }
+        all
+    }
+}
+
+/// The numbers and names that an event has heard, sent or stated, and those that it has changed in its actor.
+struct Values {
+    used: BTreeSet<String>,
+    written: BTreeSet<String>,
+}
+
+/// In how many events each value occurs.
+struct Rarity<'v> {
+    counts: BTreeMap<&'v str, usize>,
+    events: usize,
+}
+
+impl<'v> Rarity<'v> {
+    fn of(values: &'v [Values]) -> Rarity<'v> {
+        let mut counts = BTreeMap::new();
+        for token in values.iter().flat_map(|it| it.used.union(&it.written)) {
+            *counts.entry(token.as_str()).or_default() += 1;
+        }
+        Rarity { counts, events: values.len() }
+    }
+
+    /// From 0 for a value that every event has, to 1 for one that only two have.
+    fn of_value(&self, token: &str) -> f64 {
+        let count = self.counts.get(token).map_or(2, |count| *count.max(&2)) as f64;
+        let events = self.events.max(4) as f64;
+        ((events / count).ln() / (events / 2.0).ln()).clamp(0.0, 1.0)
+    }
+}
+
+/// The words of a text that identify something: those with a digit.
+fn tokens(text: &str) -> BTreeSet<String> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_' | '.'));
+    let words = words.map(|word| word.trim_matches('.')).filter(|word| word.contains(|c: char| c.is_ascii_digit()));
+    words.map(str::to_owned).collect()
+}

@@ -1,0 +1,120 @@
+//! Lays steps out as lines of text.
+
+use super::step::Step;
+use crate::model::Run;
+
+/// The columns of a screen.
+pub(super) const WIDTH: usize = 120;
+const INDENT: &str = "         ";
+
+/// How much of a step is shown.
+#[derive(Clone, Copy)]
+pub(super) enum Room {
+    /// At most so many lines, none wider than the screen.
+    Lines(usize),
+    /// Each change and action on a line of its own.
+    Unlimited,
+}
+
+/// The lines of a step. Users' text may hold anything, so control characters are escaped.
+pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
+    let event = &run.events[step.event];
+    let head =
+        format!("{:>7}  {:.3}s {}", event.number, event.at as f64 / 1e9, [&*step.who, &step.what].join(" ").trim());
+    let head = printable(&head);
+    let place = step.place.as_ref().map(|place| format!("{}:{}", short_path(&place.file), place.line));
+    let changes: Vec<String> = step.changes.iter().map(|change| printable(change)).collect();
+    let Room::Lines(most) = room else {
+        let mut lines = vec![place.map_or(head.clone(), |place| format!("{head}  {place}"))];
+        lines.extend(changes.iter().map(|change| format!("{INDENT}~ {change}")));
+        for (action, place) in step.actions.iter().zip(&step.places) {
+            let sign = if action.is_trouble { '!' } else { '>' };
+            let place = place.as_ref().map(|place| format!("  {}:{}", short_path(&place.file), place.line));
+            lines.push(format!("{INDENT}{sign} {}{}", printable(&action.text), place.unwrap_or_default()));
+        }
+        return lines;
+    };
+    let mut lines = match place {
+        Some(place) => {
+            let place = tail_of(&place);
+            let width = WIDTH.saturating_sub(place.chars().count() + 2).max(WIDTH / 2);
+            vec![format!("{:<width$}  {place}", cut(&head, width))]
+        }
+        None => vec![cut(&head, WIDTH)],
+    };
+    let texts = |is_trouble: bool| {
+        let actions = step.actions.iter().filter(|action| action.is_trouble == is_trouble);
+        actions.map(|action| printable(&action.text)).collect::<Vec<_>>()
+    };
+    let groups = [('~', changes), ('>', texts(false)), ('!', texts(true))];
+    let groups: Vec<_> = groups.into_iter().filter(|(_, items)| !items.is_empty()).collect();
+    for (nth, (sign, items)) in groups.iter().enumerate() {
+        let share = (most.saturating_sub(lines.len()) / (groups.len() - nth)).max(1);
+        lines.extend(packed(items, share).iter().map(|line| format!("{INDENT}{sign} {line}")));
+    }
+    lines
+}
+
+/// Joins items into at most `most` lines, and counts those that do not fit.
+fn packed(items: &[String], most: usize) -> Vec<String> {
+    const MORE: usize = " (+999)".len();
+    let width = WIDTH - INDENT.len() - 2;
+    let mut lines = vec![String::new()];
+    for (nth, item) in items.iter().enumerate() {
+        // One long item must not hide all others.
+        let item = &cut(item, if items.len() > most { width * 2 / 3 } else { width });
+        let is_last_line = lines.len() == most;
+        let Some(line) = lines.last_mut() else { break };
+        let used = line.chars().count() + if line.is_empty() { 0 } else { 2 };
+        let reserved = if is_last_line && nth + 1 < items.len() { MORE } else { 0 };
+        let left = width.saturating_sub(used + reserved);
+        if line.is_empty() || item.chars().count() <= left || is_last_line && left >= 30 {
+            line.extend([if line.is_empty() { "" } else { "; " }, &cut(item, left)]);
+        } else if is_last_line {
+            *line = format!("{} (+{})", cut(line, width - MORE), items.len() - nth);
+            break;
+        } else {
+            lines.push(cut(item, width));
+        }
+    }
+    lines
+}
+
+pub(super) fn cut(text: &str, width: usize) -> String {
+    if text.chars().count() <= width { text.to_owned() } else { format!("{text:.0$}...", width.saturating_sub(3)) }
+}
+
+fn printable(text: &str) -> String {
+    let mut printable = String::with_capacity(text.len());
+    for c in text.chars() {
+        if c.is_control() { printable.extend(c.escape_debug()) } else { printable.push(c) }
+    }
+    printable
+}
+
+/// The last folder and the file, if the whole path would crowd out the step.
+fn tail_of(place: &str) -> &str {
+    const PLACE_CHARS: usize = 28;
+    let second_last = place.rmatch_indices('/').nth(1).filter(|_| place.len() > PLACE_CHARS);
+    second_last.map_or(place, |(slash, _)| &place[slash + 1..])
+}
+
+/// A file from a registry begins with its package.
+fn short_path(file: &str) -> &str {
+    let in_registry = file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/'));
+    in_registry.or(file.split_once("instrumented/source/")).map_or(file, |(_, rest)| rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn items_that_do_not_fit_are_counted() {
+        let items = vec!["é".repeat(40); 7];
+        let lines = packed(&items, 2);
+        assert!(lines.iter().all(|line| INDENT.len() + 2 + line.chars().count() <= WIDTH), "{lines:?}");
+        assert!(lines.len() == 2 && lines[1].ends_with(" (+3)"), "{lines:?}");
+        assert_eq!(printable("a\u{1b}[2J\n"), "a\\u{1b}[2J\\n");
+    }
+}

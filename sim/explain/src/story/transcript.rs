@@ -1,0 +1,165 @@
+//! Compares a run with the same run in another build, such as that of an earlier commit.
+//!
+//! One build writes a transcript. The other one repeats the run, and names the first event that differs.
+
+use super::debug_text::Compound;
+use super::screen::{WIDTH, cut};
+use super::watch::{self, Watched};
+use super::words;
+use crate::course::Course;
+use crate::model::{Deed, Run};
+use crate::record;
+use contract::Time;
+use kernel::What;
+use scenario::draw::Drawn;
+use scenario::{Registry, Scenario};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// What each event of a run did. Builds of different releases exchange it, so new fields need defaults.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Transcript {
+    /// When the healed copy was made, if the failure is in one.
+    copied_at: Option<u64>,
+    /// The first event whose changes are known.
+    first_watched: u64,
+    /// The top-level fields of all actors.
+    fields: BTreeSet<String>,
+    events: Vec<Entry>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Entry {
+    number: u64,
+    at: u64,
+    who: String,
+    kind: String,
+    what: String,
+    /// For a timer, the event that set it.
+    set_by: Option<u64>,
+    changes: Vec<String>,
+    effects: Vec<String>,
+    /// The messages among the effects, where they have arrived or were lost.
+    contents: Vec<Option<Content>>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Content {
+    words: String,
+    /// Of the whole message, if it was delivered.
+    digest: Option<u64>,
+}
+
+/// The first event in which two builds differ.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Divergence {
+    /// Its number, which is the same in both.
+    pub event: u64,
+    /// What the failing build did.
+    pub failing: String,
+    /// What the other build did.
+    pub other: String,
+}
+
+impl Transcript {
+    pub(super) fn new(run: &Run, watched: &[Watched], copied_at: Option<Time>, first_watched: u64) -> Transcript {
+        let mut fields = BTreeSet::new();
+        let mut seen = BTreeSet::new();
+        for (event, watched) in run.events.iter().zip(watched) {
+            let state = watched.state.as_deref().filter(|_| seen.insert(event.process));
+            let items = state.and_then(Compound::of).map(|state| state.items).unwrap_or_default();
+            fields.extend(items.into_iter().map(|item| top_field(item).to_owned()));
+        }
+        let events = watched.iter().enumerate().map(|(index, watched)| Entry::new(run, index, watched)).collect();
+        Transcript { copied_at: copied_at.map(|at| at.0), first_watched, fields, events }
+    }
+
+    /// Repeats the run in this build. `None` if all events of the transcript are the same here.
+    pub fn divergence(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Divergence> {
+        let last = self.events.last()?.number;
+        let course = Course::until(scenario, registry, drawn, self.copied_at.map(Time), last);
+        let run = record::along(&course, scenario, registry, drawn);
+        let watched = watch::watch(&course, scenario, registry, drawn, &run, self.first_watched);
+        let other = Transcript::new(&run, &watched, None, self.first_watched);
+        // A field that only one build has differs all the time, and explains nothing.
+        let unshared: BTreeSet<&str> = self.fields.symmetric_difference(&other.fields).map(String::as_str).collect();
+        for failing in self.events.iter().filter(|event| event.number > run.left_out) {
+            let Some(index) = run.index(failing.number) else {
+                return Some(failing.divergence(&failing.sentence(), "the run is over"));
+            };
+            if let Some(divergence) = failing.compare(&other.events[index], &unshared) {
+                return Some(divergence);
+            }
+        }
+        None
+    }
+}
+
+fn top_field(path: &str) -> &str {
+    path.split(['.', '[', ':', ' ']).next().unwrap_or_default()
+}
+
+impl Entry {
+    fn new(run: &Run, index: usize, watched: &Watched) -> Entry {
+        let event = &run.events[index];
+        let content = |deed: &Deed| {
+            let Deed::Send { fate: Some(fate), .. } = deed else { return None };
+            let end = &run.events[*fate];
+            Some(Content { words: words::content(run, end), digest: (end.what == What::Deliver).then_some(end.digest) })
+        };
+        let mut changes = words::changes(run, watched);
+        changes.extend(watched.timers_set.iter().map(|timer| format!("sets the timer {timer}")));
+        Entry {
+            number: event.number,
+            at: event.at,
+            who: run.place(event).to_owned(),
+            kind: event.what.word().to_owned(),
+            what: words::what(run, event, watched),
+            set_by: event.cause.filter(|_| event.what == What::Timer).map(|cause| run.events[cause].number),
+            changes,
+            effects: event.effects.iter().map(|effect| effect.deed.words(run)).collect(),
+            contents: event.effects.iter().map(|effect| content(&effect.deed)).collect(),
+        }
+    }
+
+    fn sentence(&self) -> String {
+        format!("{} {} at {}", self.who, self.what, Time(self.at))
+    }
+
+    fn divergence(&self, failing: &str, other: &str) -> Divergence {
+        Divergence { event: self.number, failing: cut(failing, 4 * WIDTH), other: cut(other, 4 * WIDTH) }
+    }
+
+    fn compare(&self, other: &Entry, unshared: &BTreeSet<&str>) -> Option<Divergence> {
+        if (self.at, &self.who, &self.kind) != (other.at, &other.who, &other.kind) {
+            // Nothing shows for how long a timer is set, until it fires in one run first.
+            let earlier = if self.at <= other.at { self } else { other };
+            let event = earlier.set_by.unwrap_or(self.number);
+            return Some(Divergence { event, ..self.divergence(&self.sentence(), &other.sentence()) });
+        }
+        let only = |one: &[String], two: &[String]| {
+            let own = one.iter().filter(|it| !two.contains(it) && !unshared.contains(top_field(it)));
+            own.cloned().collect::<Vec<_>>().join("; ")
+        };
+        let sides = [only(&self.changes, &other.changes), only(&other.changes, &self.changes)];
+        if sides.iter().any(|side| !side.is_empty()) {
+            let [failing, other] = sides.each_ref().map(|side| if side.is_empty() { "no such change" } else { side });
+            return Some(self.divergence(failing, other));
+        }
+        for nth in 0..self.effects.len().max(other.effects.len()) {
+            let [failing, others] = [self, other].map(|entry| entry.effects.get(nth).map_or("nothing more", |it| it));
+            if failing != others {
+                return Some(self.divergence(failing, others));
+            }
+            if let (Some(Some(one)), Some(Some(two))) = (self.contents.get(nth), other.contents.get(nth))
+                && (one.words != two.words || one.digest.zip(two.digest).is_some_and(|(one, two)| one != two))
+            {
+                return Some(
+                    self.divergence(&format!("{failing}: {}", one.words), &format!("{others}: {}", two.words)),
+                );
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,259 @@
+//! A failure shrinks to the steps that it needs, and reads as a story.
+
+// A helper that panics fails its test.
+#![allow(clippy::unwrap_used)]
+
+use component::oracle::Violation;
+use component::{Ask, Client, Ctx, Driver, Judge, Service, To, judge};
+use contract::{Duration, Halt, Observed};
+use journal::Log;
+use oracles::convergence::Convergence;
+use runner::draw::draw;
+use runner::explain::{Report, Story};
+use runner::run::{self, Keep};
+use runner::shrink::{self, Options, Shrunk};
+use runner::{Registry, Scenario};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+struct Add {
+    key: u64,
+}
+component::question!(Add => u64 = "story.add/1");
+
+component::config! {
+    struct CounterConfig {
+        is_wrong: bool = flag(false, "whether key 7 resets the count of key 3"),
+        counters: usize = nodes_of("counter"),
+    }
+}
+
+component::facts! {
+    enum Fact {
+        Counted { key: u64, count: u64 } = "story.counted",
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Timer {
+    Rest,
+}
+
+#[derive(Clone, Debug)]
+struct Counter {
+    is_wrong: bool,
+    log: Log<u64>,
+    counts: BTreeMap<u64, u64>,
+    is_busy: bool,
+}
+
+impl Service for Counter {
+    type Config = CounterConfig;
+    type Heard = Ask<Add>;
+    type Timer = Timer;
+
+    fn boot(config: &Arc<CounterConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        assert_eq!(config.counters, 1);
+        let mut counts = BTreeMap::new();
+        let log = Log::open("counter", ctx, |key| *counts.entry(key).or_default() += 1)?;
+        Ok(Counter { is_wrong: config.is_wrong, log, counts, is_busy: false })
+    }
+
+    fn hear(&mut self, ask: Ask<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let key = ask.question.key;
+        self.log.append(&key, ctx)?;
+        if key == 7 && self.is_wrong {
+            self.counts.remove(&3);
+        }
+        let count = *self.counts.entry(key).and_modify(|count| *count += 1).or_insert(1);
+        self.is_busy = true;
+        ctx.set_timer(Timer::Rest, Duration::from_millis(1));
+        ctx.emit(Fact::Counted { key, count });
+        ask.call.reply(count, ctx);
+        Ok(())
+    }
+
+    fn wake(&mut self, Timer::Rest: Timer, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.is_busy = false;
+        Ok(())
+    }
+}
+
+component::config! {
+    struct AdderConfig {
+        counter: To<Add> = at("counter", "main"),
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Adder(To<Add>);
+
+impl Client for Adder {
+    type Config = AdderConfig;
+    type Question = Add;
+
+    fn new(config: &AdderConfig) -> Self {
+        Adder(config.counter)
+    }
+
+    fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Add>, Add) {
+        (self.0, Add { key: ctx.random_below(10) })
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Grows(BTreeMap<u64, u64>);
+
+impl Judge for Grows {
+    type Fact = Fact;
+    const NAME: &'static str = "grows";
+    const ABOUT: &'static str = "each count only grows";
+    const INVARIANTS: &'static [&'static str] = &["G1"];
+
+    fn see(&mut self, Fact::Counted { key, count }: Fact, _: &Observed) -> Result<(), Violation> {
+        match self.0.insert(key, count) {
+            Some(before) if before >= count => Err(Self::broken("G1", "a count does not grow", format!("key {key}"))),
+            _ => Ok(()),
+        }
+    }
+}
+
+component::roles! {
+    system "counter": "counts" { "main" => Counter }
+    client "adder": "adds" { "main" => Driver<Adder> }
+}
+
+fn registry() -> Registry {
+    Registry::of(roles(), [judge::<Grows>(), judge::<Convergence>()])
+}
+
+fn text(head: &str, rest: &str) -> String {
+    let fixed = "nodes = { counter = 1 }\nknobs.counter.is_wrong = true\nlimits.requests = 200";
+    format!("title = \"t\"\n{fixed}\n{head}\n[[workload]]\nname = \"adder\"\n{rest}")
+}
+
+#[track_caller]
+fn parse(text: &str) -> Scenario {
+    Scenario::parse("a.toml", text, &registry()).unwrap_or_else(|it| panic!("{}", it.render(false)))
+}
+
+fn shrunk() -> Shrunk {
+    let options = Options { effort: 0, ..Options::new(None, 1) };
+    shrink::shrink(&parse(&text("", "")), &registry(), 1, &options, &mut |_| {}).unwrap()
+}
+
+fn told(scenario: &Scenario) -> (Report, Story) {
+    let drawn = draw(scenario, scenario.seed.unwrap_or(1), Keep::ALL.trace, true).unwrap();
+    let report = Report::without_passing(scenario, &registry(), &drawn);
+    let story = Story::new(&report, scenario, &registry(), &drawn);
+    (report, story)
+}
+
+/// A file whose client adds these keys, one every 100 ms.
+fn adding(keys: &[u64], rest: &str) -> String {
+    let step = |(key, nth)| format!("{{ node = \"adder-0\", at = \"{nth}00ms\", draws = [{key}] }},");
+    text(&format!("steps = [{}]", keys.iter().zip(1..).map(step).collect::<String>()), rest)
+}
+
+#[test]
+fn requests_are_removed_from_the_middle_and_the_rest_is_listed_in_words() {
+    let shrunk = shrunk();
+    let comments: Vec<&str> = shrunk.text.lines().filter_map(|line| line.strip_prefix("    # ")).collect();
+    assert_eq!(comments, ["Add { key: 3 }", "Add { key: 7 }", "Add { key: 3 }"], "{}", shrunk.text);
+    assert!(shrunk.minimal && shrunk.before.operations > 10 && shrunk.after.events < shrunk.before.events);
+    let fixed = parse(&shrunk.text.replace("is_wrong = true", "is_wrong = false"));
+    assert!(!run::run(&fixed, &registry(), 1, Keep::LITTLE).unwrap().verdict.failed());
+}
+
+#[test]
+fn the_recorded_steps_give_the_same_run() {
+    let scenario = parse(&text("", "[[fault]]\nkind = \"loss\"").replace("= true", "= false"));
+    for seed in 0..20 {
+        let mut engine = run::checked(&scenario, &registry(), &draw(&scenario, seed, 1, false).unwrap());
+        engine.world_mut().record_steps();
+        engine.run_out();
+        let mut listed = scenario.clone();
+        listed.set_steps(Some(engine.world().taken_steps()));
+        assert_eq!(listed.steps().unwrap().len(), 200);
+        let fingerprint = |it| run::run(it, &registry(), seed, Keep::LITTLE).unwrap().verdict.fingerprint;
+        assert_eq!([fingerprint(&listed), fingerprint(&scenario)], [Some(engine.world().fingerprint()); 2], "{seed}");
+    }
+}
+
+#[test]
+fn a_wrong_step_is_refused_with_a_remedy() {
+    let error = |steps: &str| {
+        let text = text(&format!("steps = [{steps}]"), "");
+        Scenario::parse("a.toml", &text, &registry()).err().unwrap().render(false)
+    };
+    assert!(error("{ node = \"ader-0\" }").contains("did you mean `adder-0`?"));
+    assert!(error("{ id = 1 }").contains("`node` is missing"));
+    assert!(error("{ node = \"adder-0\", draws = [-1] }").contains("whole numbers from 0"));
+    assert!(error("{ node = \"adder-0\", id = 4 }, { node = \"adder-0\", id = 4 }").contains("write at least 5"));
+}
+
+#[test]
+fn the_story_has_who_heard_what_the_changes_and_the_line() {
+    let (report, story) = told(&parse(&adding(&[3, 7, 3], "")));
+    let screen = story.screen(&report).join("\n");
+    for part in [
+        "counter-0 hears from adder-0: Add { key: 7 }",
+        "~ counts[7]: none -> 1; counts[3]: 1 -> none; is_busy: false -> true",
+        "sends to adder-0: 1 (reply to story.add)",
+        "sets timer Rest",
+        "counter-0 wakes for timer Rest",
+    ] {
+        assert!(screen.contains(part), "no `{part}` in\n{screen}");
+    }
+    let line = |code: &str| 1 + include_str!("story.rs").lines().position(|line| line.contains(code)).unwrap();
+    assert!(screen.contains(&format!("story.rs:{}", line("self.log.append(&key, ctx)"))), "{screen}");
+    let wake = screen.lines().find(|it| it.contains("wakes for")).unwrap();
+    assert!(wake.contains("story.rs:"), "a handler without effects has a line too: {wake}");
+    assert!(!screen.contains("salt") && !screen.contains("Asked"), "{screen}");
+}
+
+#[test]
+fn a_long_story_fits_one_screen_and_keeps_the_step_that_wrote_the_value() {
+    let others = [0, 1, 2, 4, 5, 6, 8, 9].repeat(4);
+    let (report, story) = told(&parse(&adding(&[&[3, 7], &others[..], &[3]].concat(), "")));
+    let screen = story.screen(&report);
+    assert!(screen.len() <= 44 && screen.iter().all(|line| line.chars().count() <= 120), "{screen:#?}");
+    assert!(screen[0].starts_with("The 12 most relevant of 7"), "{}", screen[0]);
+    assert!(screen.iter().any(|line| line.contains("counts[3]: 1 -> none")), "{screen:#?}");
+}
+
+#[test]
+fn a_power_loss_has_its_true_time_and_a_sound_recovery_forgets_nothing() {
+    let mut cut_short = 0;
+    for key in 0..24 {
+        let fault = format!("[[fault]]\nkind = \"power_loss\"\nat = \"10ms\"\nlasts = \"10ms\"\nkey = {key}");
+        let (report, story) = told(&parse(&adding(&[3, 3, 3, 3, 7, 3], &fault)));
+        let lines = story.lines(&report);
+        let Some(cut) = lines.iter().position(|line| line.contains("! cut off by the crash: append")) else { continue };
+        cut_short += 1;
+        let kill = lines.iter().find(|line| line.contains("is killed by power_loss")).unwrap();
+        let time = kill.split_whitespace().nth(1).unwrap().trim_end_matches('s');
+        assert!(report.faults[0].did.contains(&format!(", at {time} s, ended")), "{time}: {:?}", report.faults);
+        let restart = cut + lines[cut..].iter().position(|line| line.contains("restarts")).unwrap();
+        assert!(!lines[restart + 1].contains("~ counts"), "{lines:#?}");
+    }
+    assert!(cut_short > 0);
+}
+
+#[test]
+fn a_sound_build_names_the_first_event_that_differs() {
+    let file = adding(&[3, 1, 7, 2, 3], "");
+    let (report, mut story) = told(&parse(&file));
+    let against = |text: &str| {
+        let scenario = parse(text);
+        story.transcript(&report).divergence(&scenario, &registry(), &draw(&scenario, 1, 1, false).unwrap())
+    };
+    assert_eq!(against(&file), None);
+    let divergence = against(&file.replace("= true", "= false")).unwrap();
+    assert_eq!((&*divergence.failing, &*divergence.other), ("counts[3]: 1 -> none", "no such change"));
+    let event = divergence.event;
+    story.compared(&report, "v1", Some(divergence));
+    assert!(story.screen(&report).contains(&format!("Event {event} is the first that differs from v1:")));
+    assert_eq!(story.json(&report)["ranked"][0], event);
+}
