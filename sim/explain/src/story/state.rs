@@ -91,7 +91,7 @@ impl Found {
                 }
             }
             Bracket::Square if is_bytes(&old.items) || is_bytes(&new.items) => {
-                self.push(path, Some(before), Some(after))
+                self.push(path, Some(before), Some(after));
             }
             Bracket::Square => self.compare_lists(path, &old.items, &new.items, depth - 1),
         }

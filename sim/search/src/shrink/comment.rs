@@ -1,7 +1,7 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
 use super::failure::STALL_FACTOR;
-use super::{Shrunk, StepCounts, steps};
+use super::{Shrunk, StepCounts, step_list};
 use contract::time::nanos;
 use kernel::{Decision, FaultKind, Step, What, World};
 use scenario::Scenario;
@@ -14,7 +14,7 @@ use scenario::units::counted;
 const WIDTH: usize = 116;
 
 /// What the comments say besides the result.
-pub struct Notes<'a> {
+pub(super) struct Notes<'a> {
     pub stall: Option<&'a str>,
     pub steps: StepCounts,
     /// The steps of the shrunk run.
@@ -22,7 +22,7 @@ pub struct Notes<'a> {
 }
 
 /// The file with its comments; `last` is the run of the shrunk scenario.
-pub fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> String {
+pub(super) fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> String {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
     let comments = Comments { head: head(origin, shrunk, last, notes), faults };
     let listed = shrunk.scenario.steps().unwrap_or_default();
@@ -31,7 +31,7 @@ pub fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'
 }
 
 fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
-    match taken.iter().find(|it| steps::is_same(listed, it)) {
+    match taken.iter().find(|it| step_list::is_same(listed, it)) {
         None => vec!["The run ends before it.".to_owned()],
         Some(step) if step.words.is_empty() => Vec::new(),
         Some(step) if step.words.chars().count() < WIDTH - 4 => vec![step.words.clone()],

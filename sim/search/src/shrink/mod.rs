@@ -32,6 +32,7 @@ mod script;
 mod search;
 mod size;
 mod stall;
+mod step_list;
 mod steps;
 mod trial;
 

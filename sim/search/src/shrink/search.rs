@@ -3,7 +3,7 @@
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script, steps};
+use super::{Progress, knobs, redraw, restart, script, step_list};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -68,7 +68,7 @@ pub struct Search<'a> {
     pub(super) tuned: bool,
     effort: u32,
     /// The least time between two steps of a process in the original run, in nanoseconds.
-    least_gap: u64,
+    pub(super) least_gap: u64,
     on_progress: &'a mut dyn FnMut(Progress),
 }
 
@@ -81,7 +81,7 @@ impl<'a> Search<'a> {
         effort: u32,
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Search<'a> {
-        let least_gap = steps::least_gap(&failing.steps);
+        let least_gap = step_list::least_gap(&failing.steps);
         Search { trials, current, failing, schedules: 0, seeds: 0, tuned: false, effort, least_gap, on_progress }
     }
 
@@ -197,7 +197,7 @@ impl<'a> Search<'a> {
     ///
     /// Each step may make further parts removable, so delta debugging follows each.
     fn minimise(&mut self) -> bool {
-        steps::list(self);
+        self.list_steps();
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
         self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
@@ -205,11 +205,11 @@ impl<'a> Search<'a> {
         // Scripting costs runs for each occurrence, so it waits until few are left.
         self.reported_step("script", unscripted, script::script);
         // The run has changed, so a list that did not repeat it before may do so now.
-        steps::list(self);
+        self.list_steps();
         self.reduce_all();
         self.reported_step("times", events, script::simplify);
         self.reduce_all();
-        if self.reported_step("draws", events, |search| steps::simplify(search, search.least_gap)) {
+        if self.reported_step("draws", events, Search::simplify_steps) {
             self.reduce_all();
         }
         while self.reported_step("turned", events, knobs::tune) && !self.trials.is_stopped {

@@ -5,68 +5,44 @@
 
 use super::dimension::STEPS;
 use super::search::Search;
+use super::step_list::{LISTED_MAX, is_same, is_same_process, time};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{Span, Step};
 use scenario::Scenario;
 
-/// A run with more steps is first shortened by `limits.requests`, because each candidate holds a copy of the list.
-const LISTED_MAX: usize = 2_000;
 /// Draws and times are simplified only if at most so many steps remain. Each costs several runs.
 const SIMPLIFIED_MAX: usize = 24;
 const MILLISECOND: u64 = 1_000_000;
 
-/// Lists the steps of the failing run, if it has any and the list gives the same failure.
-pub fn list(search: &mut Search<'_>) {
-    let taken = &search.failing.steps;
-    if search.current.steps().is_some() || taken.is_empty() || taken.len() > LISTED_MAX {
-        return;
-    }
-    let listed = with_steps(&search.current, taken);
-    search.adopt_first(u64::MAX, [listed]);
-}
-
-/// Closes the gaps that removed steps have left, and lowers the draws. Returns whether anything changed.
-pub fn simplify(search: &mut Search<'_>, least_gap: u64) -> bool {
-    if !(1..=SIMPLIFIED_MAX).contains(&(STEPS.count)(&search.current)) {
-        return false;
-    }
-    let mut changed = edit(search, renumber);
-    let mut index = 0;
-    while index < (STEPS.count)(&search.current) {
-        changed |= close_gap(search, index, least_gap);
-        changed |= lower_draws(search, index);
-        index += 1;
-    }
-    let taken = search.failing.steps.clone();
-    edit(search, |steps| drop_unused_draws(steps, &taken));
-    changed |= edit(search, |steps| round_times(steps));
-    changed
-}
-
-/// The least time between two steps of one process. A workload is never made faster than that.
-pub fn least_gap(taken: &[Step]) -> u64 {
-    let mut least = None;
-    for (index, step) in taken.iter().enumerate().take(LISTED_MAX) {
-        if let Some(before) = taken[..index].iter().rfind(|it| is_same_process(it, step)) {
-            let gap = time(step).saturating_sub(time(before));
-            least = Some(least.map_or(gap, |least: u64| least.min(gap)));
+impl Search<'_> {
+    /// Lists the steps of the failing run, if it has any and the list gives the same failure.
+    pub fn list_steps(&mut self) {
+        let taken = &self.failing.steps;
+        if self.current.steps().is_some() || taken.is_empty() || taken.len() > LISTED_MAX {
+            return;
         }
+        let listed = with_steps(&self.current, taken);
+        self.adopt_first(u64::MAX, [listed]);
     }
-    least.unwrap_or(u64::MAX)
-}
 
-/// Whether a listed step is this one of a run.
-pub fn is_same(listed: &Step, taken: &Step) -> bool {
-    is_same_process(listed, taken) && listed.id == taken.id
-}
-
-fn is_same_process(one: &Step, other: &Step) -> bool {
-    one.node == other.node && one.process == other.process
-}
-
-fn time(step: &Step) -> u64 {
-    step.at.map_or(0, |at| at.0)
+    /// Closes the gaps that removed steps have left, and lowers the draws. Returns whether anything changed.
+    pub fn simplify_steps(&mut self) -> bool {
+        if !(1..=SIMPLIFIED_MAX).contains(&(STEPS.count)(&self.current)) {
+            return false;
+        }
+        let mut changed = edit(self, renumber);
+        let mut index = 0;
+        while index < (STEPS.count)(&self.current) {
+            changed |= close_gap(self, index, self.least_gap);
+            changed |= lower_draws(self, index);
+            index += 1;
+        }
+        let taken = self.failing.steps.clone();
+        edit(self, |steps| drop_unused_draws(steps, &taken));
+        changed |= edit(self, round_times);
+        changed
+    }
 }
 
 fn with_steps(base: &Scenario, steps: &[Step]) -> Scenario {

@@ -1,0 +1,76 @@
+//! The calls by which the runner lists and records steps, and by which a workload takes them.
+
+use super::{OpenStep, Step, StepState};
+use crate::syscall::ProcessHost;
+use crate::world::World;
+use contract::step::{NextStep, Steps};
+use contract::{Duration, ProcessId, Time};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl World {
+    /// Lets the workloads take only these steps, each process in this order. Call it before the first event.
+    pub fn list_steps(&mut self, steps: Vec<Step>) {
+        let mut listed = BTreeMap::<ProcessId, Vec<Step>>::new();
+        for step in steps {
+            if let Some(process) = self.plan.on_node(step.node).nth(step.process) {
+                listed.entry(process).or_default().push(step);
+            }
+        }
+        self.steps.listed = Some(Arc::new(listed));
+    }
+
+    /// Records the steps from here on. That changes no run.
+    pub fn record_steps(&mut self) {
+        self.steps.taken.get_or_insert_default();
+    }
+
+    /// The recorded steps, in the order in which they began.
+    pub fn taken_steps(&self) -> &[Step] {
+        self.steps.taken.as_deref().unwrap_or_default()
+    }
+}
+
+impl Steps for ProcessHost<'_> {
+    fn next_step(&self) -> NextStep {
+        let steps = &self.world.steps;
+        if steps.listed.is_none() {
+            return NextStep::Any;
+        }
+        let Some(step) = steps.listed_step(self.process, steps.begun_by(self.process)) else { return NextStep::Done };
+        let wait = step.at.map(|at| Duration::from_nanos(at.0.saturating_sub(self.local)));
+        NextStep::Listed { id: step.id, wait }
+    }
+
+    fn begin(&mut self) -> u64 {
+        let World { steps, topology, .. } = &mut *self.world;
+        let nth = steps.begun_by(self.process);
+        let id = steps.listed_step(self.process, nth).map_or(nth as u64, |step| step.id);
+        steps.begun.insert(self.process, nth + 1);
+        steps.end(self.process);
+        if steps.listed.is_some() || steps.taken.is_some() {
+            let taken = steps.taken.as_ref().map_or(0, Vec::len);
+            steps.open.push(OpenStep { process: self.process, nth, taken, draws: 0 });
+        }
+        if let Some(taken) = &mut steps.taken {
+            let process = topology.on(self.node).iter().position(|it| *it == self.process).unwrap_or(0);
+            taken.push(Step { at: Some(Time(self.local)), ..Step::new(self.node, process, id) });
+        }
+        id
+    }
+
+    fn draw(&mut self, drawn: u64, bound: u64) -> u64 {
+        self.world.steps.draw(self.process, drawn, bound.saturating_sub(1))
+    }
+
+    fn describe(&mut self, words: &str) {
+        let StepState { open, taken: Some(taken), .. } = &mut self.world.steps else { return };
+        if let Some(open) = open.iter().find(|open| open.process == self.process) {
+            words.clone_into(&mut taken[open.taken].words);
+        }
+    }
+
+    fn end(&mut self) {
+        self.world.steps.end(self.process);
+    }
+}
