@@ -283,7 +283,7 @@ fn nothing_is_broken_for_good_before_the_first_success_if_the_budget_says_so() {
     let protected = "after_bootstrap = true";
     assert_eq!([losses("10ms", ""), losses("10ms", protected), losses("100ms", protected)], [1, 0, 1]);
     // Another client's success does not count.
-    let slow = "[[workload]]\nname = \"slow\"\nrate = 0.01\n";
+    let slow = "[[workload]]\nname = \"slow\"\nrate = 1\n";
     assert_eq!(losses("100ms", &format!("{protected}\n{slow}")), 1);
     assert_eq!(losses("100ms", &format!("{slow}ends_bootstrap = true")), 0);
 }
