@@ -16,7 +16,8 @@ from pathlib import Path
 from programs import HERE, OUT, Json, Program, build, seeds_of
 
 SHRINK_TIME = "5s"
-FOUND = """| bug | bad | good | seeds to failure | seconds | good passes | steps | shrunk | events | shrunk | file shown | aimed |
+FOUND = """\
+| bug | bad | good | seeds to failure | seconds | good passes | steps | shrunk | events | shrunk | file shown | aimed |
 |---|---|---|--:|--:|--:|--:|--:|--:|--:|---|---|"""
 MISSED = """| missed | bad | good | seeds | reason |
 |---|---|---|--:|---|"""
@@ -82,8 +83,8 @@ def measure(bug: Bug, scenario: str, seed: int, problems: list[str]) -> str:
         problems.append(f"{file} fails on {bug.good}: {signature}")
     steps = f"{shrunk['steps']['before']:,} | {shrunk['steps']['after']:,}"
     events = f"{shrunk['before']['events']:,} | {shrunk['after']['events']:,}"
-    is_shown = shows_fixed_file(bad, file, bug.fix)
-    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", steps, events, "yes" if is_shown else "no", bug.aimed)
+    shown = "yes" if shows_fixed_file(bad, file, bug.fix) else "no"
+    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", steps, events, shown, bug.aimed)
 
 
 def main() -> None:
