@@ -1,7 +1,7 @@
 """`make outside-bugs`: looks for each bug of bugs.toml in both of its versions, and prints the book's table.
 
-It fails if a bug is not found although no reason is given, or if a good version fails in any way. A shrunk file must
-fail on the bad version and pass on the good one.
+It fails if a bug is not found although no reason is given, or if a good version fails in any way but through a bug
+that `also` names. A shrunk file must fail on the bad version and pass on the good one.
 """
 
 import argparse
@@ -35,6 +35,7 @@ class Bug:
     scenario: str | None = None
     failure: str = ""
     aimed: str = "no"
+    also: str | None = None
     fix: Json | None = None
     miss: str | None = None
 
@@ -58,6 +59,15 @@ def first_failure(program: Program, scenario: str, signature: str) -> int | None
 @functools.cache
 def failures_of(program: Program, scenario: str) -> list[Json]:
     return list(program.sweep(scenario, seeds_of(scenario)).lines[-1]["scenarios"][0]["failures"])
+
+
+def unexplained_failures(bug: Bug, scenario: str) -> list[Json]:
+    """The failures of the good version, except those with the signature of the shrunk file that `also` names."""
+    good = build(bug.crate, bug.good)
+    other = good.run("run", bug.also).lines[-1]["signature"] if bug.also else None
+    if bug.also and (other is None or re.search(bug.failure, other)):
+        sys.exit(f"{bug.also} must show another failure than {bug.link} on {bug.good}, but shows {other}")
+    return [it for it in failures_of(good, scenario) if it["signature"] != other]
 
 
 def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:
@@ -84,7 +94,9 @@ def measure(bug: Bug, scenario: str, seed: int, problems: list[str]) -> str:
     steps = f"{shrunk['steps']['before']:,} | {shrunk['steps']['after']:,}"
     events = f"{shrunk['before']['events']:,} | {shrunk['after']['events']:,}"
     shown = "yes" if shows_fixed_file(bad, file, bug.fix) else "no"
-    return bug.row(len(tried), f"{seconds:.1f}", f"{len(seeds):,}", steps, events, shown, bug.aimed)
+    failing = sum(it["count"] for it in failures_of(build(bug.crate, bug.good), scenario))
+    passes = f"{len(seeds) - failing:,} of {len(seeds):,}" if failing else f"{len(seeds):,}"
+    return bug.row(len(tried), f"{seconds:.1f}", passes, steps, events, shown, bug.aimed)
 
 
 def main() -> None:
@@ -105,7 +117,7 @@ def main() -> None:
             missed.append(bug.row(len(seeds_of(bug.scenario)), bug.miss or "unknown"))
             if bug.miss is None:
                 problems.append(f"{bug.link} was not found in {bug.bad}")
-        elif failures := failures_of(build(bug.crate, bug.good), bug.scenario):
+        elif failures := unexplained_failures(bug, bug.scenario):
             missed.append(bug.row(len(seeds_of(bug.scenario)), "both versions fail"))
             problems.append(f"{bug.crate} {bug.good} fails {bug.scenario}: {failures}")
         else:

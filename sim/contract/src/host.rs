@@ -78,6 +78,11 @@ pub trait Host {
     fn steps(&mut self) -> Option<&mut dyn Steps> {
         None
     }
+    /// Whether the threads of a hosted program switch at random points, and not only when one waits.
+    #[doc(hidden)]
+    fn varies_threads(&self) -> bool {
+        true
+    }
     /// Adds a sentence to the report about the current event. Only runs that are explained format it.
     #[doc(hidden)]
     fn narrate(&mut self, _sentence: std::fmt::Arguments<'_>) {}

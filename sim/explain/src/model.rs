@@ -274,7 +274,8 @@ impl Deed {
 }
 
 /// Whether a process is a hosted program. Only those take packets.
-pub(crate) fn is_program(process: &ProcessPlan) -> bool {
+#[doc(hidden)]
+pub fn is_program(process: &ProcessPlan) -> bool {
     process.blueprint.accepts(Protocol::of("ip.packet/1"))
 }
 

@@ -1,6 +1,7 @@
 //! A hosted program as a process of a plan.
 
 use crate::machine::Process;
+use crate::os::tasks::Tasks;
 use crate::os::{End, Os};
 use crate::outside::{DIVERGED, Input, Outside, Tape};
 use crate::packet::Packet;
@@ -20,7 +21,12 @@ pub struct Program(pub Arc<Setup>);
 
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
-        let boot = Boot { setup: Arc::clone(&self.0), seed: host.random(), message_bytes: host.message_bytes_max() };
+        let boot = Boot {
+            setup: Arc::clone(&self.0),
+            seed: host.random(),
+            message_bytes: host.message_bytes_max(),
+            varies_threads: host.varies_threads(),
+        };
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted = Hosted { boot, state, generation: 0, armed: None };
         if self.0.kind == RoleKind::Workload {
@@ -46,6 +52,16 @@ struct Boot {
     setup: Arc<Setup>,
     seed: u64,
     message_bytes: usize,
+    varies_threads: bool,
+}
+
+impl Boot {
+    /// A process that is about to replay `tape`.
+    fn process(&self, tape: Tape) -> Process {
+        let mut os = Os::new(&self.setup, Outside::new(self.seed, self.message_bytes, tape));
+        os.threads.is_varied = self.varies_threads;
+        Process::new(&self.setup, os)
+    }
 }
 
 enum State {
@@ -58,7 +74,7 @@ impl State {
     #[inline]
     fn process(&mut self, boot: &Boot) -> &mut Process {
         if let State::Recorded(tape) = self {
-            *self = State::Running(replay(boot, tape.clone()));
+            *self = State::Running(replay(boot.process(tape.clone()), tape));
         }
         let State::Running(process) = self else { unreachable!("it has just been replayed") };
         process
@@ -66,27 +82,35 @@ impl State {
 }
 
 #[inline(never)]
-fn replay(boot: &Boot, tape: Tape) -> Process {
-    let digest = tape.digest;
-    let mut process =
-        Process::new(&boot.setup, Os::new(&boot.setup, Outside::new(boot.seed, boot.message_bytes, tape)));
+fn replay(mut process: Process, tape: &Tape) -> Process {
     while let Some((now, input)) = process.os().outside.next_turn() {
         process.turn(now, input, None);
         if let Some(End::Unwound(payload)) = process.os().end.take() {
             resume_unwind(payload);
         }
     }
-    assert!(process.os().outside.tape.digest == digest, "{DIVERGED}");
+    assert!(process.os().outside.tape.digest == tape.digest, "{DIVERGED}");
     process
 }
 
-/// Where each thread waits. The threads must run to show their stacks, so this uses a copy of the process.
-fn waits(boot: &Boot, tape: Tape) -> Vec<String> {
-    let mut process = replay(boot, tape);
+/// Where each thread and each task waits. They must run to show their stacks, so this uses copies of the process.
+fn waits(boot: &Boot, tape: &Tape) -> Vec<String> {
+    let watched = |tasks: Tasks| {
+        let mut process = boot.process(tape.clone());
+        process.watch_tasks(tasks);
+        replay(process, tape)
+    };
+    let mut process = watched(Tasks::default());
+    let waiting = process.waiting_tasks();
     process.os().ask_for_stacks();
     let now = process.os().outside.now;
     process.turn(now, Input::Time, None);
-    std::mem::take(&mut process.os().waits)
+    let mut waits = std::mem::take(&mut process.os().waits);
+    // A stack is costly, and only now is it known which ones are needed.
+    if !waiting.is_empty() {
+        waits.extend(Tasks::describe(&watched(Tasks::with_stacks_of(&waiting)).waiting_tasks()));
+    }
+    waits
 }
 
 struct Hosted {
@@ -186,7 +210,7 @@ impl Cell for Hosted {
         let shown = || {
             let mut state = self.state.borrow_mut();
             let os = state.process(&self.boot).os();
-            let waits = waits(&self.boot, os.outside.tape.clone());
+            let waits = waits(&self.boot, &os.outside.tape);
             format!("{:#?}", std::fmt::from_fn(|out| os.show(&waits, out)))
         };
         catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())

@@ -56,6 +56,16 @@ impl Identity {
         Identity(fold(0x9e37_79b9_7f4a_7c15 ^ u64::from(process), 0xd1b5_4a32_d192_ed03 ^ u64::from(incarnation)))
     }
 
+    /// The beginning of a step of a process.
+    pub(crate) fn step(process: u32, id: u64) -> Identity {
+        Identity::boot(process, 0).then(Step::Choice, (id >> 32) as u32, id as u32)
+    }
+
+    /// The end of a process by an occurrence of the fault with this key.
+    pub(crate) fn crash(process: u32, key: u32, occurrence: u32) -> Identity {
+        Identity::boot(process, 0).then(Step::Copy, key, occurrence)
+    }
+
     /// The identity of an event caused by this one; `which` and `nth` tell such events apart.
     #[inline]
     pub fn then(self, step: Step, which: u32, nth: u32) -> Identity {
@@ -97,6 +107,8 @@ pub(crate) enum Topic {
     Pace = 9,
     /// How soon after the last of them it begins.
     Haste = 10,
+    /// The seed of a program's own choices in a step.
+    Step = 11,
 }
 
 /// All randomness of one seed: the keyed hash and the streams.
@@ -121,6 +133,11 @@ impl Draw {
     /// Opens the stream of one start of a process.
     pub fn process_stream(&self, process: u32, incarnation: u32) -> ChaCha8Rng {
         self.stream(StreamFor::Process, (u64::from(process) << 24) | u64::from(incarnation))
+    }
+
+    /// Opens the stream of a start that is not known by its number. No numbered start has the highest bit of an owner.
+    pub(crate) fn reseeded_stream(&self, start: Identity) -> ChaCha8Rng {
+        self.stream(StreamFor::Process, 1 << 55 | start.0 >> 9)
     }
 
     /// 64 random bits about the event, for `purpose`.

@@ -45,6 +45,11 @@ impl World {
         self.lowered = Some(Lowered::new(self.draw));
     }
 
+    /// Lets each thread of a hosted program run until it waits. Call it before the first event.
+    pub fn simplify_threads(&mut self) {
+        self.varies_threads = false;
+    }
+
     /// Drops a message that is too large, unless it stays within its node, where a real host does not encode it.
     #[cold]
     pub(crate) fn drops_oversized(&mut self, message: &Message) -> bool {

@@ -120,6 +120,9 @@ impl Host for Narrator<'_, '_> {
     fn message_bytes_max(&self) -> usize {
         self.host.message_bytes_max()
     }
+    fn varies_threads(&self) -> bool {
+        self.host.varies_threads()
+    }
     fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {
         self.host.limit(name, least, usual)
     }

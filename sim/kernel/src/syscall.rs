@@ -93,6 +93,14 @@ impl<'w> ProcessHost<'w> {
         self.local
     }
 
+    /// The rest of the handler's effects follow from `identity`, as if a handler began here.
+    pub(crate) fn continue_as(&mut self, identity: Identity) {
+        self.identity = identity;
+        self.receivers = 0;
+        self.sends = 0;
+        self.calls = 0;
+    }
+
     /// Counts the faults that the handler has met in its readings. Few handlers meet any.
     #[inline(never)]
     fn count_faults(&mut self) {
@@ -275,6 +283,10 @@ impl Host for ProcessHost<'_> {
 
     fn message_bytes_max(&self) -> usize {
         self.world.limits.message_bytes
+    }
+
+    fn varies_threads(&self) -> bool {
+        self.world.varies_threads
     }
 
     fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {

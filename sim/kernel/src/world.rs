@@ -66,6 +66,7 @@ pub struct World {
     pub(crate) limits: HostLimits,
     /// `None` if every limit of the actors has its production value.
     pub(crate) lowered: Option<Lowered>,
+    pub(crate) varies_threads: bool,
     pub(crate) work: Work,
     pub(crate) steps: StepState,
     pub(crate) marks: Marks,
@@ -98,6 +99,7 @@ impl World {
             operator: None,
             limits: HostLimits::default(),
             lowered: None,
+            varies_threads: true,
             work: Work::default(),
             steps: StepState::default(),
             marks: Marks::default(),
@@ -417,7 +419,8 @@ impl World {
     /// How long a supervisor takes to restart a process.
     pub(crate) fn restart_wait(&self, process: ProcessId) -> u64 {
         let incarnation = self.processes[process].incarnation;
-        self.settings.restart.draw(self.draw.bits(Identity::boot(process.0, incarnation), Purpose::Restart))
+        let about = self.steps.origin(process).unwrap_or(Identity::boot(process.0, incarnation));
+        self.settings.restart.draw(self.draw.bits(about, Purpose::Restart))
     }
 
     /// Drops everything that an incarnation holds, but not its effects.
@@ -461,9 +464,13 @@ impl World {
         state.started = self.now;
         state.last_now = 0;
         state.busy_until = self.now;
-        self.streams[process.0 as usize] = self.draw.process_stream(process.0, state.incarnation);
-        let identity = Identity::boot(process.0, state.incarnation);
         let incarnation = state.incarnation;
+        let reseeded = self.steps.next_boot(process);
+        let identity = reseeded.unwrap_or(Identity::boot(process.0, incarnation));
+        self.streams[process.0 as usize] = match reseeded {
+            Some(identity) => self.draw.reseeded_stream(identity),
+            None => self.draw.process_stream(process.0, incarnation),
+        };
         let blueprint = Arc::clone(self.build_of(process));
         let record = Record::of_process(What::Boot, process, incarnation);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });

@@ -144,6 +144,9 @@ impl Engine {
         if draw::lowers_limits(&scenario, drawn.seed) {
             world.lower_limits();
         }
+        if scenario.switches().threads == Some(false) {
+            world.simplify_threads();
+        }
         if scenario.protects_bootstrap() {
             world.protect_bootstrap(scenario.bootstrap_clients());
         }

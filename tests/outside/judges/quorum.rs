@@ -15,6 +15,8 @@ facts! {
         Reached { index: u64, digest: u64 } = "raft.reached",
         /// The leader took longer for a write than the scenario allows.
         Stalled { millis: u64 } = "raft.stalled",
+        /// The member exits because of this error.
+        Failed { why: Option<String> } = "raft.failed",
     }
 }
 
@@ -41,6 +43,7 @@ pub struct Quorum {
     /// By index.
     digests: BTreeMap<u64, u64>,
     reached: BTreeMap<ProcessId, u64>,
+    last_errors: BTreeMap<ProcessId, String>,
 }
 
 impl Judge for Quorum {
@@ -61,6 +64,7 @@ impl Judge for Quorum {
                     return Err(Self::broken("Q4", "two state machines differ at one index", format!("index {index}")));
                 }
             }
+            Fact::Failed { why } => self.last_errors.extend(why.map(|why| (seen.process, why))),
             Fact::Stalled { millis } => {
                 return Err(Self::broken("Q5", "a write stalled beside a healthy quorum", format!("for {millis} ms")));
             }
@@ -89,8 +93,12 @@ impl Judge for Quorum {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let (least, most) = (self.reached.values().min()?, self.digests.keys().next_back()?);
-        (least < most).then(|| format!("a member is at index {least} of {most}"))
+        let (member, least) = self.reached.iter().min_by_key(|(_, index)| **index)?;
+        let most = self.digests.keys().next_back()?;
+        (least < most).then(|| match self.last_errors.get(member) {
+            Some(error) => format!("a member keeps failing: {error}"),
+            None => format!("a member is at index {least} of {most}"),
+        })
     }
 
     fn counts(&self, fact: &Fact) -> bool {
@@ -122,6 +130,8 @@ fn bad_histories_are_rejected() {
         "member0 raft.started voters=2
          member1 raft.reached index=1 digest=7
          pending at index 0 of 1
+         member0 raft.failed why=corrupt
+         pending keeps failing: corrupt
          member0 raft.reached index=1 digest=8 <- Q4",
     );
     check("member0 raft.stalled millis=900 <- Q5");

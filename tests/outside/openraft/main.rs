@@ -30,6 +30,10 @@ config! {
 }
 
 async fn member(member: Member) -> Result {
+    serve(member).await.inspect_err(|error| report(Fact::Failed { why: Some(error.to_string()) }))
+}
+
+async fn serve(member: Member) -> Result {
     let hosts = nodes("member");
     report(Fact::Started { voters: hosts.len() - usize::from(member.changes > 0) });
     let heartbeat = member.heartbeat.as_millis() as u64;
@@ -55,8 +59,13 @@ async fn member(member: Member) -> Result {
         raft.initialize((0..).zip(hosts.iter().map(BasicNode::new)).collect::<BTreeMap<u64, _>>()).await.ok();
     }
     tokio::spawn(reconfigure(raft.clone(), member.clone(), hosts.len()));
+    let mut metrics = raft.metrics();
     loop {
-        tokio::spawn(answer(raft.clone(), listener.accept().await?.0, member.write_limit));
+        tokio::select! {
+            accepted = listener.accept() => drop(tokio::spawn(answer(raft.clone(), accepted?.0, member.write_limit))),
+            // After a fatal error the member would only refuse every request.
+            stopped = metrics.wait_for(|metrics| metrics.running_state.is_err()) => stopped?.running_state.clone()?,
+        }
     }
 }
 

@@ -40,9 +40,9 @@ function fillStoryTitle(shown, all) {
   if (notes.length) title.append(element("br"), notes.map((line) => line.trim()).join(" · "));
 }
 
-/// The messages that an event sent, each with its receiver.
-function sentBy(event) {
-  const sends = (event.f || []).filter((effect) => effect.w === "send" && !effect.x);
+/// The messages that the events of a step sent, each with its receiver.
+function sentBy(step) {
+  const sends = step.events.flatMap((event) => RUNS.failing.events[event].f || []).filter((effect) => effect.w === "send" && !effect.x);
   const ends = sends.map((effect) => RUNS.failing.events[effect.e] ?? { p: effect.r });
   return ends.filter((end) => end.p !== undefined).map((end) => ({ to: end.p, isLost: end.w === "drop" }));
 }
@@ -50,7 +50,7 @@ function sentBy(event) {
 /// A lane for each process that takes part in a step. Names stay whole: they slant if they do not fit.
 function storyLanes(steps) {
   const events = steps.map((step) => RUNS.failing.events[step.event]);
-  const involved = events.flatMap((event) => [event.p, event.x, ...sentBy(event).map((sent) => sent.to)]);
+  const involved = events.flatMap((event, nth) => [event.p, event.x, ...sentBy(steps[nth]).map((sent) => sent.to)]);
   const processes = [...new Set(involved.filter((process) => process !== undefined))].sort((a, b) => a - b);
   const names = processes.map((process) => DATA.processes[process].name.replace(/\/main$/, ""));
   const spacing = Math.max(STORY_LANE.least, Math.min(STORY_LANE.most, (innerWidth * STORY_LANE.share) / Math.max(1, processes.length)));
@@ -79,7 +79,7 @@ function storyArrow(from, to, y, kind) {
   return svgElement("path", { class: "arrow " + kind, d: `M${from} ${y}H${tip}m${6 * back} -3L${tip} ${y}l${6 * back} 3z` });
 }
 
-function storyDiagram(event, lanes) {
+function storyDiagram(step, event, lanes) {
   const parts = lanes.processes.map((process) => svgElement("line", { class: "lane", x1: lanes.x.get(process), x2: lanes.x.get(process), y1: 0, y2: "100%" }));
   if (event.p === undefined) {
     const nodes = RUNS.failing.windows[event.g]?.nodes ?? [];
@@ -89,7 +89,7 @@ function storyDiagram(event, lanes) {
   }
   const here = lanes.x.get(event.p);
   if (event.x !== undefined && event.x !== event.p) parts.push(storyArrow(lanes.x.get(event.x), here, 12, "heard"));
-  for (const sent of sentBy(event).filter((it) => it.to !== event.p)) {
+  for (const sent of sentBy(step).filter((it) => it.to !== event.p)) {
     parts.push(storyArrow(here, lanes.x.get(sent.to), sent.isLost ? 27 : 21, sent.isLost ? "lost" : "sent"));
   }
   parts.push(svgElement("circle", { cx: here, cy: 12, r: 4 }));
@@ -102,11 +102,11 @@ function storyRow(step, lanes) {
   const actions = (isTrouble) => step.actions.filter((action) => action.is_trouble === isTrouble).map((action) => action.text);
   const chips = [];
   if (step.event === DATA.story.differs) chips.push(element("span", { class: "chip warn" }, "first difference"));
-  if (DATA.verdict !== "not_converged" && RUNS.failing.evidence.includes(step.event)) chips.push(element("span", { class: "chip bad" }, "evidence"));
+  if (DATA.verdict !== "not_converged" && step.events.some((it) => RUNS.failing.evidence.includes(it))) chips.push(element("span", { class: "chip bad" }, "evidence"));
   const words = element("div", { class: "words" },
     element("p", {}, element("span", { class: "when" }, `${event.n} · ${(event.t / 1e9).toFixed(3)}s`), ...chips, element("b", {}, step.who), " " + step.what),
     ...line("change", step.changes), ...line("did", actions(false)), ...line("trouble", actions(true)));
-  const row = element("li", { tabindex: "0" }, element("div", { class: "lanes", style: `width: ${lanes.width}px` }, storyDiagram(event, lanes)), words);
+  const row = element("li", { tabindex: "0" }, element("div", { class: "lanes", style: `width: ${lanes.width}px` }, storyDiagram(step, event, lanes)), words);
   row.onclick = () => {
     for (const other of row.parentElement.children) other.setAttribute("aria-current", String(other === row));
     document.getElementById("story-details").replaceChildren(...storyDetails(step, event));

@@ -1,10 +1,12 @@
 //! Tells a failure as the steps that led to it.
 //!
 //! `watch` repeats the run and compares each actor's `state` before and after its events. `rank` chooses the steps,
-//! `words` phrases them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
+//! `words` and `program` phrase them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
 
 mod debug_text;
 mod details;
+mod episode;
+mod program;
 mod rank;
 mod screen;
 mod state;
@@ -24,6 +26,7 @@ use crate::changes::shortened;
 use crate::course::Course;
 use crate::report::Report;
 use contract::Time;
+use episode::Episodes;
 use rank::Case;
 use scenario::draw::Drawn;
 use scenario::places::{Place, Symbols};
@@ -38,7 +41,7 @@ use watch::Watched;
 pub const SHOWN: usize = 12;
 /// The lines that they share.
 const SCREEN_LINES: usize = 40;
-const WAITS_SHOWN: usize = 4;
+const WAITS_SHOWN: usize = 6;
 /// The steps in the full text and on the page.
 const TOLD_MAX: usize = 100;
 /// Characters of a state on the page.
@@ -54,7 +57,8 @@ pub struct Story {
     /// The events of all steps, the most relevant first.
     ranked: Vec<usize>,
     watched: Vec<Watched>,
-    /// Where the threads of programs wait at the end of a stall.
+    episodes: Episodes,
+    /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
     first_watched: u64,
     copied_at: Option<Time>,
@@ -73,6 +77,7 @@ impl Story {
         story.copied_at = course.check().map(|check| check.at);
         story.first_watched = watch::first_event(&course, &report.failing);
         story.watched = watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
+        story.episodes = Episodes::new(&report.failing, &story.watched);
         if !report.failing.has_evidence() {
             story.waits = watch::waits(&course);
         }
@@ -82,14 +87,16 @@ impl Story {
     }
 
     fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {
-        Case { run: &report.failing, slice: &report.slice, watched: &self.watched }
+        Case { run: &report.failing, slice: &report.slice, watched: &self.watched, episodes: &self.episodes }
     }
 
     fn tell(&mut self, report: &Report) {
         let case = self.case(report);
         let mut symbols = Symbols::default();
+        let suspects = program::suspect_files(&case);
         let told = self.ranked.iter().zip(1..=TOLD_MAX);
-        let mut steps: Vec<Step> = told.map(|(event, rank)| Step::new(&case, *event, rank, &mut symbols)).collect();
+        let mut steps: Vec<Step> =
+            told.map(|(event, rank)| Step::new(&case, *event, rank, &suspects, &mut symbols)).collect();
         steps.sort_by_key(|step| step.event);
         self.steps = steps;
     }
@@ -104,6 +111,7 @@ impl Story {
     #[doc(hidden)]
     pub fn compared(&mut self, report: &Report, commit: &str, divergence: Option<Divergence>) {
         if let Some(event) = divergence.as_ref().and_then(|it| report.failing.index(it.event)) {
+            let event = self.episodes.first(event);
             self.ranked.retain(|other| *other != event);
             self.ranked.insert(0, event);
             self.tell(report);
@@ -139,6 +147,9 @@ impl Story {
         }
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
         lines.extend(waits.map(|wait| format!("In the end, {wait}")));
+        if most == SHOWN && self.waits.len() > WAITS_SHOWN {
+            lines.push(format!("`--text` has {} more.", self.waits.len() - WAITS_SHOWN));
+        }
         lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
         (lines, ends)
     }
@@ -191,13 +202,14 @@ impl Story {
         let step = |step: &Step| {
             let state = self.watched[step.event].state.as_deref().map(|it| debug_text::readable(it, &report.failing));
             json!({
-                "event": step.event, "rank": step.rank, "who": step.who, "what": step.what, "changes": step.changes,
+                "event": step.event, "events": self.episodes.events(step.event), "rank": step.rank, "who": step.who, "what": step.what, "changes": step.changes,
                 "actions": step.actions, "place": step.place.as_ref().map(place),
                 "places": step.places.iter().map(|it| it.as_ref().map(|it| format!("{}:{}", it.file, it.line))).collect::<Vec<_>>(),
                 "state": state.map(|state| shortened(&debug_text::indented(&state, 48), STATE_CHARS)),
             })
         };
         let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
+        let differs = differs.map(|event| self.episodes.first(event));
         json!({
             "shown": SHOWN, "count": self.ranked.len(), "notes": ([self.waits.clone(), self.comparison()].concat()), "differs": differs,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),

@@ -4,8 +4,9 @@
 //! process, and to whoever last wrote a field or a value that an event used. It fades with each step. A step then counts
 //! for more if its kind is rare, and for less if one of its kind is shown already or if it belongs to another component.
 
+use super::episode::Episodes;
 use super::watch::{Watched, is_handler};
-use super::{unsynced, words};
+use super::{program, unsynced, words};
 use crate::causes::{Because, Slice};
 use crate::model::{Deed, Event, Run, matters};
 use kernel::{FaultKind, What};
@@ -37,19 +38,24 @@ const FIRST: f64 = 1.05;
 const REPEATED: f64 = 0.75;
 /// What a step counts if its role states no facts of the component that failed.
 const OTHER_ROLE: f64 = 0.5;
+/// Warnings that begin with the same characters, numbers aside, are of one kind.
+const WARNING_CHARS: usize = 80;
 
 /// What is known about the events of a run.
 pub(super) struct Case<'a> {
     pub run: &'a Run,
     pub slice: &'a Slice,
     pub watched: &'a [Watched],
+    pub episodes: &'a Episodes,
 }
 
-/// The events that are steps, the most relevant first.
+/// The first events of the episodes that are steps, the most relevant first.
 pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
     let count = case.run.events.len();
     let interest: Vec<f64> = (0..count).map(|index| case.interest(index)).collect();
-    let relevance = case.relevance(&interest);
+    let relevance = case.by_episode(&case.relevance(&interest));
+    let interest = case.by_episode(&interest);
+    let first_fault = case.run.windows.iter().map(|window| window.event).min().unwrap_or(0);
     let mut kinds = BTreeMap::<String, Vec<usize>>::new();
     for index in (0..count).filter(|index| interest[*index] > 0.0 && relevance[*index] > 0.0) {
         kinds.entry(case.kind(index)).or_default().push(index);
@@ -58,14 +64,18 @@ pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
     let mut scored = Vec::new();
     for steps in kinds.into_values() {
         let mut own: Vec<(usize, f64)> = steps.iter().map(|it| (*it, relevance[*it] * interest[*it])).collect();
-        // If the code behind a kind is wrong, its first step shows that with the least damage around it.
-        own[0].1 = FIRST * own.iter().map(|(_, score)| *score).fold(0.0, f64::max);
+        // If the code behind a kind is wrong, its first step shows that with the least damage around it. But a
+        // program's setup has dozens of kinds, so there only those after a fault count.
+        let best = own.iter().map(|(_, score)| *score).fold(0.0, f64::max);
+        if let Some(first) = own.iter_mut().find(|(index, _)| !case.watched[*index].is_program || *index >= first_fault)
+        {
+            first.1 = FIRST * best;
+        }
         own.sort_by(|a, b| b.1.total_cmp(&a.1).then(b.0.cmp(&a.0)));
         let weight = if judged.contains(&case.role(steps[0])) { 1.0 } else { OTHER_ROLE };
         let mut factor = (steps.len() as f64).powf(-ROUTINE);
         for (index, score) in own {
-            let is_evidence = case.run.has_evidence() && case.slice.evidence.contains(&index);
-            scored.push((index, factor * (weight * score + f64::from(u8::from(is_evidence)))));
+            scored.push((index, factor * (weight * score + f64::from(u8::from(case.is_evidence(index))))));
             factor *= REPEATED;
         }
     }
@@ -74,9 +84,32 @@ pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
 }
 
 impl Case<'_> {
+    /// Whether the verdict points at an event of the episode that begins with `first`.
+    pub fn is_evidence(&self, first: usize) -> bool {
+        self.run.has_evidence() && self.slice.evidence.iter().any(|event| self.episodes.first(*event) == first)
+    }
+
+    /// Whether an event belongs to the episode in which the failure was seen.
+    pub fn is_last_evidence(&self, event: usize) -> bool {
+        let last = self.slice.evidence.iter().max().filter(|_| self.run.has_evidence());
+        last.is_some_and(|last| self.episodes.first(*last) == self.episodes.first(event))
+    }
+
+    /// Whether a mark of this event is likely to be one behind the verdict: it shares a value with it.
+    pub fn is_cited(&self, event: usize, mark: &str) -> bool {
+        let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
+        is_evidence && !tokens(mark).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
+    }
+
+    /// Gives the first event of each episode the highest value of all its events, and the others 0.
+    fn by_episode(&self, values: &[f64]) -> Vec<f64> {
+        let highest = |first| self.episodes.events(first).iter().map(|event| values[*event]).fold(0.0, f64::max);
+        (0..values.len()).map(highest).collect()
+    }
+
     /// How much an event can tell a reader, from 0 for one that is no step.
     fn interest(&self, index: usize) -> f64 {
-        let Case { run, slice, watched } = self;
+        let Case { run, slice, watched, .. } = self;
         let event = &run.events[index];
         let watched = &watched[index];
         if run.has_evidence() && slice.evidence.contains(&index) {
@@ -91,7 +124,9 @@ impl Case<'_> {
             What::Crash | What::Halt | What::Refuse => 1.0,
             What::Strike => f64::from(u8::from(self.is_fault_to_tell(event))),
             What::Drop | What::Relief => 0.0,
-            _ if !watched.sentences.is_empty() => 1.0,
+            _ if watched.begins_step() || watched.warnings().next().is_some() => 1.0,
+            What::Boot if watched.is_program && event.tag > 1 => 1.0,
+            _ if watched.is_program => self.interest_in_program(index),
             // What a client sends is told where it arrives.
             _ if is_client && (watched.changes.is_empty() || is_driver) => 0.0,
             _ if is_client => 0.6,
@@ -104,6 +139,22 @@ impl Case<'_> {
             What::Timer if has(|_| true) => 0.4,
             What::Timer => 0.0,
         }
+    }
+
+    fn interest_in_program(&self, index: usize) -> f64 {
+        let event = &self.run.events[index];
+        let mut interest: f64 = if self.watched[index].sentences.is_empty() { 0.0 } else { 0.6 };
+        if event.what == What::Deliver && !program::is_handshake(event) {
+            interest = interest.max(0.5);
+        }
+        for effect in event.effects.iter().filter(|effect| matters(effect) && !words::is_routine(effect)) {
+            interest = interest.max(match effect.deed {
+                Deed::Send { fate: Some(fate), .. } if program::is_handshake(&self.run.events[fate]) => 0.0,
+                Deed::Send { .. } => 0.4,
+                Deed::Disk(_) | Deed::Mark { .. } => 0.9,
+            });
+        }
+        interest
     }
 
     /// A crash is told where it ends a process, and a fault without an effect not at all.
@@ -142,7 +193,10 @@ impl Case<'_> {
         let event = &self.run.events[index];
         let watched = &self.watched[index];
         let mut parts: BTreeSet<String> = watched.changes.iter().map(super::state::Change::field).collect();
-        for effect in &event.effects {
+        let events = self.episodes.events(index);
+        let warnings = events.iter().flat_map(|event| self.watched[*event].warnings());
+        parts.extend(warnings.map(|line| line.chars().filter(|c| !c.is_ascii_digit()).take(WARNING_CHARS).collect()));
+        for effect in events.iter().flat_map(|event| &self.run.events[*event].effects) {
             parts.insert(match &effect.deed {
                 Deed::Send { kind, .. } => kind.to_string(),
                 Deed::Disk(call) => format!("{} {}", call.call, call.outcome.is_ok()),
@@ -167,8 +221,9 @@ impl Case<'_> {
             }
             let causes = self.slice.because[index].iter().map(|&(earlier, why)| (earlier, self.share(index, why)));
             for (earlier, share) in causes.chain(writers[index].iter().copied()) {
-                // An event that tells nothing is no distance.
-                let share = if interest[index] > 0.0 { share } else { share.max(0.99) };
+                // An event that tells nothing is no distance, and neither is one within an episode.
+                let is_within = self.episodes.first(earlier) == self.episodes.first(index);
+                let share = if interest[index] > 0.0 && !is_within { share } else { share.max(0.99) };
                 relevance[earlier] = relevance[earlier].max(relevance[index] * share);
             }
         }
@@ -196,8 +251,12 @@ impl Case<'_> {
             roots[index] = NAMED * shared.map(|token| rarity.of_value(token)).fold(0.0, f64::max);
             let is_trouble =
                 !is_handler(event) || event.effects.iter().any(|it| it.error().is_some() && !words::is_routine(it));
-            if is_trouble && interest[index] > 0.0 {
+            if (is_trouble || self.watched[index].warnings().next().is_some()) && interest[index] > 0.0 {
                 roots[index] = roots[index].max(TROUBLE);
+            }
+            // Programs warn of many things, and none of those may hide why one of them ended.
+            if self.watched[index].is_program && matches!(event.what, What::Crash | What::Halt) {
+                roots[index] = 1.0;
             }
         }
         for &index in &slice.evidence {
@@ -244,8 +303,10 @@ impl Case<'_> {
             for effect in event.effects.iter().filter(|effect| !effect.taken_back) {
                 let Deed::Disk(call) = &effect.deed else { continue };
                 if call.is_change() {
-                    of_file.insert((event.node, &call.path), index);
-                } else if let Some(&writer) = of_file.get(&(event.node, &call.path)).filter(|writer| **writer < index) {
+                    let path = call.detail.strip_prefix("-> ").unwrap_or(&call.path);
+                    of_file.insert((event.node, path), index);
+                } else if let Some(&writer) = of_file.get(&(event.node, &*call.path)).filter(|writer| **writer < index)
+                {
                     writers.push((writer, OVER_FILE));
                 }
             }

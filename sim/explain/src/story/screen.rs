@@ -1,11 +1,15 @@
 //! Lays steps out as lines of text.
 
 use super::step::Step;
+use super::words::Weight;
 use crate::model::Run;
+use std::cmp::Reverse;
 
 /// The columns of a screen.
 pub(super) const WIDTH: usize = 120;
 const INDENT: &str = "         ";
+/// The room for the number of items that are left out.
+const MORE: usize = " (+999)".len();
 
 /// How much of a step is shown.
 #[derive(Clone, Copy)]
@@ -34,6 +38,7 @@ pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
         }
         return lines;
     };
+    let most = if step.is_spacious { 2 * most } else { most };
     let mut lines = match place {
         Some(place) => {
             let place = tail_of(&place);
@@ -42,22 +47,53 @@ pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
         }
         None => vec![cut(&head, WIDTH)],
     };
-    let texts = |is_trouble: bool| {
+    let items = |is_trouble: bool| {
         let actions = step.actions.iter().filter(|action| action.is_trouble == is_trouble);
-        actions.map(|action| printable(&action.text)).collect::<Vec<_>>()
+        actions.map(|action| Item { text: printable(&action.text), weight: action.weight }).collect::<Vec<_>>()
     };
-    let groups = [('~', changes), ('>', texts(false)), ('!', texts(true))];
+    let changes = changes.into_iter().map(|text| Item { text, weight: Weight::Ordinary }).collect();
+    let groups = [('~', changes), ('>', items(false)), ('!', items(true))];
     let groups: Vec<_> = groups.into_iter().filter(|(_, items)| !items.is_empty()).collect();
     for (nth, (sign, items)) in groups.iter().enumerate() {
         let share = (most.saturating_sub(lines.len()) / (groups.len() - nth)).max(1);
-        lines.extend(packed(items, share).iter().map(|line| format!("{INDENT}{sign} {line}")));
+        lines.extend(heaviest(items, share).iter().map(|line| format!("{INDENT}{sign} {line}")));
     }
     lines
 }
 
+struct Item {
+    text: String,
+    weight: Weight,
+}
+
+/// As many of the heaviest items as fit into `most` lines, in their order.
+fn heaviest(items: &[Item], most: usize) -> Vec<String> {
+    /// No line holds more items.
+    const ON_A_LINE: usize = 8;
+    if items.iter().all(|item| item.weight == items[0].weight) {
+        return packed(&items.iter().map(|item| item.text.clone()).collect::<Vec<_>>(), most);
+    }
+    let mut chosen: Vec<usize> = (0..items.len()).collect();
+    chosen.sort_by_key(|index| Reverse(items[*index].weight));
+    chosen.truncate(most * ON_A_LINE);
+    let room = WIDTH - INDENT.len() - 2 - MORE;
+    loop {
+        let mut in_order = chosen.clone();
+        in_order.sort_unstable();
+        let mut texts: Vec<String> = in_order.iter().map(|index| cut(&items[*index].text, room)).collect();
+        if let Some(last) = texts.last_mut().filter(|_| chosen.len() < items.len()) {
+            *last += &format!(" (+{})", items.len() - chosen.len());
+        }
+        let lines = packed(&texts, usize::MAX);
+        if lines.len() <= most || chosen.len() == 1 {
+            return lines;
+        }
+        chosen.pop();
+    }
+}
+
 /// Joins items into at most `most` lines, and counts those that do not fit.
 fn packed(items: &[String], most: usize) -> Vec<String> {
-    const MORE: usize = " (+999)".len();
     let width = WIDTH - INDENT.len() - 2;
     let mut lines = vec![String::new()];
     for (nth, item) in items.iter().enumerate() {
@@ -116,5 +152,12 @@ mod tests {
         assert!(lines.iter().all(|line| INDENT.len() + 2 + line.chars().count() <= WIDTH), "{lines:?}");
         assert!(lines.len() == 2 && lines[1].ends_with(" (+3)"), "{lines:?}");
         assert_eq!(printable("a\u{1b}[2J\n"), "a\\u{1b}[2J\\n");
+    }
+
+    #[test]
+    fn the_lightest_items_are_left_out() {
+        let item = |letter: &str, weight| Item { text: letter.repeat(50), weight };
+        let items = [item("a", Weight::Routine), item("b", Weight::Ordinary), item("c", Weight::Essential)];
+        assert_eq!(heaviest(&items, 1), [format!("{}; {} (+1)", items[1].text, items[2].text)]);
     }
 }

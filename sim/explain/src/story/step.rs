@@ -1,10 +1,13 @@
 //! One step of a story, in words and with its place in the code.
 
+use super::program;
 use super::rank::Case;
+use super::watch::STEP;
 use super::words::{self, Action};
-use crate::model::{Deed, Event};
+use crate::model::Event;
 use kernel::{Origin, What};
 use scenario::places::{Place, Symbols};
+use std::collections::BTreeSet;
 
 /// An event that a reader may want to see.
 #[derive(Clone, Debug)]
@@ -18,29 +21,48 @@ pub(super) struct Step {
     pub what: String,
     pub changes: Vec<String>,
     pub actions: Vec<Action>,
-    /// The line of its handler.
+    /// The line of its handler, or of the call that tells most about a program.
     pub place: Option<Place>,
     /// The line of each action.
     pub places: Vec<Option<Place>>,
+    /// Whether it gets more room than the others: a program's evidence is often a whole recovery.
+    pub is_spacious: bool,
 }
 
 impl Step {
-    pub fn new(case: &Case<'_>, event: usize, rank: usize, symbols: &mut Symbols) -> Step {
-        let Case { run, slice, watched } = case;
+    pub fn new(case: &Case<'_>, event: usize, rank: usize, suspects: &BTreeSet<&str>, symbols: &mut Symbols) -> Step {
+        let run = case.run;
         let it = &run.events[event];
-        let watched = &watched[event];
-        // A loss shows in what was read, and an actor's reads show in its state.
-        let has_reads = watched.state.is_none() && slice.evidence.contains(&event);
-        let actions = words::actions(run, event, watched, has_reads);
-        let line_of = |action: &Action| symbols.of(&it.effects[action.effect?].origin).into_iter().next();
-        let places = actions.iter().map(line_of).collect();
+        let watched = &case.watched[event];
+        let mut actions = if watched.is_program {
+            program::actions(case, event, suspects)
+        } else {
+            // A loss shows in what was read, and an actor's reads show in its state.
+            words::actions(run, it, watched, watched.state.is_none() && case.slice.evidence.contains(&event))
+        };
+        let mut what = words::what(run, it, watched);
+        if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.text.starts_with(STEP)) {
+            what = format!("takes {}", actions.remove(nth).text);
+        }
+        actions.extend(words::not_synced(case, event));
+        let places: Vec<_> = actions.iter().map(|action| symbols.of(&action.origin).into_iter().next()).collect();
         let place = match watched.handler {
             Some(handler) => handler_line(it, handler, symbols),
-            None => program_line(it, symbols),
+            None => telling_line(&actions, &places),
         };
         let who = if it.what == What::Strike { "" } else { words::name(run, it.process) }.to_owned();
         let changes = words::changes(run, watched);
-        Step { event, rank, who, what: words::what(run, it, watched), changes, actions, place, places }
+        Step {
+            event,
+            rank,
+            who,
+            what,
+            changes,
+            actions,
+            place,
+            places,
+            is_spacious: watched.is_program && case.is_evidence(event),
+        }
     }
 }
 
@@ -57,8 +79,12 @@ fn handler_line(event: &Event, handler: usize, symbols: &mut Symbols) -> Option<
     symbols.of(&Origin([handler + 1].into())).pop()
 }
 
-/// The innermost line of the program that led to a change on its disk, or else to any effect.
-fn program_line(event: &Event, symbols: &mut Symbols) -> Option<Place> {
-    let changes = event.effects.iter().filter(|it| matches!(&it.deed, Deed::Disk(call) if call.is_change()));
-    changes.chain(&event.effects).take(8).find_map(|effect| symbols.of(&effect.origin).into_iter().next())
+/// The line of the first action that went wrong, or else of the first suspect one. A mark only says where a harness reports.
+fn telling_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
+    let known = actions.iter().zip(places).filter(|(_, place)| place.is_some());
+    let best = known.rev().max_by_key(|(action, _)| {
+        let is_mark = action.text.contains("states ");
+        (!is_mark, action.is_trouble, action.weight)
+    });
+    best.and_then(|(_, place)| place.clone())
 }

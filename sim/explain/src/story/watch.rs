@@ -1,6 +1,7 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
 use super::debug_text::{Compound, without_main};
+use super::program::is_warning;
 use super::state::{self, Change};
 use crate::changes::own_lines;
 use crate::course::Course;
@@ -35,8 +36,29 @@ pub(super) struct Watched {
     pub has_expired: bool,
     /// The address of the function that handled it.
     pub handler: Option<usize>,
+    /// Whether a hosted program handled it.
+    pub is_program: bool,
     /// A program's steps and output.
-    pub sentences: Vec<String>,
+    pub sentences: Vec<Sentence>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Sentence {
+    pub text: String,
+    /// How many of its event's effects came before it.
+    pub effects_before: usize,
+}
+
+impl Watched {
+    pub fn begins_step(&self) -> bool {
+        self.sentences.iter().any(|sentence| sentence.text.starts_with(STEP))
+    }
+
+    /// The lines of a program's output that report a problem.
+    pub fn warnings(&self) -> impl Iterator<Item = &str> {
+        let output = self.sentences.iter().filter_map(|sentence| sentence.text.strip_prefix(PRINTS));
+        output.flat_map(str::lines).filter(|line| is_warning(line))
+    }
 }
 
 /// An actor between two events.
@@ -87,8 +109,9 @@ pub(super) fn watch(
     let mut pasts = vec![Past::default(); run.processes.len()];
     let mut all = vec![Watched::default(); run.events.len()];
     for (event, watched) in run.events.iter().zip(&mut all) {
-        let Some(process) = event.process.filter(|_| is_handler(event) && event.number >= first) else { continue };
         let is_program = is_hosted(&drawn.plan, event);
+        watched.is_program = is_program;
+        let Some(process) = event.process.filter(|_| is_handler(event) && event.number >= first) else { continue };
         if pasts[process].last.is_none() && !is_program {
             engine.follow(course.check(), event.number - 1);
             pasts[process].last = view(engine.world(), process).filter(|_| event.what != What::Boot);
@@ -117,20 +140,26 @@ fn put_rare_changes_first(all: &mut [Watched]) {
     }
 }
 
-/// Where the threads of each program wait at the end of a stall, as far as the program's own lines are known.
+/// Where the threads and tasks of the programs wait at the end of a stall, as far as their own lines are known. A wait
+/// that few processes share comes first.
 pub(super) fn waits(course: &Course) -> Vec<String> {
     let world = course.end.world();
-    let mut waits = Vec::new();
+    let mut waits = Vec::<(String, Vec<&str>)>::new();
     for (index, process) in world.plan().processes.iter().enumerate().filter(|(_, it)| is_program(it)) {
         let state = world.inspect(ProcessId(index as u32)).as_deref().map(on_one_line).unwrap_or_default();
         let list = Compound::of(&state).and_then(|state| Compound::of(state.field("waits")?));
         for wait in list.map(|list| list.items).unwrap_or_default() {
-            if !wait.ends_with("in a library\"") {
-                waits.push(format!("{}: {}", without_main(&process.name), wait.trim_matches('"')));
+            let wait = wait.trim_matches('"');
+            let name = without_main(&process.name);
+            match waits.iter_mut().find(|(known, _)| known == wait) {
+                Some((_, names)) => names.push(name),
+                None if wait.ends_with("in a library") => {}
+                None => waits.push((wait.to_owned(), vec![name])),
             }
         }
     }
-    waits
+    waits.sort_by_key(|(_, names)| names.len());
+    waits.iter().map(|(wait, names)| format!("{}: {wait}", names.join(", "))).collect()
 }
 
 pub(super) fn is_handler(event: &Event) -> bool {
@@ -200,15 +229,17 @@ fn on_one_line(state: &str) -> String {
     text
 }
 
-fn sentences(world: &World, event: u64) -> Vec<String> {
+fn sentences(world: &World, event: u64) -> Vec<Sentence> {
     let notes = world.happenings().find(|it| it.event == event).map(|it| it.notes).unwrap_or_default();
-    let mut sentences = Vec::<String>::new();
+    let mut sentences = Vec::<Sentence>::new();
+    let mut effects_before = 0;
     for note in notes {
+        effects_before += usize::from(matches!(note, Note::Sent { .. } | Note::Disk(_) | Note::Mark { .. }));
         let Note::Text(text) = note else { continue };
         // A program may write one line in several calls.
-        match (sentences.last_mut(), text.strip_prefix(PRINTS)) {
+        match (sentences.last_mut().map(|last| &mut last.text), text.strip_prefix(PRINTS)) {
             (Some(last), Some(more)) if last.starts_with(PRINTS) && !last.ends_with('\n') => last.push_str(more),
-            _ => sentences.push(text.clone()),
+            _ => sentences.push(Sentence { text: text.clone(), effects_before }),
         }
     }
     sentences
@@ -216,3 +247,5 @@ fn sentences(world: &World, event: u64) -> Vec<String> {
 
 /// How the sentences with a program's output begin.
 pub(super) const PRINTS: &str = "prints: ";
+/// How those that describe a step of a workload begin.
+pub(super) const STEP: &str = "step ";

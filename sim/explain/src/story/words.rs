@@ -1,14 +1,16 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
 use super::debug_text::{readable, without_main};
-use super::unsynced;
-use super::watch::{PRINTS, Watched};
+use super::rank::Case;
+use super::watch::Watched;
+use super::{program, unsynced};
 use crate::changes::shortened;
 use crate::difference::{phrase, rounded};
 use crate::faults;
 use crate::model::{Deed, Effect, Event, Run, matters};
-use kernel::{Family, What};
+use kernel::{Family, Origin, What};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// Characters kept of a value.
 const VALUE_CHARS: usize = 240;
@@ -21,9 +23,25 @@ pub(super) struct Action {
     pub text: String,
     /// Whether it failed, was lost or was taken back.
     pub is_trouble: bool,
-    /// Its index among the event's effects.
     #[serde(skip)]
-    pub effect: Option<usize>,
+    pub origin: Origin,
+    #[serde(skip)]
+    pub weight: Weight,
+}
+
+/// Which actions of a step are shown if the screen has no room for all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Weight {
+    Routine,
+    Ordinary,
+    Suspect,
+    Essential,
+}
+
+impl Action {
+    pub fn plain(text: String) -> Action {
+        Action { text, is_trouble: false, origin: Origin::default(), weight: Weight::Ordinary }
+    }
 }
 
 pub(super) fn name(run: &Run, process: Option<usize>) -> &str {
@@ -84,24 +102,16 @@ pub(super) fn changes(run: &Run, watched: &Watched) -> Vec<String> {
     watched.changes.iter().map(|change| change.words(|text| value(text, run))).collect()
 }
 
-/// What the handler did, in order. Of a power loss, what it found unsynced.
-pub(super) fn actions(run: &Run, index: usize, watched: &Watched, has_reads: bool) -> Vec<Action> {
-    let event = &run.events[index];
-    let plain = |text: String| Action { text, is_trouble: false, effect: None };
+/// What an actor's handler did, in order.
+pub(super) fn actions(run: &Run, event: &Event, watched: &Watched, has_reads: bool) -> Vec<Action> {
     let mut actions = Vec::new();
-    for sentence in &watched.sentences {
-        match sentence.strip_prefix(PRINTS) {
-            Some(output) => actions.extend(output.lines().map(|line| plain(format!("prints {line:?}")))),
-            None => actions.push(plain(sentence.clone())),
-        }
-    }
     let mut last_path = "";
-    for (nth, effect) in event.effects.iter().enumerate() {
+    for effect in &event.effects {
         let is_read = matches!(&effect.deed, Deed::Disk(call) if call.call == "read");
         if !(matters(effect) && !is_routine(effect) || has_reads && is_read) {
             continue;
         }
-        let mut action = Action { effect: Some(nth), ..action(run, effect) };
+        let mut action = action(run, effect);
         let path = if let Deed::Disk(call) = &effect.deed { &*call.path } else { "" };
         // Names are long, and most calls use the file of the call before.
         if path == last_path && path.len() > 2 && !action.is_trouble {
@@ -111,10 +121,19 @@ pub(super) fn actions(run: &Run, index: usize, watched: &Watched, has_reads: boo
         actions.push(action);
     }
     let own_timers = watched.timers_set.iter().filter(|timer| *timer != REQUEST_TIMER);
-    actions.extend(own_timers.map(|timer| plain(format!("sets {}", timer_name(timer, run)))));
-    for (written, call) in unsynced::at(run, index) {
-        let text = format!("not synced: {call}, of event {}", run.events[written].number);
-        actions.push(Action { text, is_trouble: true, effect: None });
+    actions.extend(own_timers.map(|timer| Action::plain(format!("sets {}", timer_name(timer, run)))));
+    actions
+}
+
+/// What a power loss found unsynced, latest first. Only the latest call of each kind on a file has full weight.
+pub(super) fn not_synced(case: &Case<'_>, crash: usize) -> Vec<Action> {
+    let mut actions = Vec::new();
+    let mut kinds = BTreeSet::new();
+    for (written, call) in unsynced::at(case.run, crash) {
+        let weight = if kinds.insert((call.call, &call.path)) { Weight::Suspect } else { Weight::Routine };
+        let call = if case.watched[written].is_program { program::call_in_own_terms(call) } else { call.clone() };
+        let text = format!("not synced: {call}, of event {}", case.run.events[case.episodes.first(written)].number);
+        actions.push(Action { text, is_trouble: true, origin: call.origin, weight });
     }
     actions
 }
@@ -131,7 +150,7 @@ pub(super) fn is_routine(effect: &Effect) -> bool {
     }
 }
 
-fn action(run: &Run, effect: &Effect) -> Action {
+pub(super) fn action(run: &Run, effect: &Effect) -> Action {
     let mut is_trouble = effect.error().is_some() || effect.missing() > 0;
     let text = match &effect.deed {
         Deed::Send { to, kind, fate, .. } => {
@@ -144,8 +163,6 @@ fn action(run: &Run, effect: &Effect) -> Action {
         Deed::Disk(call) => call.to_string(),
         Deed::Mark { text, .. } => format!("states {text}"),
     };
-    match effect.taken_back {
-        true => Action { text: format!("cut off by the crash: {text}"), is_trouble: true, effect: None },
-        false => Action { text, is_trouble, effect: None },
-    }
+    let text = if effect.taken_back { format!("cut off by the crash: {text}") } else { text };
+    Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), ..Action::plain(text) }
 }

@@ -37,6 +37,7 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
             .or_else(|| new_socket(registers))
             .or_else(|| system_call(registers))
             .or_else(|| step_call(registers))
+            .or_else(|| waker_call(registers))
             .unwrap_or(Syscall::Other)
     }
 }
@@ -328,6 +329,15 @@ unsafe fn step_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
         private::DRAW => StepCall::Draw { drawn: a as u64, bound: b as u64 },
         // SAFETY: only `guest` makes this call, and it passes a C string.
         private::DESCRIBE_STEP => StepCall::Describe { words: unsafe { Text::new(a, UNLIMITED) }, id: b as u64 },
+        _ => return None,
+    }))
+}
+
+fn waker_call(&[number, data, table, ..]: &Registers) -> Option<Syscall<'_>> {
+    Some(Syscall::Waker(match number as i64 {
+        private::CLONE_WAKER => WakerCall::Clone { data, table },
+        private::WAKE => WakerCall::Wake { data },
+        private::DROP_WAKER => WakerCall::Drop { data },
         _ => return None,
     }))
 }

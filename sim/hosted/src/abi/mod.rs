@@ -67,4 +67,8 @@ pub mod private {
     pub const DRAW: i64 = 0x500a;
     /// A text, and the id of the step.
     pub const DESCRIBE_STEP: i64 = 0x500b;
+    /// These three take the data of a waker and the number of its table.
+    pub const CLONE_WAKER: i64 = 0x500c;
+    pub const WAKE: i64 = 0x500d;
+    pub const DROP_WAKER: i64 = 0x500e;
 }

@@ -24,8 +24,17 @@ pub(crate) enum Syscall<'c> {
     End(EndCall<'c>),
     Mark(GuestMark<'c>),
     Step(StepCall<'c>),
+    Waker(WakerCall),
     Mapped(Result<usize, Errno>),
     Other,
+}
+
+/// What a program does with a waker, which is known by its data.
+#[derive(Clone, Copy)]
+pub(crate) enum WakerCall {
+    Clone { data: usize, table: usize },
+    Wake { data: usize },
+    Drop { data: usize },
 }
 
 #[derive(Clone, Copy)]

@@ -14,6 +14,7 @@ mod lookup;
 pub mod start;
 pub mod steps;
 mod threads;
+pub mod wakers;
 mod wrappers;
 
 use crate::abi::{SERVE, Serve};

@@ -13,6 +13,7 @@ mod process;
 mod slot;
 mod trap;
 mod unwind;
+mod wakers;
 
 pub use process::Process;
 

@@ -5,10 +5,12 @@ use super::gate::Port;
 use super::host::Lent;
 use super::pages::Pages;
 use super::slot::{Slot, in_copy};
+use super::wakers::{self, Hooks};
 use super::{trap, unwind};
 use crate::abi::syscall::Start;
 use crate::guest::start::{self, Launch};
 use crate::os::Os;
+use crate::os::tasks::{Task, Tasks};
 use crate::os::threads::ThreadId;
 use crate::outside::Input;
 use crate::setup::Setup;
@@ -23,6 +25,7 @@ pub struct Process {
     slot: Option<Slot>,
     /// By thread; `None` before it starts and after it ends.
     fibers: Vec<Option<Fiber>>,
+    hooks: Option<Hooks>,
 }
 
 // SAFETY: the program's threads have their own stacks and thread-local variables, which move with the process. The
@@ -47,7 +50,22 @@ impl Process {
         // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
         os.threads.spawn(unsafe { Start::new(entry, launch as usize, 0) });
         let port = Box::into_raw(Box::new(Port::new(Box::into_raw(Box::new(os)))));
-        Process { port, launch, slot: Some(slot), fibers: Vec::new() }
+        Process { port, launch, slot: Some(slot), fibers: Vec::new(), hooks: None }
+    }
+
+    /// Lets `tasks` see what the program does with tokio's wakers. Call it before the first turn.
+    pub fn watch_tasks(&mut self, tasks: Tasks) {
+        assert!(self.fibers.is_empty() && self.hooks.is_none(), "the program has not started");
+        self.os().tasks = tasks;
+        // SAFETY: nothing has run in the copy, and `release` removes the hooks before it gives the copy back.
+        self.hooks = self.slot.as_ref().map(|slot| unsafe { Hooks::install(slot) });
+    }
+
+    /// The watched tasks that wait for something.
+    pub fn waiting_tasks(&mut self) -> Vec<Task> {
+        let mut waiting = self.os().tasks.waiting();
+        waiting.retain(|task| self.slot.as_ref().is_some_and(|slot| !wakers::has_finished(slot, task)));
+        waiting
     }
 
     #[inline]
@@ -106,6 +124,10 @@ impl Process {
     fn release(&mut self) {
         let Some(mut slot) = self.slot.take() else { return };
         slot.stacks.extend(self.fibers.drain(..).rev().flatten().map(|fiber| fiber.stack));
+        if let Some(hooks) = self.hooks.take() {
+            // SAFETY: they are this copy's, and none of its threads runs again.
+            unsafe { hooks.remove() };
+        }
         slot.give_back();
         // SAFETY: the port lives as long as `self`, and no thread that could use it or the mappings runs again.
         unsafe { (*self.port).pages = Pages::default() };

@@ -41,7 +41,7 @@ pub struct Evidence {
 }
 
 /// The program's own lines in a call stack, innermost first.
-fn lines(origin: &Origin) -> Vec<Place> {
+pub(super) fn lines(origin: &Origin) -> Vec<Place> {
     thread_local! {
         /// Finding a line takes long, and a sweep may meet the same failure thousands of times.
         static SYMBOLS: RefCell<Symbols> = RefCell::default();
@@ -52,6 +52,10 @@ fn lines(origin: &Origin) -> Vec<Place> {
 
 fn shown(place: &Place) -> String {
     format!("{}:{}", portable(&place.file), place.line)
+}
+
+pub(super) fn call_chain(lines: &[Place]) -> String {
+    lines.iter().take(FRAMES_SHOWN).map(shown).collect::<Vec<_>>().join(", called from ")
 }
 
 /// A file from a registry begins with its package, so that a signature is the same on every machine.
@@ -176,8 +180,7 @@ impl Os {
         for (thread, origin) in stacks {
             let lines = lines(&origin);
             place = place.or(lines.first().map(shown));
-            let frames: Vec<String> = lines.iter().take(FRAMES_SHOWN).map(shown).collect();
-            let frames = if frames.is_empty() { "a library".to_owned() } else { frames.join(", called from ") };
+            let frames = if lines.is_empty() { "a library".to_owned() } else { call_chain(&lines) };
             self.waits.push(format!("{} waits in {frames}", self.threads.name(thread)));
         }
         let message = format!("deadlock: every thread waits for another one\n{}", self.waits.join("\n"));

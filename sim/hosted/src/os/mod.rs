@@ -11,6 +11,7 @@ pub mod net;
 mod poll;
 mod steps;
 mod system;
+pub mod tasks;
 pub mod threads;
 mod time;
 
@@ -58,6 +59,7 @@ pub struct Os {
     pub end: Option<End>,
     /// Where each thread waits, once they have shown their stacks.
     pub waits: Vec<String>,
+    pub tasks: tasks::Tasks,
     descriptors: Descriptors,
     /// Descriptions whose readiness may have grown, until they are announced.
     changed: Vec<Handle>,
@@ -89,6 +91,7 @@ impl Os {
             refused: &[],
             end: None,
             waits: Vec::new(),
+            tasks: tasks::Tasks::default(),
             descriptors,
             changed: Vec::new(),
             timers: Vec::new(),
@@ -176,11 +179,15 @@ impl Os {
 
     #[inline]
     pub fn attempt(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Next {
+        if let Syscall::Waker(operation) = *syscall {
+            self.tasks.see(operation);
+            return Next::Return(0);
+        }
         if self.failure.is_deadlocked {
             return self.show_stack();
         }
         if let Syscall::Step(operation) = *syscall {
-            return Next::Return(self.step_call(operation));
+            return self.step_call(operation);
         }
         let before = self.outside.now;
         if !call.has_waited {
@@ -218,11 +225,12 @@ impl Os {
         let pause = if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
             (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
             self.backoff
-        } else if took_time && self.threads.count() > 1 && self.outside.random.one_in(2) {
+        } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
             // Lets the other threads see what has arrived during the disk call, before its result.
             Duration::from_nanos(1)
         } else if self.threads.is_any_ready()
-            && (call.number == libc::SYS_sched_yield || !is_clock && self.outside.random.one_in(4))
+            && (call.number == libc::SYS_sched_yield
+                || !is_clock && self.threads.is_varied && self.outside.random.one_in(4))
         {
             self.threads.requeue();
             return true;
@@ -251,7 +259,7 @@ impl Os {
                 self.outside.mark(mark.to_mark());
                 Ok(0)
             }
-            Syscall::Step(_) => unreachable!("`attempt` answers it"),
+            Syscall::Step(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),
             Syscall::Mapped(result) => Ok(result?),
             Syscall::Other => self.other_call(call.number),
         }

@@ -1,7 +1,10 @@
-//! Answers the calls of [`steps`](crate::steps). They take no time and let no other thread run, so they change no schedule.
+//! Answers the calls of [`steps`](crate::steps). Only the beginning of a step lets other threads run.
 
-use super::Os;
+use super::call::Wait;
+use super::{Next, Os};
 use crate::abi::syscall::StepCall;
+use crate::outside::Random;
+use contract::Duration;
 use contract::step::NextStep;
 use contract::time::nanos;
 
@@ -10,7 +13,7 @@ const NONE_LEFT: u64 = u64::MAX;
 
 impl Os {
     #[cold]
-    pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> isize {
+    pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> Next {
         let result = match operation {
             StepCall::Next { has_more } => self.outside.ask_steps(|steps| {
                 let Some(steps) = steps else { return if has_more { 0 } else { NONE_LEFT } };
@@ -25,7 +28,14 @@ impl Os {
                 // A real host keeps no steps, so there the ids begin again after a crash.
                 let own = self.steps_begun;
                 self.steps_begun += 1;
-                self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
+                let id = self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()));
+                let drawn = self.entropy.bits();
+                let mut seeds = Random(self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.reseed(id))));
+                self.outside.random = Random(seeds.bits());
+                self.entropy = Random(seeds.bits());
+                // Each step gets an event of its own, at which the debugger stops and a story begins a new line.
+                self.threads.suspend(Wait::Time, Some(self.outside.now + Duration::from_nanos(1)));
+                return Next::Yield(id as isize);
             }
             StepCall::Draw { drawn, bound } => {
                 self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
@@ -35,6 +45,6 @@ impl Os {
                 0
             }
         };
-        result as isize
+        Next::Return(result as isize)
     }
 }

@@ -50,6 +50,8 @@ pub struct Threads {
     all: Vec<Thread>,
     ready: Vec<ThreadId>,
     pub current: ThreadId,
+    /// Whether the seed picks when threads switch. Otherwise each runs until it waits, in the order in which they woke.
+    pub is_varied: bool,
 }
 
 impl Threads {
@@ -88,7 +90,8 @@ impl Threads {
     pub fn next(&mut self, random: &mut Random) -> Option<ThreadId> {
         self.current = match self.ready.len() {
             0 | 1 => self.ready.pop()?,
-            count => self.ready.swap_remove(random.below(count)),
+            count if self.is_varied => self.ready.swap_remove(random.below(count)),
+            _ => self.ready.remove(0),
         };
         Some(self.current)
     }
@@ -150,6 +153,7 @@ impl Threads {
     /// A thread that can go on may first wait for a processor, while messages arrive and other threads run.
     fn release(&mut self, thread: ThreadId, now: Time, random: &mut Random) {
         let longest = match random.below(16) {
+            _ if !self.is_varied => 0,
             0..8 => 0,
             8..15 => 200_000,
             _ => 5_000_000,

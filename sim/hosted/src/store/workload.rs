@@ -4,7 +4,7 @@
 
 use super::oracle::Fact;
 use super::{Batch, Change, Store};
-use crate::guest::handle::random;
+use crate::guest::handle::entropy;
 use crate::outside::Random;
 use crate::{Result, Step, choose, report, steps};
 use std::collections::BTreeSet;
@@ -130,7 +130,7 @@ struct Planned {
 
 impl Planned {
     fn draw(config: &Config) -> Planned {
-        let number = random();
+        let number = entropy();
         let below = |bound: u64| choose(0..bound as usize) as u64;
         let keys: BTreeSet<u64> = (0..=below(config.batch_keys)).map(|_| below(config.keys)).collect();
         let (deletes, puts): (Vec<u64>, Vec<u64>) = keys.into_iter().partition(|_| choose(0..8) == 0);

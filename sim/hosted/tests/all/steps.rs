@@ -1,12 +1,15 @@
 //! A program's steps shrink one by one and outlive a crash, and its story is told in its own terms.
 
+use crate::harness::{alone, said, say};
 use hosted::{Sim, choose, steps};
 use runner::explain::{Report, Story};
 use runner::run::Keep;
 use runner::shrink::{self, Options};
 use runner::{Registry, Scenario, draw, run};
 use std::io::Write;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::Mutex;
 
 fn parse(sim: &Sim, head: &str) -> (Registry, Scenario) {
     let registry = sim.registry();
@@ -42,8 +45,12 @@ fn only_the_steps_that_the_failure_needs_remain() {
     let shrunk = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap();
     let comments: Vec<&str> = shrunk.text.lines().filter_map(|line| line.strip_prefix("    # ")).collect();
     assert_eq!(comments, ["take 4", "take 9"], "{}", shrunk.text);
+    assert!(shrunk.text.contains("threads = false"), "{}", shrunk.text);
     let story = story(&shrunk.scenario, &registry);
-    assert!(story.contains("> step 0: take 4") && story.contains("> step 1: take 9"), "{story}");
+    assert!(
+        story.contains("taker-0 takes step 0: take 4") && story.contains("taker-0 takes step 1: take 9"),
+        "{story}"
+    );
 }
 
 /// Appends the number of each step to a file, which it never syncs, and checks that file in its last step.
@@ -79,7 +86,7 @@ fn the_list_goes_on_after_a_crash_and_a_loss_shows_the_write() {
     let (registry, scenario) = (0..16).map(|key| with("power_loss", key)).find(fails).expect("the write is lost");
     let story = story(&scenario, &registry);
     for part in
-        ["> prints \"appended in step 0\"", "! not synced: append numbers 1 bytes", "> read 2 bytes at 0", "steps.rs:"]
+        ["> prints \"appended in step 0\"", "! not synced: append /numbers 1 bytes", "> read /numbers", "steps.rs:"]
     {
         assert!(story.contains(part), "no `{part}` in\n{story}");
     }
@@ -93,8 +100,107 @@ fn a_stall_shows_where_each_thread_waits() {
     }
     let sim = Sim::new().servers("idle", 1, || ()).nodes(1, hosted::client("sleeper", "sleeps", wait));
     let (registry, scenario) = parse(&sim, "");
-    let line = 1 + include_str!("steps.rs").lines().position(|line| line.ends_with("// waits here")).unwrap();
     let story = story(&scenario, &registry);
     let wait = story.lines().find(|it| it.starts_with("In the end, sleeper-0: the main thread waits in "));
-    assert!(wait.is_some_and(|wait| wait.contains(&format!("steps.rs:{line}"))), "{story}");
+    assert!(wait.is_some_and(|wait| wait.contains(&place("waits here"))), "{story}");
+}
+
+/// The line of this file that ends with this comment.
+fn place(comment: &str) -> String {
+    let line = include_str!("steps.rs").lines().position(|line| line.ends_with(&format!("// {comment}")));
+    format!("steps.rs:{}", 1 + line.unwrap())
+}
+
+/// Two tasks take two locks in opposite orders. A third has finished, but has left its waker in a channel.
+async fn cross() {
+    let locks = Arc::new([Mutex::new(()), Mutex::new(())]);
+    let take = |first: usize| {
+        let locks = Arc::clone(&locks);
+        tokio::spawn(async move {
+            let _held = locks[first].lock().await;
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            let _second = locks[1 - first].lock().await; // the second lock
+        })
+    };
+    let (_sender, mut receiver) = tokio::sync::mpsc::channel::<()>(1);
+    tokio::spawn(async move {
+        tokio::select! {
+            biased;
+            _ = receiver.recv() => {}
+            () = std::future::ready(()) => {}
+        }
+    });
+    let [first, _] = [take(0), take(1)];
+    first.await.unwrap(); // the join
+}
+
+#[test]
+fn a_stall_shows_where_each_task_waits() {
+    let on_workers = || tokio::runtime::Runtime::new().unwrap().block_on(cross());
+    for sim in [alone(cross), alone(on_workers)] {
+        let (registry, scenario) = parse(&sim, "");
+        // Copies are used again, so the second story shows that the first has left no hook behind.
+        for story in [story(&scenario, &registry), story(&scenario, &registry)] {
+            let waits: Vec<&str> =
+                story.lines().filter(|it| it.starts_with("In the end") && it.contains("task")).collect();
+            let has =
+                |who: &str, comment: &str| waits.iter().any(|it| it.contains(who) && it.contains(&place(comment)));
+            assert!(has("program-0: 2 tasks wait", "the second lock") && has("a task waits", "the join"), "{story}");
+            assert_eq!(waits.len(), 2, "{story}");
+        }
+    }
+}
+
+#[test]
+fn a_server_that_cannot_start_shows_its_error() {
+    let server = || std::fs::read("/settings").map(drop);
+    let sim = Sim::new().servers("server", 1, server).client("caller", || async {
+        while tokio::net::TcpStream::connect("server:80").await.is_err() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        Ok(())
+    });
+    let (registry, scenario) = parse(&sim, "");
+    let drawn = draw::draw(&scenario, 0, Keep::ALL.trace, true).unwrap();
+    let report = Report::without_passing(&scenario, &registry, &drawn);
+    let screen = Story::new(&report, &scenario, &registry, &drawn).screen(&report).join("\n");
+    assert!(screen.contains("No such file or directory"), "{screen}");
+}
+
+/// Says how long each step's sync takes, and in which order four threads then run.
+fn time_steps() -> hosted::Result {
+    let file = std::fs::File::create("/file")?;
+    for step in steps(0) {
+        let began = Instant::now();
+        file.sync_all()?;
+        let took = began.elapsed();
+        let (sender, order) = std::sync::mpsc::channel();
+        std::thread::scope(|scope| {
+            for nth in 0..4 {
+                let sender = &sender;
+                scope.spawn(move || sender.send(nth));
+            }
+        });
+        say((step.id, took, order.try_iter().collect::<Vec<_>>()));
+    }
+    Ok(())
+}
+
+fn said_in_steps(ids: &[u64], swarm: &str) -> Vec<String> {
+    let step = |id: &u64| format!("{{ node = \"program-0\", id = {id}, at = \"{id}s\" }},");
+    let steps: String = ids.iter().map(step).collect();
+    said(&alone(time_steps).with(&format!("steps = [{steps}]\n[swarm]\nliveness = false\n{swarm}")), 0)
+}
+
+#[test]
+fn removing_a_step_changes_neither_the_timing_nor_the_schedule_of_later_ones() {
+    let all = said_in_steps(&[1, 2, 3, 4, 5], "");
+    assert_eq!(said_in_steps(&[3, 5], ""), [all[2].clone(), all[4].clone()]);
+    assert!(all.iter().any(|it| !it.ends_with("[0, 1, 2, 3])")), "{all:?}");
+}
+
+#[test]
+fn threads_run_in_order_unless_the_seed_varies_them() {
+    let all = said_in_steps(&[1, 2, 3, 4, 5], "threads = false");
+    assert!(all.len() == 5 && all.iter().all(|it| it.ends_with("[0, 1, 2, 3])")), "{all:?}");
 }

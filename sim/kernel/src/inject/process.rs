@@ -147,8 +147,13 @@ impl World {
     fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
         if self.processes[victim].is_up() {
             self.faults.fired(slot);
+            self.note_crash(slot, victim);
             self.end(victim, KILLED, lasts);
         }
+    }
+
+    fn note_crash(&mut self, slot: usize, victim: ProcessId) {
+        self.steps.crashed(victim, Identity::crash(victim.0, self.slots[slot].key, self.faults.occurrence(slot)));
     }
 
     /// Ends an incarnation now. The effects later in its span never happen.
@@ -223,6 +228,11 @@ impl World {
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
         let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);
+        for &process in Arc::clone(self.topology.on(target)).iter() {
+            if self.processes[process].is_up() {
+                self.note_crash(slot, process);
+            }
+        }
         if self.switch_off(target, lasts, &mut rng) {
             self.faults.fired(slot);
         }

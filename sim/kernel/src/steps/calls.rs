@@ -1,6 +1,7 @@
 //! The calls by which the runner lists and records steps, and by which a workload takes them.
 
 use super::{OpenStep, Step, StepState};
+use crate::draw::{Identity, Topic};
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::step::{NextStep, Steps};
@@ -57,6 +58,13 @@ impl Steps for ProcessHost<'_> {
             taken.push(Step { at: Some(Time(self.local)), ..Step::new(self.node, process, id) });
         }
         id
+    }
+
+    fn reseed(&mut self, id: u64) -> u64 {
+        let identity = Identity::step(self.process.0, id);
+        self.continue_as(identity);
+        self.world.steps.origins.insert(self.process, identity);
+        self.world.draw.topic_bits(identity.0, Topic::Step)
     }
 
     fn draw(&mut self, drawn: u64, bound: u64) -> u64 {

@@ -2,6 +2,7 @@
 
 mod calls;
 
+use crate::draw::{self, Identity};
 use contract::{NodeId, ProcessId, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,6 +43,8 @@ pub(crate) struct StepState {
     taken: Option<Vec<Step>>,
     /// The steps in progress, as far as they are listed or recorded.
     open: Vec<OpenStep>,
+    /// For each process that has reseeded: its latest step, crash or start. Its next start follows from that.
+    origins: BTreeMap<ProcessId, Identity>,
 }
 
 #[derive(Clone, Debug)]
@@ -81,6 +84,22 @@ impl StepState {
             all[taken].draws.push(drawn);
         }
         drawn
+    }
+
+    pub fn origin(&self, process: ProcessId) -> Option<Identity> {
+        self.origins.get(&process).copied()
+    }
+
+    /// Lets the next start follow from this crash, so that removing earlier crashes does not change it.
+    pub fn crashed(&mut self, process: ProcessId, crash: Identity) {
+        self.origins.entry(process).and_modify(|origin| *origin = crash);
+    }
+
+    /// The identity of the start that begins now, if the process has reseeded.
+    pub fn next_boot(&mut self, process: ProcessId) -> Option<Identity> {
+        let origin = self.origins.get_mut(&process)?;
+        *origin = origin.then(draw::Step::Copy, 0, 0);
+        Some(*origin)
     }
 
     pub fn end(&mut self, process: ProcessId) {

@@ -27,6 +27,7 @@ pub mod reserved {
     pub(super) const REQUESTS_LEAST: &str = ":requests_least";
     pub(super) const TEMPO: &str = ":tempo";
     pub(super) const LIMITS: &str = ":limits";
+    pub(super) const THREADS: &str = ":threads";
     pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
     pub(super) const ENDS_BOOTSTRAP: &str = ":ends_bootstrap";
     pub const MESSAGE_BYTES: &str = ":message_bytes";
@@ -209,6 +210,7 @@ impl Group {
 pub struct Switches {
     pub tempo: Option<bool>,
     pub limits: Option<bool>,
+    pub threads: Option<bool>,
 }
 
 impl Scenario {
@@ -228,13 +230,18 @@ impl Scenario {
     #[doc(hidden)]
     pub fn switches(&self) -> Switches {
         let switch = |name| self.entry(name).map(|value| value != 0);
-        Switches { tempo: switch(reserved::TEMPO), limits: switch(reserved::LIMITS) }
+        Switches {
+            tempo: switch(reserved::TEMPO),
+            limits: switch(reserved::LIMITS),
+            threads: switch(reserved::THREADS),
+        }
     }
 
     #[doc(hidden)]
     pub fn set_switches(&mut self, switches: Switches) {
         self.set_entry(reserved::TEMPO, switches.tempo.map(u64::from));
         self.set_entry(reserved::LIMITS, switches.limits.map(u64::from));
+        self.set_entry(reserved::THREADS, switches.threads.map(u64::from));
     }
 
     /// `swarm.tempo`. It follows `swarm.faults` by default, so that a shrunk file of any release keeps its run.

@@ -85,7 +85,11 @@ fn read_settings(top: &Section<'_>, scenario: &mut Scenario) {
     }
     if let Some(swarm) = top.section("swarm") {
         swarm.fill(scenario);
-        scenario.set_switches(Switches { tempo: swarm.read("tempo"), limits: swarm.read("limits") });
+        scenario.set_switches(Switches {
+            tempo: swarm.read("tempo"),
+            limits: swarm.read("limits"),
+            threads: swarm.read("threads"),
+        });
     }
     if let Some(budget) = top.section("budget") {
         budget.fill(scenario);

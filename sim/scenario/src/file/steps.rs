@@ -86,6 +86,16 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     scenario.set_steps(Some(&steps));
 }
 
+/// A time in the middle of a millisecond is easier to compare with the others in that unit.
+fn show_time(at: Time) -> String {
+    const MILLISECOND: u64 = 1_000_000;
+    if at.0.is_multiple_of(1_000) {
+        show_nanos(at.0)
+    } else {
+        format!("{}.{:06}ms", at.0 / MILLISECOND, at.0 % MILLISECOND)
+    }
+}
+
 /// A step as an inline table.
 pub(super) fn show(step: &Step, node_names: &[String]) -> String {
     let mut keys = vec![format!("node = {}", quoted(&node_names[step.node.0 as usize]))];
@@ -94,7 +104,7 @@ pub(super) fn show(step: &Step, node_names: &[String]) -> String {
     }
     keys.push(format!("id = {}", step.id));
     if let Some(at) = step.at {
-        keys.push(format!("at = {}", quoted(&show_nanos(at.0))));
+        keys.push(format!("at = {}", quoted(&show_time(at))));
     }
     if !step.draws.is_empty() {
         keys.push(format!("draws = {:?}", step.draws));

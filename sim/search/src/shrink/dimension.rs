@@ -224,8 +224,15 @@ const RESETS: [fn(&mut Scenario); 16] = [
     |it| it.hardware.codec_sample = 0,
     |it| it.swarm.choices = false,
     |it| it.swarm.liveness = false,
-    |it| it.set_switches(Switches::default()),
+    reset_switches,
 ];
+
+/// `swarm.threads` is simplest when it is set.
+fn reset_switches(scenario: &mut Scenario) {
+    let mut switches = Switches::default();
+    switches.threads = scenario.switches().threads;
+    scenario.set_switches(switches);
+}
 
 fn narrow(span: &mut Span) {
     *span = Span::exactly(span.least);

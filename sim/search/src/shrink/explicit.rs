@@ -27,6 +27,7 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
         drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
     let mut switches = Switches::default();
     switches.limits = draw::lowers_limits(scenario, drawn.seed).then_some(true);
+    switches.threads = scenario.switches().threads;
     explicit.set_switches(switches);
     explicit.update_host(draw::host(scenario, drawn.seed));
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.

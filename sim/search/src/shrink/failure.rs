@@ -24,6 +24,8 @@ pub struct Failure<'a> {
     stall: Option<Stall>,
     /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
     pub is_stuck: bool,
+    /// Whether any process is a hosted program.
+    pub has_programs: bool,
     /// Candidates are stopped after so many events.
     events_max: u64,
 }
@@ -75,6 +77,7 @@ impl<'a> Failure<'a> {
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
             is_stuck: false,
+            has_programs: drawn.plan.processes.iter().any(explain::model::is_program),
             events_max: with_slack(events),
         };
         failure.is_stuck = failure.is_stall() && failure.outlasts(start);

@@ -8,6 +8,7 @@
 //! | write out what the seed drew | `explicit` | removing one part no longer changes the draws of the others |
 //! | delta debugging | `search`, `dimension` | fewer faults, clients, requests and knobs |
 //! | list the steps | `steps` | each operation has its own draws and time, so that any one can be removed |
+//! | remove stretches of time | `timeline` | steps go together with the faults that met them |
 //! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
 //! | tune | `knobs` | knob values that shorten the run |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
@@ -34,6 +35,7 @@ mod size;
 mod stall;
 mod step_list;
 mod steps;
+mod timeline;
 mod trial;
 
 pub use dimension::{DIMENSIONS, Dimension, Shape};
@@ -191,7 +193,7 @@ pub fn with_step_counts(
     let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
     let steps_before = failing.steps.len() as u64;
     let mut search =
-        Search::new(Trials::new(failure, failing.events, options, stop), start, failing, options.effort, on_progress);
+        Search::new(Trials::new(failure, &failing, options, stop), start, failing, options.effort, on_progress);
     let minimal = search.run();
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;

@@ -3,7 +3,7 @@
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script, step_list};
+use super::{Progress, knobs, redraw, restart, script, step_list, timeline};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -69,6 +69,8 @@ pub struct Search<'a> {
     effort: u32,
     /// The least time between two steps of a process in the original run, in nanoseconds.
     pub(super) least_gap: u64,
+    /// The results since the last one that was confirmed as stuck, oldest first. Only the first route keeps them.
+    unconfirmed: Option<Vec<Snapshot>>,
     on_progress: &'a mut dyn FnMut(Progress),
 }
 
@@ -82,7 +84,19 @@ impl<'a> Search<'a> {
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Search<'a> {
         let least_gap = step_list::least_gap(&failing.steps);
-        Search { trials, current, failing, schedules: 0, seeds: 0, tuned: false, effort, least_gap, on_progress }
+        let unconfirmed = trials.failure.is_stuck.then(Vec::new);
+        Search {
+            trials,
+            current,
+            failing,
+            schedules: 0,
+            seeds: 0,
+            tuned: false,
+            effort,
+            least_gap,
+            unconfirmed,
+            on_progress,
+        }
     }
 
     /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
@@ -124,12 +138,15 @@ impl<'a> Search<'a> {
         self.drop_liveness_checks();
         self.reduce_coarsely();
         let minimal = self.minimise();
-        if self.trials.confirms_each || self.trials.failure.confirms(&self.current) {
+        let unconfirmed = self.unconfirmed.take().unwrap_or_default();
+        if unconfirmed.is_empty() || self.trials.failure.confirms(&self.current) {
             return self.snapshot(minimal);
         }
-        // Somewhere on the way, the stall became a run that is only slow.
+        // Somewhere on the way, the stall became a run that is only slow. What was gained before that is kept.
         self.trials.confirms_each = true;
-        self.resume(start);
+        let stuck = unconfirmed.partition_point(|it| self.trials.failure.confirms(&it.scenario));
+        let last = unconfirmed[..stuck].last().filter(|it| self.trials.failure.confirms(&it.scenario));
+        self.resume(last.unwrap_or(start));
         self.first_result(start)
     }
 
@@ -188,8 +205,10 @@ impl<'a> Search<'a> {
     fn cost(&self) -> u64 {
         let counts = |it: &&Injection| !it.decision.message || meets_messages(self.current.faults[it.slot()].kind);
         let injections = self.failing.injections.iter().filter(counts);
-        let items = [dimension::STEPS, dimension::NODES, dimension::REQUESTS, dimension::KNOBS, dimension::TIMING];
-        let items: usize = items.iter().map(|dimension| (dimension.count)(&self.current)).sum();
+        let count = |dimensions: &[Dimension]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
+        // A workload need not take its number of steps from the requests.
+        let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
+        let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING]);
         (injections.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
     }
 
@@ -198,6 +217,8 @@ impl<'a> Search<'a> {
     /// Each step may make further parts removable, so delta debugging follows each.
     fn minimise(&mut self) -> bool {
         self.list_steps();
+        self.simplify_threads();
+        self.reported_step("timeline", timeline::count, timeline::reduce);
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
         self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
@@ -206,6 +227,7 @@ impl<'a> Search<'a> {
         self.reported_step("script", unscripted, script::script);
         // The run has changed, so a list that did not repeat it before may do so now.
         self.list_steps();
+        self.simplify_threads();
         self.reduce_all();
         self.reported_step("times", events, script::simplify);
         self.reduce_all();
@@ -217,6 +239,16 @@ impl<'a> Search<'a> {
             self.reduce_all();
         }
         !self.trials.is_stopped
+    }
+
+    /// Lets each thread of a program run until it waits, if the failure needs no other schedule.
+    fn simplify_threads(&mut self) {
+        let mut switches = self.current.switches();
+        if self.trials.failure.has_programs && switches.threads.replace(false) != Some(false) {
+            let mut simple = self.current.clone();
+            simple.set_switches(switches);
+            self.adopt_first(self.failing.events, [simple]);
+        }
     }
 
     /// Repeats the dimensions until none makes progress. Then no single removal still fails.
@@ -303,6 +335,10 @@ impl<'a> Search<'a> {
         self.current = found.scenario;
         self.failing = found.failing;
         self.restrict(|fault| fault.occurrences.is_some(), |fault| fault.messages.is_some());
+        if let Some(mut unconfirmed) = self.unconfirmed.take() {
+            unconfirmed.push(self.snapshot(false));
+            self.unconfirmed = Some(unconfirmed);
+        }
     }
 
     /// Makes the selected faults list exactly the occurrences and messages that they had in the failing run. A fault

@@ -30,6 +30,8 @@ pub struct Trials<'a> {
     stop: &'a AtomicBool,
     /// The length of the original run. No candidate may be longer.
     events_max: u64,
+    /// The steps of the original run. No candidate may take more.
+    steps_max: usize,
     /// Candidates that do not fail, by the hash of their text.
     passed: BTreeSet<u64>,
     /// Runs so far, not counting those that only another thread had started.
@@ -93,9 +95,10 @@ enum Attempt {
 
 impl<'a> Trials<'a> {
     /// Tries candidates for `failure`, until the time is up or `stop` is set.
-    pub fn new(failure: Failure<'a>, events_max: u64, options: &Options, stop: &'a AtomicBool) -> Self {
+    pub fn new(failure: Failure<'a>, original: &Failing, options: &Options, stop: &'a AtomicBool) -> Self {
         Trials {
-            events_max,
+            events_max: original.events,
+            steps_max: original.steps.len(),
             failure,
             confirms_each: false,
             stop,
@@ -186,6 +189,7 @@ impl<'a> Trials<'a> {
         if is_late {
             return Attempt::Stopped;
         }
+        let failing = failing.filter(|failing| failing.steps.len() <= self.steps_max);
         match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {
             Some(failing) => Attempt::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
             None => Attempt::Passed { hash, events },

@@ -1,0 +1,166 @@
+//! What a hosted program did in an episode, and how much each part of that tells a reader.
+
+use super::rank::Case;
+use super::unsynced;
+use super::watch::{PRINTS, Sentence};
+use super::words::{self, Action, Weight};
+use crate::model::{Deed, Effect, Event, matters};
+use kernel::DiskNote;
+use std::collections::BTreeSet;
+
+/// The level of a line of a log comes within so many characters, after its date.
+const LEVEL_WITHIN: usize = 60;
+/// The shortest run of zeros in a name that is abbreviated.
+const PADDING: &str = "00000000";
+
+/// The files that the failure is likely to be about: those that failed, those that the evidence changed, and those with
+/// unsynced changes at a power loss.
+pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c str> {
+    let mut files = BTreeSet::new();
+    for (index, event) in case.run.events.iter().enumerate() {
+        // The last event of the evidence is where the loss was seen, often at the end of a recovery.
+        let is_promise = case.is_evidence(case.episodes.first(index)) && !case.is_last_evidence(index);
+        for effect in event.effects.iter().filter(|effect| !words::is_routine(effect)) {
+            if let Deed::Disk(call) = &effect.deed
+                && (call.outcome.is_err() || is_promise && call.is_change())
+            {
+                files.insert(&*call.path);
+            }
+        }
+        files.extend(unsynced::at(case.run, index).into_iter().map(|(_, call)| &*call.path));
+    }
+    files
+}
+
+/// The actions of the episode that begins with `first`, in order.
+pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&str>) -> Vec<Action> {
+    let mut all = Actions::default();
+    for &index in case.episodes.events(first) {
+        let mut sentences = case.watched[index].sentences.iter().peekable();
+        for (nth, effect) in case.run.events[index].effects.iter().enumerate() {
+            while let Some(sentence) = sentences.next_if(|sentence| sentence.effects_before <= nth) {
+                all.add_sentence(sentence);
+            }
+            if let Some(weight) = weight(case, index, effect, suspects) {
+                all.add_effect(effect, Action { weight, ..words::action(case.run, &in_own_terms(effect)) });
+            }
+        }
+        for sentence in sentences {
+            all.add_sentence(sentence);
+        }
+    }
+    all.list
+}
+
+/// A list in which a call that is repeated on one file stands once.
+#[derive(Default)]
+struct Actions<'r> {
+    list: Vec<Action>,
+    /// The last action, if it is such a call, and how often it was made.
+    repeated: Option<(&'r DiskNote, usize)>,
+}
+
+impl<'r> Actions<'r> {
+    fn add_sentence(&mut self, sentence: &Sentence) {
+        self.repeated = None;
+        let Some(output) = sentence.text.strip_prefix(PRINTS) else {
+            return self.list.push(Action { weight: Weight::Essential, ..Action::plain(sentence.text.clone()) });
+        };
+        for line in output.lines() {
+            let weight = if is_warning(line) { Weight::Essential } else { Weight::Routine };
+            self.list.push(Action { weight, ..Action::plain(format!("prints {line:?}")) });
+        }
+    }
+
+    fn add_effect(&mut self, effect: &'r Effect, action: Action) {
+        let call = match &effect.deed {
+            Deed::Disk(call) if !action.is_trouble && call.call != "rename" => Some(call),
+            _ => None,
+        };
+        if let (Some(call), Some((first, times)), Some(last)) = (call, &mut self.repeated, self.list.last_mut())
+            && (call.call, &call.path) == (first.call, &first.path)
+        {
+            *times += 1;
+            last.text = format!("{} {} ({times} times)", call.call, path(&call.path));
+            return;
+        }
+        self.repeated = call.map(|call| (call, 1));
+        self.list.push(action);
+    }
+}
+
+/// `None` for an effect that tells nothing.
+fn weight(case: &Case<'_>, index: usize, effect: &Effect, suspects: &BTreeSet<&str>) -> Option<Weight> {
+    if words::is_routine(effect) {
+        return None;
+    }
+    Some(match &effect.deed {
+        Deed::Mark { text, .. } if case.is_cited(index, text) => Weight::Essential,
+        Deed::Mark { .. } => Weight::Ordinary,
+        Deed::Send { fate: Some(fate), .. } if is_handshake(&case.run.events[*fate]) => Weight::Routine,
+        Deed::Send { .. } => Weight::Ordinary,
+        Deed::Disk(call) if call.call == "read" && call.outcome.is_ok() => {
+            // A loss shows in what was read.
+            let weight = if suspects.contains(&*call.path) { Weight::Suspect } else { Weight::Routine };
+            return case.is_last_evidence(index).then_some(weight);
+        }
+        Deed::Disk(_) if !matters(effect) => return None,
+        Deed::Disk(call) if matches!(call.call, "rename" | "unlink") || call.outcome.is_err() => Weight::Suspect,
+        Deed::Disk(call) if suspects.contains(&*call.path) => Weight::Suspect,
+        Deed::Disk(call) if call.is_change() => Weight::Ordinary,
+        Deed::Disk(_) => Weight::Routine,
+    })
+}
+
+/// The effect with the paths that the program would use.
+fn in_own_terms(effect: &Effect) -> Effect {
+    let mut effect = effect.clone();
+    if let Deed::Disk(call) = &mut effect.deed {
+        *call = call_in_own_terms(call);
+    }
+    effect
+}
+
+pub(super) fn call_in_own_terms(call: &DiskNote) -> DiskNote {
+    let detail = call.detail.strip_prefix("-> ").map_or_else(|| call.detail.clone(), |to| format!("-> {}", path(to)));
+    DiskNote { path: path(&call.path), detail, ..call.clone() }
+}
+
+/// An absolute path, without the long runs of zeros that pad the numbers in many names.
+fn path(relative: &str) -> String {
+    if relative.ends_with("(unlinked)") {
+        return "a file that has no name any more".to_owned();
+    }
+    let mut path = format!("/{relative}");
+    while let Some(start) = path.find(PADDING) {
+        let zeros = path[start..].bytes().take_while(|byte| *byte == b'0').count();
+        path.replace_range(start..start + zeros, "0..0");
+    }
+    path
+}
+
+/// Whether a packet only keeps a connection going.
+pub(super) fn is_handshake(packet: &Event) -> bool {
+    let content = packet.text.split("; ").next().unwrap_or_default();
+    matches!(content.split(' ').nth(4), Some("SYN" | "ACK" | "probe")) && content.starts_with("TCP ")
+}
+
+/// Whether a line of output reports a problem.
+pub(super) fn is_warning(line: &str) -> bool {
+    let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
+    let mut words = start.split(|c: char| !c.is_alphabetic());
+    words.any(|word| matches!(word, "error" | "warn" | "warning" | "fatal" | "panicked"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn padding_is_abbreviated_and_levels_are_recognised() {
+        assert_eq!(path("wal/00000000000000000012.wal"), "/wal/0..012.wal");
+        assert_eq!(path("key0001"), "/key0001");
+        assert!(is_warning("2026-01-01T00:00:00Z  WARN db: slow") && is_warning("Error: no space"));
+        assert!(!is_warning("INFO db: 0 errors"));
+    }
+}
