@@ -157,6 +157,14 @@ impl Pending {
 }
 
 impl Change {
+    /// The bytes that it keeps in order to be undone.
+    pub(super) fn undo_bytes(&self) -> usize {
+        match self {
+            Change::Write { old: bytes, .. } | Change::Resize { tail: bytes, .. } => bytes.len(),
+            Change::Entries(_) => 0,
+        }
+    }
+
     /// The file that this change put in the place of another one, if it did.
     pub(super) fn replaces(&self) -> Option<Ino> {
         let Change::Entries(entries) = self else { return None };

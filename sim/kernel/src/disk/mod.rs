@@ -32,6 +32,10 @@ pub const ROOT: Ino = 0;
 /// The unit in which a device writes or loses data, in bytes.
 pub const SECTOR: usize = 512;
 
+/// A file is written back once undoing its changes takes this many bytes. A loop that overwrites or truncates a file and
+/// never syncs it would otherwise fill the simulator's memory.
+const UNDO_BYTES_MAX: usize = 16 << 20;
+
 /// The file system of one node.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
@@ -61,6 +65,8 @@ struct Inode {
     /// Number of open handles.
     handles: u32,
     pending: Vec<Pending>,
+    /// At least the bytes that `pending` keeps to undo its changes, apart from those that are being written back.
+    undo_bytes: usize,
     /// Corruption of its durable bytes.
     blemishes: Vec<Blemish>,
     /// The first process that changed it. A second one makes it shared.
@@ -156,12 +162,14 @@ impl FileSystem {
         let old = if offset < old_len { image.slice(offset, bytes.len()).into_boxed_slice() } else { Box::default() };
         image.write(offset, bytes);
         let grown = image.space() - old_space;
+        inode.undo_bytes += old.len();
+        let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
         inode.pending.push(Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len }));
         inode.touch(doer.process);
         if inode.links > 0 {
             self.used += grown as u64;
         }
-        Ok(())
+        if may_be_large { self.write_back_if_large(ino, doer) } else { Ok(()) }
     }
 
     /// Sets a file's length.
@@ -175,12 +183,30 @@ impl FileSystem {
         let tail = image.tail(len).into_boxed_slice();
         image.resize(len);
         let space = image.space();
+        inode.undo_bytes += tail.len();
+        let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
         inode.pending.push(Pending::new(doer, order, Change::Resize { len, old_len, tail }));
         inode.touch(doer.process);
         if inode.links > 0 {
             self.used = self.used + space as u64 - old_space as u64;
         }
-        Ok(())
+        if may_be_large { self.write_back_if_large(ino, doer) } else { Ok(()) }
+    }
+
+    /// Acts as a sync that nobody asked for, which every profile allows.
+    #[cold]
+    fn write_back_if_large(&mut self, ino: Ino, doer: Doer) -> Result<(), DiskError> {
+        let inode = self.inode_mut(ino)?;
+        inode.undo_bytes = inode.pending.iter().map(|pending| pending.change.undo_bytes()).sum();
+        if inode.undo_bytes <= UNDO_BYTES_MAX {
+            return Ok(());
+        }
+        inode.undo_bytes = 0;
+        // One doomed change would keep the undo data of all later ones.
+        for pending in &mut inode.pending {
+            pending.writeback = Writeback::Usual;
+        }
+        self.sync(ino, doer).map(drop)
     }
 
     /// Sets whether a file grows by holes; the caller has checked the space. No power loss undoes it.
@@ -367,7 +393,16 @@ impl FileSystem {
 
 impl Inode {
     fn new(body: Body) -> Inode {
-        Inode { body, links: 0, handles: 0, pending: Vec::new(), blemishes: Vec::new(), owner: None, shared: false }
+        Inode {
+            body,
+            links: 0,
+            handles: 0,
+            pending: Vec::new(),
+            undo_bytes: 0,
+            blemishes: Vec::new(),
+            owner: None,
+            shared: false,
+        }
     }
 
     /// Drops the undo data of durable changes, but only from the front of the list: a durable

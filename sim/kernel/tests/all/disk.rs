@@ -326,3 +326,19 @@ for flag in untouched.iter_mut().skip(len) { *flag = false; }
         prop_assert_eq!(disk.used(), after.len() as u64);
     }
 }
+
+#[test]
+fn a_file_that_is_cut_again_and_again_is_written_back_in_the_end() {
+    let (mut disk, ino) = with_file();
+    let block = vec![7; 1 << 20];
+    let mut most_pending = 0;
+    for round in 1..=100 {
+        disk.write(ino, 0, &block, at(10 * round)).unwrap();
+        if round == 1 {
+            disk.abandon(ino, 11).unwrap();
+        }
+        disk.resize(ino, 0, at(10 * round + 5)).unwrap();
+        most_pending = most_pending.max(disk.pending().map(|(_, changes)| changes.len()).sum());
+    }
+    assert_eq!(most_pending, 2 * 17, "the 17th MiB exceeds the limit");
+}
