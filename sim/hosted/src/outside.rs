@@ -4,7 +4,7 @@
 
 use crate::machine::host::Lent;
 use crate::packet::Packet;
-use contract::disk::{Stat, Storage};
+use contract::disk::{Space, Stat, Storage};
 use contract::step::Steps;
 use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
@@ -34,6 +34,7 @@ enum Answer {
     Bytes(Arc<[u8]>),
     Names(Arc<[String]>),
     Stat(Stat),
+    Space(Space),
 }
 
 /// The history of an incarnation.
@@ -325,5 +326,11 @@ impl Storage for Outside {
             panic!("{DIVERGED}")
         };
         Ok(stat)
+    }
+    fn space(&mut self) -> Result<Space, DiskError> {
+        let Answer::Space(space) = self.ask("space", |host| host.storage().space().map(Answer::Space))? else {
+            panic!("{DIVERGED}")
+        };
+        Ok(space)
     }
 }

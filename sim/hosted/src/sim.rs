@@ -23,9 +23,12 @@ pub struct Sim {
     oracles: Vec<OracleKind>,
     faults: Vec<FaultKind>,
     more: String,
+    /// The keys of `[expect]`, apart from the oracles.
+    expect: String,
     seeds: Option<Range<u64>>,
 }
 
+#[derive(Clone, Copy)]
 struct Group {
     role: Role,
     count: usize,
@@ -83,9 +86,25 @@ impl Sim {
         self
     }
 
-    /// Adds keys and tables of a scenario file, such as `limits`, `[network]` or a `[[fault]]` with its times.
+    /// Adds keys and tables of a scenario file, such as `limits`, `[network]`, `[expect]` or a `[[fault]]` with its times.
     pub fn with(mut self, toml: &str) -> Sim {
-        self.more += &format!("{toml}\n");
+        // A file has only one `[expect]`, and the oracles are listed there.
+        let mut is_in_expect = false;
+        for line in toml.lines() {
+            let code = line.split('#').next().unwrap_or_default().trim();
+            let table = code.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+            if let Some(name) = table.filter(|name| !name.contains([',', '"', '\''])) {
+                is_in_expect = name.trim() == "expect";
+                if is_in_expect {
+                    continue;
+                }
+            }
+            match line.trim_start().strip_prefix("expect.") {
+                Some(key) => self.expect += &format!("{key}\n"),
+                None if is_in_expect => self.expect += &format!("{line}\n"),
+                None => self.more += &format!("{line}\n"),
+            }
+        }
         self
     }
 
@@ -97,12 +116,22 @@ impl Sim {
 
     /// The roles and oracles, for `stormproof::main`.
     pub fn registry(&self) -> Registry {
-        Registry::of(self.groups.iter().map(|group| group.role).collect(), self.oracles.iter().copied())
+        Registry::of(self.groups().iter().map(|group| group.role).collect(), self.oracles.iter().copied())
+    }
+
+    /// A scenario needs a node besides its clients.
+    fn groups(&self) -> Vec<Group> {
+        let mut groups = self.groups.clone();
+        if groups.iter().all(|group| group.role.kind == RoleKind::Workload) {
+            groups.push(Group { role: system("no_server", "stands in for the servers", || ()), count: 1 });
+        }
+        groups
     }
 
     /// The text of the scenario file.
     pub fn scenario(&self) -> String {
-        let of = |kind| self.groups.iter().filter(move |group| group.role.kind == kind);
+        let groups = self.groups();
+        let of = |kind| groups.iter().filter(move |group| group.role.kind == kind);
         let nodes: Vec<String> = of(RoleKind::System).map(|it| format!("{:?} = {}", it.role.name, it.count)).collect();
         let mut text = format!("title = \"a test\"\nnodes = {{ {} }}\n{}", nodes.join(", "), self.more);
         for Group { role, count } in of(RoleKind::Workload) {
@@ -112,7 +141,7 @@ impl Sim {
             text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\noperations = {OPERATIONS:?}\n", kind.name());
         }
         let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
-        text + &format!("[expect]\noracles = {oracles:?}\n")
+        text + &format!("[expect]\noracles = {oracles:?}\n{}", self.expect)
     }
 
     /// Runs the seeds on all cores. The variables of [`Test`] apply.

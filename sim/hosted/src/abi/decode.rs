@@ -151,7 +151,7 @@ unsafe fn descriptor_call(&[number, a, b, c, ..]: &Registers) -> Option<Syscall<
             SYS_writev => Write { from: Source::vectored(b, c as i32) },
             SYS_close => Close,
             SYS_dup => Duplicate,
-            SYS_dup2 | SYS_dup3 => DuplicateTo { new: b as i32 },
+            SYS_dup2 | SYS_dup3 => DuplicateTo { new: b as i32, must_differ: number as i64 == SYS_dup3 },
             SYS_fcntl => match b as i32 {
                 command @ (F_GETLK | F_OFD_GETLK) => Lock { command, request: In::new(c, 1), conflict: Out::new(c, 1) },
                 command @ (F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW) => {
@@ -304,7 +304,8 @@ unsafe fn metadata_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Sysca
 
 unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>> {
     use SystemCall::*;
-    // SAFETY: all pointers are outputs: one structure of the field's type, or bytes with their length beside them.
+    // SAFETY: each pointer is to one structure of the field's type, or to bytes with their length beside them. Only a new
+    // limit is an input. For Linux a set of signals has one word, a stack three, and an action four.
     Some(Syscall::System(unsafe {
         match number as i64 {
             SYS_getrandom => Random { into: Out::new(a, b) },
@@ -314,8 +315,12 @@ unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'
             SYS_getcpu => Processor { processor: Out::new(a, 1), node: Out::new(b, 1) },
             SYS_getrusage => Usage { into: Out::new(b, 1) },
             SYS_sysinfo => Info { into: Out::new(a, 1) },
-            SYS_getrlimit => Limit { resource: a as u32, into: Out::new(b, 1) },
-            SYS_prlimit64 if d != 0 => Limit { resource: b as u32, into: Out::new(d, 1) },
+            SYS_getrlimit => Limit { resource: a as u32, new: In::new(0, 1), old: Out::new(b, 1) },
+            SYS_setrlimit => Limit { resource: a as u32, new: In::new(b, 1), old: Out::ABSENT },
+            SYS_prlimit64 => Limit { resource: b as u32, new: In::new(c, 1), old: Out::new(d, 1) },
+            SYS_rt_sigprocmask => OldSignalState { into: Out::new(c, 1), is_stack: false },
+            SYS_rt_sigaction => OldSignalState { into: Out::new(c, 4), is_stack: false },
+            SYS_sigaltstack => OldSignalState { into: Out::new(b, 3), is_stack: true },
             SYS_prctl if a as i32 == PR_GET_AUXV => AuxiliaryVector { into: Sink::new(b, c) },
             _ => return None,
         }
@@ -343,7 +348,7 @@ fn waker_call(&[number, data, table, ..]: &Registers) -> Option<Syscall<'_>> {
 }
 
 /// The calls that report a mark, an exit or a failure.
-unsafe fn report_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
+unsafe fn report_call(&[number, a, b, c, ..]: &Registers) -> Option<Syscall<'_>> {
     use EndCall::*;
     // SAFETY: only `guest` makes the private calls with pointers. It passes C strings, and a reference to a mark, which
     // has the same layout in every copy of the program.
@@ -358,6 +363,7 @@ unsafe fn report_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
             private::ABORT => Abort,
             private::REFUSE => Refuse { stub: a },
             private::SPIN => Spin,
+            private::CRASH => Crash { signal: a as i32, is_overflow: b != 0, is_null: c != 0 },
             _ => return None,
         }
     }))

@@ -71,4 +71,6 @@ pub mod private {
     pub const CLONE_WAKER: i64 = 0x500c;
     pub const WAKE: i64 = 0x500d;
     pub const DROP_WAKER: i64 = 0x500e;
+    /// A signal from the processor, whether the stack has overflowed, and whether the address was null.
+    pub const CRASH: i64 = 0x500f;
 }

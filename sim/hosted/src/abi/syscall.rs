@@ -52,7 +52,7 @@ pub(crate) enum DescriptorCall<'c> {
     Write { from: Result<Source<'c>, Errno> },
     Close,
     Duplicate,
-    DuplicateTo { new: i32 },
+    DuplicateTo { new: i32, must_differ: bool },
     Lock { command: i32, request: In<'c, Flock>, conflict: Out<'c, Flock> },
     Fcntl { command: i32, argument: i32 },
     SetNonblocking { flag: In<'c, i32> },
@@ -226,7 +226,8 @@ pub(crate) enum SystemCall<'c> {
     Processor { processor: Out<'c, u32>, node: Out<'c, u32> },
     Usage { into: Out<'c, libc::rusage> },
     Info { into: Out<'c, SystemInfo> },
-    Limit { resource: u32, into: Out<'c, libc::rlimit> },
+    Limit { resource: u32, new: In<'c, libc::rlimit>, old: Out<'c, libc::rlimit> },
+    OldSignalState { into: Out<'c, u64>, is_stack: bool },
     AuxiliaryVector { into: Sink<'c> },
 }
 
@@ -241,4 +242,5 @@ pub(crate) enum EndCall<'c> {
     Abort,
     Refuse { stub: usize },
     Spin,
+    Crash { signal: i32, is_overflow: bool, is_null: bool },
 }

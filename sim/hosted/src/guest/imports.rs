@@ -1,7 +1,7 @@
 //! What each function of a shared library means in a copy. A function that is not listed here is refused when called.
 
 use super::wrappers::{numbered, plain, short, zero};
-use super::{directories, environment, heap, lookup, start, threads, wrappers};
+use super::{directories, environment, heap, identity, lookup, signals, start, threads, wrappers};
 use std::arch::naked_asm;
 use std::ffi::CStr;
 
@@ -24,7 +24,7 @@ const SHARED: &str = "_Unwind_* __errno_location __ctype_* __stack_chk_fail __li
     stpcpy strcasecmp strcat strchr strchrnul strcmp strcpy strcspn strlen strncasecmp strncat strncmp strncpy strnlen \
     strpbrk strrchr strspn strstr strtod strtol strtoll strtoul strtoull __isoc23_strto* atoi atol tolower toupper \
     snprintf sprintf vsnprintf __snprintf_chk __sprintf_chk __vsnprintf_chk bsearch abs labs \
-    strerror_r __xpg_strerror_r gai_strerror gnu_get_libc_version getauxval getpagesize uselocale \
+    strerror_r __xpg_strerror_r gai_strerror gnu_get_libc_version getpagesize uselocale \
     htonl htons ntohl ntohs inet_ntop inet_pton sigaddset sigdelset sigemptyset sigfillset sigismember _setjmp longjmp \
     pthread_attr_destroy pthread_attr_get* pthread_attr_init pthread_attr_setdetachstate pthread_attr_setstacksize \
     pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
@@ -106,11 +106,14 @@ fn function(name: &str) -> Option<usize> {
         "fstatvfs" => directories::statvfs::<{ libc::SYS_fstatfs }>,
         "futimens" => directories::futimens,
         "getaddrinfo" => lookup::getaddrinfo,
+        "getauxval" => identity::getauxval,
         "getcwd" => directories::getcwd,
         "getentropy" => wrappers::getentropy,
         "getenv" | "secure_getenv" => environment::getenv,
         "gethostname" => wrappers::gethostname,
+        "getpwuid_r" => identity::getpwuid_r,
         "isatty" => wrappers::isatty,
+        "kill" => signals::kill,
         "malloc" => heap::malloc,
         "malloc_usable_size" => heap::malloc_usable_size,
         "opendir" => directories::opendir,
@@ -125,14 +128,19 @@ fn function(name: &str) -> Option<usize> {
         "pthread_self" => threads::pthread_self,
         "pthread_setname_np" => threads::pthread_setname_np,
         "pthread_setspecific" => threads::pthread_setspecific,
+        "pthread_sigmask" => signals::pthread_sigmask,
         "qsort" => wrappers::qsort,
+        "raise" => signals::raise,
         "readdir" => directories::readdir,
         "realloc" => heap::realloc,
         "realpath" => directories::realpath,
         "rewinddir" => directories::rewinddir,
         "sched_getaffinity" => wrappers::sched_getaffinity,
         "setenv" => environment::setenv,
-        "sigaction" => wrappers::sigaction,
+        "sigaction" => signals::sigaction,
+        "sigaltstack" => signals::sigaltstack,
+        "signal" => signals::signal,
+        "sigprocmask" => signals::sigprocmask,
         "sleep" => wrappers::sleep,
         "statvfs" => directories::statvfs::<{ libc::SYS_statfs }>,
         "strdup" => heap::strdup,
@@ -141,8 +149,8 @@ fn function(name: &str) -> Option<usize> {
         "sysconf" => wrappers::sysconf,
         "unsetenv" => environment::unsetenv,
         "usleep" => wrappers::usleep,
-        // A process ends without exit handlers, never forks, and gets no signal.
-        "__cxa_atexit" | "__register_atfork" | "signal" | "sigprocmask" | "pthread_sigmask" | "sigaltstack" => zero,
+        // A process ends without exit handlers, and never forks.
+        "__cxa_atexit" | "__register_atfork" => zero,
         "__res_init" | "sched_getcpu" | "dl_iterate_phdr" | "dladdr" | "dlerror" => zero,
     }
 }

@@ -1,6 +1,7 @@
 //! POSIX threads and their keys. Mutexes and condition variables are glibc's own, whose futex calls are trapped.
 
 use super::call;
+use super::signals::BLOCKED;
 use crate::abi::private;
 use libc::{c_char, pthread_attr_t};
 use std::cell::{Cell, RefCell};
@@ -8,7 +9,10 @@ use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 
-const KEYS_MAX: usize = 64;
+/// POSIX demands at least so many at a time.
+const KEYS_MAX: usize = 128;
+/// The `pthread_t` of the main thread, which points to nothing.
+const MAIN: usize = 1;
 /// `PTHREAD_DESTRUCTOR_ITERATIONS`.
 const DESTRUCTOR_ROUNDS: usize = 4;
 
@@ -19,6 +23,8 @@ type Destructor = unsafe extern "C" fn(usize);
 struct Thread {
     routine: Routine,
     argument: usize,
+    /// The signals that its creator blocked.
+    blocked: u64,
     result: AtomicUsize,
     /// A futex.
     has_ended: AtomicU32,
@@ -29,15 +35,33 @@ struct Cleanup {
     object: usize,
 }
 
-// None of these has a destructor, since they implement destructors.
-thread_local! {
-    static CURRENT: Cell<usize> = const { Cell::new(1) };
-    static CLEANUPS: RefCell<ManuallyDrop<Vec<Cleanup>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
-    static VALUES: [Cell<usize>; KEYS_MAX] = const { [const { Cell::new(0) }; KEYS_MAX] };
+struct Key {
+    /// Odd while the key exists. A value that a thread has stored in an earlier generation does not count.
+    generation: AtomicUsize,
+    destructor: AtomicUsize,
 }
 
-static KEYS: AtomicUsize = AtomicUsize::new(0);
-static DESTRUCTORS: [AtomicUsize; KEYS_MAX] = [const { AtomicUsize::new(0) }; KEYS_MAX];
+#[derive(Clone, Copy)]
+struct Value {
+    generation: usize,
+    value: usize,
+}
+
+// None of these has a destructor, since they implement destructors.
+thread_local! {
+    static CURRENT: Cell<usize> = const { Cell::new(MAIN) };
+    static CLEANUPS: RefCell<ManuallyDrop<Vec<Cleanup>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
+    static VALUES: [Cell<Value>; KEYS_MAX] = const { [const { Cell::new(Value { generation: 0, value: 0 }) }; KEYS_MAX] };
+}
+
+static KEYS: [Key; KEYS_MAX] =
+    [const { Key { generation: AtomicUsize::new(0), destructor: AtomicUsize::new(0) } }; KEYS_MAX];
+
+impl Key {
+    fn exists(&self) -> bool {
+        self.generation.load(Relaxed) % 2 == 1
+    }
+}
 
 /// Sets up what glibc sets up in a new thread: the tables of `<ctype.h>`.
 pub(super) fn begin() {
@@ -52,6 +76,7 @@ unsafe extern "C" fn run(thread: *const Thread) -> ! {
     // SAFETY: `pthread_create` passed a reference, and the program vouches for its routine and its destructors.
     unsafe {
         let thread = Arc::from_raw(thread);
+        BLOCKED.set(thread.blocked);
         let facts = super::facts::listen();
         thread.result.store((thread.routine)(thread.argument), Relaxed);
         drop(facts);
@@ -71,11 +96,12 @@ unsafe fn clean_up() {
             destructor(object);
         }
         CLEANUPS.with_borrow_mut(|all| all.shrink_to_fit());
-        for key in (0..DESTRUCTOR_ROUNDS).flat_map(|_| 0..KEYS.load(Relaxed)) {
-            let destructor = std::mem::transmute::<usize, Option<Destructor>>(DESTRUCTORS[key].load(Relaxed));
+        for key in (0..DESTRUCTOR_ROUNDS).flat_map(|_| 0..KEYS_MAX) {
+            let destructor = std::mem::transmute::<usize, Option<Destructor>>(KEYS[key].destructor.load(Relaxed));
             if let Some(destructor) = destructor
-                && let value @ 1.. = VALUES.with(|all| all[key].take())
+                && let value @ 1.. = pthread_getspecific(key as u32)
             {
+                pthread_setspecific(key as u32, 0);
                 destructor(value);
             }
         }
@@ -88,7 +114,13 @@ pub(super) unsafe extern "C" fn pthread_create(
     routine: Routine,
     argument: usize,
 ) -> i32 {
-    let thread = Arc::new(Thread { routine, argument, result: AtomicUsize::new(0), has_ended: AtomicU32::new(0) });
+    let thread = Arc::new(Thread {
+        routine,
+        argument,
+        blocked: BLOCKED.get(),
+        result: AtomicUsize::new(0),
+        has_ended: AtomicU32::new(0),
+    });
     let mut stack = 0;
     // SAFETY: the caller's attributes are initialised and its handle is writable. `run` takes over one reference, and
     // never returns.
@@ -103,6 +135,10 @@ pub(super) unsafe extern "C" fn pthread_create(
 }
 
 pub(super) unsafe extern "C" fn pthread_join(handle: usize, result: *mut usize) -> i32 {
+    // The end of the main thread is the end of the process.
+    if handle == MAIN || handle == CURRENT.get() {
+        return libc::EDEADLK;
+    }
     // SAFETY: the handle is from `pthread_create`, and is joined or detached once.
     unsafe {
         let thread = Arc::from_raw(handle as *const Thread);
@@ -117,8 +153,10 @@ pub(super) unsafe extern "C" fn pthread_join(handle: usize, result: *mut usize) 
 }
 
 pub(super) unsafe extern "C" fn pthread_detach(handle: usize) -> i32 {
-    // SAFETY: the handle is from `pthread_create`, and is joined or detached once.
-    drop(unsafe { Arc::from_raw(handle as *const Thread) });
+    if handle != MAIN {
+        // SAFETY: the handle is from `pthread_create`, and is joined or detached once.
+        drop(unsafe { Arc::from_raw(handle as *const Thread) });
+    }
     0
 }
 
@@ -140,25 +178,33 @@ pub(super) extern "C" fn __cxa_thread_atexit_impl(destructor: Destructor, object
 }
 
 pub(super) unsafe extern "C" fn pthread_key_create(key: *mut u32, destructor: usize) -> i32 {
-    let next = KEYS.load(Relaxed);
-    let Some(slot) = DESTRUCTORS.get(next) else { return libc::EAGAIN };
-    slot.store(destructor, Relaxed);
-    KEYS.store(next + 1, Relaxed);
+    let Some(free) = KEYS.iter().position(|key| !key.exists()) else { return libc::EAGAIN };
+    KEYS[free].generation.fetch_add(1, Relaxed);
+    KEYS[free].destructor.store(destructor, Relaxed);
     // SAFETY: the caller passes a writable place for the key.
-    unsafe { *key = next as u32 };
+    unsafe { *key = free as u32 };
     0
 }
 
+fn existing(key: u32) -> Option<&'static Key> {
+    KEYS.get(key as usize).filter(|key| key.exists())
+}
+
 pub(super) extern "C" fn pthread_key_delete(key: u32) -> i32 {
-    let Some(slot) = DESTRUCTORS.get(key as usize) else { return libc::EINVAL };
-    slot.store(0, Relaxed);
+    let Some(key) = existing(key) else { return libc::EINVAL };
+    key.generation.fetch_add(1, Relaxed);
+    key.destructor.store(0, Relaxed);
     0
 }
 
 pub(super) extern "C" fn pthread_getspecific(key: u32) -> usize {
-    VALUES.with(|all| all.get(key as usize).map_or(0, Cell::get))
+    let Some(Key { generation, .. }) = existing(key) else { return 0 };
+    let stored = VALUES.with(|all| all[key as usize].get());
+    if stored.generation == generation.load(Relaxed) { stored.value } else { 0 }
 }
 
 pub(super) extern "C" fn pthread_setspecific(key: u32, value: usize) -> i32 {
-    VALUES.with(|all| all.get(key as usize).map(|slot| slot.set(value))).map_or(libc::EINVAL, |()| 0)
+    let Some(Key { generation, .. }) = existing(key) else { return libc::EINVAL };
+    VALUES.with(|all| all[key as usize].set(Value { generation: generation.load(Relaxed), value }));
+    0
 }

@@ -82,15 +82,6 @@ pub(super) unsafe extern "C" fn sleep(seconds: u32) -> isize {
     with_errno(unsafe { call(libc::SYS_nanosleep, [&raw const span as usize]) })
 }
 
-/// No signal is ever delivered, so every handler is accepted and none is remembered.
-pub(super) unsafe extern "C" fn sigaction(_: i32, _: usize, old: *mut libc::sigaction) -> i32 {
-    if !old.is_null() {
-        // SAFETY: the caller has room for one `sigaction`, in which zero is the default action.
-        unsafe { old.write_bytes(0, 1) };
-    }
-    0
-}
-
 pub(super) extern "C" fn isatty() -> i32 {
     with_errno(-libc::ENOTTY as isize);
     0

@@ -73,6 +73,13 @@ pub unsafe extern "C" fn serve(registers: &Registers) -> isize {
             }
         }
     }
+    // SAFETY: the thread is in guest mode. Reading the guard is a fault, after which this thread never continues.
+    unsafe {
+        // The host's frames would no longer fit, and a fault in host mode ends the test program.
+        if fiber::is_beyond_stack(std::ptr::from_ref(registers) as usize) {
+            asm!("test byte ptr [{}], 0", in(reg) fiber::guard(), options(nostack));
+        }
+    }
     let pointer = fiber::thread_pointer();
     // SAFETY: the port describes the real thread, also after a switch has moved the process to another one. This
     // function uses no thread-local variable, and `answer` is not inlined.

@@ -4,6 +4,7 @@
 //! simulated thread, and Linux traps its system calls. In *host mode* it runs the program itself. Only [`gate`] changes
 //! the mode, and stacks are switched only in host mode. Memory is freed only by the side that allocated it.
 
+mod crash;
 mod elf;
 mod fiber;
 mod gate;

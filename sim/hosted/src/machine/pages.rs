@@ -52,6 +52,9 @@ impl Pages {
         let is_fixed = flags & libc::MAP_FIXED != 0;
         if is_fixed && !self.owns(at, len) {
             return Err(Errno(libc::ENOMEM));
+        } else if flags & libc::MAP_FIXED_NOREPLACE != 0 {
+            // Whether an address is free depends on other runs, so none is.
+            return Err(Errno(libc::EEXIST));
         }
         // A hint could take an address that is kept for copies.
         let at = if is_fixed { at } else { 0 };
@@ -64,25 +67,40 @@ impl Pages {
     }
 
     fn unmap(&mut self, at: usize, len: usize) -> Result<usize, Errno> {
-        if !self.owns(at, len) {
+        if len == 0 || !at.is_multiple_of(PAGE) {
             return Err(Errno(libc::EINVAL));
         }
-        // SAFETY: the process owns the range, and has asked to give it up.
-        checked(unsafe { libc::munmap(at as *mut c_void, len) } as isize)?;
-        self.forget(&span(at, len));
+        let gone = span(at, len);
+        for owned in &self.0 {
+            let both = owned.start.max(gone.start)..owned.end.min(gone.end);
+            if !both.is_empty() {
+                // SAFETY: the process owns the range, and has asked to give it up.
+                checked(unsafe { libc::munmap(both.start as *mut c_void, both.len()) } as isize)?;
+            }
+        }
+        self.forget(&gone);
         Ok(0)
     }
 
-    /// Always moves, because whether it could grow in place depends on other runs.
+    /// A mapping that grows always moves, because whether it could grow in place depends on other runs.
     fn remap(&mut self, at: usize, len: usize, new_len: usize, flags: i32) -> Result<usize, Errno> {
-        if !self.owns(at, len) || flags != libc::MREMAP_MAYMOVE {
+        let (old, new) = (span(at, len), span(at, new_len));
+        if new_len == 0 || !at.is_multiple_of(PAGE) || flags & !libc::MREMAP_MAYMOVE != 0 {
+            return Err(Errno(libc::EINVAL));
+        } else if !self.owns(at, len) {
+            return Err(Errno(libc::EFAULT));
+        } else if new.end <= old.end {
+            return if new.end < old.end { self.unmap(new.end, old.end - new.end).and(Ok(at)) } else { Ok(at) };
+        } else if flags == 0 {
             return Err(Errno(libc::ENOMEM));
         }
-        // SAFETY: the process owns the range, and without `MREMAP_FIXED` the new place replaces nothing.
-        let moved = checked(unsafe { libc::mremap(at as *mut c_void, len, new_len, flags) } as isize)?;
-        self.forget(&span(at, len));
-        self.0.push(span(moved, new_len));
-        Ok(moved)
+        let to = self.map(0, new_len, libc::PROT_NONE, 0)?;
+        // SAFETY: the process owns both ranges, and nothing uses the new one.
+        let moved = unsafe { libc::mremap(at as *mut c_void, len, new_len, flags | libc::MREMAP_FIXED, to) };
+        // If the move fails, the new range stays reserved until the process ends.
+        checked(moved as isize)?;
+        self.forget(&old);
+        Ok(to)
     }
 
     fn protect(&self, at: usize, len: usize, protection: i32) -> Result<usize, Errno> {

@@ -50,7 +50,7 @@ pub fn in_copy(base: usize, address: usize) -> usize {
 }
 
 impl Slot {
-    /// A copy in which nothing has run, as far as its statics can tell.
+    /// A copy in which nothing has run, as far as its statics and its heap can tell.
     pub fn take() -> Slot {
         let idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner).pop();
         idle.unwrap_or_else(|| Slot::load(elf::program().expect("checked when the plan was built")))
@@ -62,6 +62,8 @@ impl Slot {
         unsafe {
             let used = *(in_copy(self.base, crate::guest::heap::top()) as *const usize);
             let kept = (self.heap_start + HEAP_KEPT).next_multiple_of(PAGE);
+            // C code may send or store bytes that it never wrote, and those must not come from an earlier run.
+            (self.heap_start as *mut u8).write_bytes(0, used.min(kept).saturating_sub(self.heap_start));
             if used > kept {
                 libc::madvise(kept as *mut c_void, used - kept, libc::MADV_DONTNEED);
             }

@@ -1,5 +1,6 @@
 //! Catches what does not go through the C library: `syscall` instructions, and loops that make no call at all.
 
+use super::crash::Rescue;
 use super::{Unsupported, gate};
 use crate::abi::{SPIN_SECONDS, private};
 use libc::{REG_RAX, REG_RCX, REG_RIP, SIGSYS, c_void, siginfo_t, ucontext_t};
@@ -25,10 +26,13 @@ pub struct Watch {
     ticks: AtomicU8,
     /// Set while system calls are watched.
     timer: Cell<Option<libc::timer_t>>,
+    rescue: Cell<Option<Rescue>>,
 }
 
 thread_local! {
-    static WATCH: Watch = const { Watch { selector: AtomicU8::new(ALLOW), ticks: AtomicU8::new(0), timer: Cell::new(None) } };
+    static WATCH: Watch = const {
+        Watch { selector: AtomicU8::new(ALLOW), ticks: AtomicU8::new(0), timer: Cell::new(None), rescue: Cell::new(None) }
+    };
 }
 
 impl Watch {
@@ -41,6 +45,10 @@ impl Watch {
     #[inline(always)]
     pub fn allow_calls(&self) {
         self.selector.store(ALLOW, Relaxed);
+    }
+
+    pub fn is_in_guest_mode(&self) -> bool {
+        self.selector.load(Relaxed) == BLOCK
     }
 
     #[cold]
@@ -71,6 +79,9 @@ impl Watch {
             let every_second = libc::itimerspec { it_interval: second, it_value: second };
             libc::timer_settime(timer, 0, &raw const every_second, std::ptr::null_mut());
             self.timer.set(Some(timer));
+            // The child of a fork has its parent's, whose end would withdraw the new signal stack.
+            drop(self.rescue.take());
+            self.rescue.set(Some(Rescue::new(self)));
         }
         Ok(())
     }
@@ -125,7 +136,7 @@ unsafe extern "C" fn on_signal(_: i32, info: *mut siginfo_t, context: *mut c_voi
             SYS_USER_DISPATCH => {}
             libc::SI_TIMER => {
                 let watch = &*(*info).si_value().sival_ptr.cast::<Watch>();
-                if watch.selector.load(Relaxed) == ALLOW || watch.ticks.fetch_add(1, Relaxed) < SPIN_SECONDS {
+                if !watch.is_in_guest_mode() || watch.ticks.fetch_add(1, Relaxed) < SPIN_SECONDS {
                     return;
                 }
                 // This call never returns, so the registers no longer matter. A backtrace looks just before the address.

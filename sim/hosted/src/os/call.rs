@@ -14,12 +14,14 @@ pub(crate) struct Call {
     pub has_waited: bool,
     /// The bytes that earlier attempts have transferred.
     pub progress: usize,
+    /// The description that it waits for.
+    pub held: Option<Handle>,
 }
 
 impl Call {
     #[inline]
     pub fn new(number: i64) -> Call {
-        Call { number, began: Time::ZERO, has_waited: false, progress: 0 }
+        Call { number, began: Time::ZERO, has_waited: false, progress: 0, held: None }
     }
 }
 

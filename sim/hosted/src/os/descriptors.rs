@@ -9,7 +9,9 @@ use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::DescriptorCall;
 
 /// The usual soft limit of Linux.
-pub const DESCRIPTORS_MAX: usize = 1024;
+const DESCRIPTORS_USUAL: usize = 1024;
+/// An `eventfd` never counts further.
+const COUNT_MAX: u64 = u64::MAX - 1;
 pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
 pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
 
@@ -28,6 +30,8 @@ pub enum Object {
     Output,
     /// `/dev/null`, and the standard input.
     Null,
+    /// `/dev/zero`.
+    Zero,
     /// `/dev/urandom`.
     Random,
 }
@@ -35,15 +39,18 @@ pub enum Object {
 #[derive(Debug)]
 pub struct Description {
     pub object: Object,
-    /// The access mode, `O_NONBLOCK` and `O_APPEND`.
+    /// The access mode, and the flags that `F_GETFL` shows.
     pub flags: i32,
+    /// Its descriptors, and the calls that wait for it.
     references: u32,
     /// The epoll instances that watch it.
     pub interests: Vec<Interest>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Descriptors {
+    /// Every descriptor is below this: the soft `RLIMIT_NOFILE`.
+    pub limit: usize,
     numbers: Vec<Option<Handle>>,
     descriptions: Vec<Option<Description>>,
 }
@@ -61,11 +68,17 @@ fn vacancy<T>(slots: &mut Vec<Option<T>>, least: usize) -> usize {
     free
 }
 
+impl Default for Descriptors {
+    fn default() -> Descriptors {
+        Descriptors { limit: DESCRIPTORS_USUAL, numbers: Vec::new(), descriptions: Vec::new() }
+    }
+}
+
 impl Descriptors {
     /// Fails with `EMFILE` unless `count` more can be opened. Call it before making their objects.
     pub fn check_room(&self, count: usize) -> Result<(), Stop> {
-        let is_full = self.numbers.len() + count > DESCRIPTORS_MAX
-            && self.numbers.iter().flatten().count() + count > DESCRIPTORS_MAX;
+        let is_full = self.numbers.len() + count > self.limit
+            && self.numbers.iter().take(self.limit).flatten().count() + count > self.limit;
         if is_full { errno(libc::EMFILE) } else { Ok(()) }
     }
 
@@ -73,7 +86,7 @@ impl Descriptors {
         self.check_room(1)?;
         let descriptor = vacancy(&mut self.numbers, 0);
         let handle = Handle(vacancy(&mut self.descriptions, 0));
-        let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND);
+        let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND | libc::O_SYNC | libc::O_DIRECT);
         self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
         self.numbers[descriptor] = Some(handle);
         Ok(Opened { descriptor, handle })
@@ -84,19 +97,26 @@ impl Descriptors {
         self.numbers.get(descriptor as usize).copied().flatten().ok_or(Stop::Errno(libc::EBADF))
     }
 
+    /// The description that a call is about. One that has waited keeps it, even if its descriptor was closed meanwhile.
+    #[inline]
+    pub fn handle_for(&self, call: &Call, descriptor: i32) -> Result<Handle, Stop> {
+        call.held.map_or_else(|| self.handle(descriptor), Ok)
+    }
+
     /// `None` if it has been closed.
     #[inline]
     pub fn get(&mut self, handle: Handle) -> Option<&mut Description> {
         self.descriptions.get_mut(handle.0)?.as_mut()
     }
 
-    pub fn all(&self) -> impl Iterator<Item = (usize, &Description)> {
-        self.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, &self[(*handle)?])))
+    /// `None` if it has been closed.
+    pub fn peek(&self, handle: Handle) -> Option<&Description> {
+        self.descriptions.get(handle.0)?.as_ref()
     }
 
     fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
         self.check_room(1)?;
-        if least >= DESCRIPTORS_MAX {
+        if least >= self.limit {
             return errno(libc::EINVAL);
         }
         let descriptor = vacancy(&mut self.numbers, least);
@@ -123,15 +143,16 @@ impl std::ops::IndexMut<Handle> for Descriptors {
 
 impl Os {
     pub(super) fn descriptor_call(&mut self, call: &mut Call, descriptor: i32, operation: DescriptorCall<'_>) -> Reply {
-        let handle = self.descriptors.handle(descriptor)?;
+        let handle = self.descriptors.handle_for(call, descriptor)?;
         let description = &mut self.descriptors[handle];
         match operation {
             DescriptorCall::Read { into } => self.read(call, handle, into?),
             DescriptorCall::Write { from } => self.write(call, handle, from?),
             DescriptorCall::Close => self.close(descriptor),
             DescriptorCall::Duplicate => self.descriptors.duplicate(handle, 0),
-            DescriptorCall::DuplicateTo { new } if new == descriptor => Ok(new as usize),
-            DescriptorCall::DuplicateTo { new } => {
+            DescriptorCall::DuplicateTo { new, must_differ: true } if new == descriptor => errno(libc::EINVAL),
+            DescriptorCall::DuplicateTo { new, .. } if new == descriptor => Ok(new as usize),
+            DescriptorCall::DuplicateTo { new, .. } => {
                 let _ = self.close(new);
                 self.descriptors.duplicate(handle, new as usize)
             }
@@ -169,12 +190,15 @@ impl Os {
             &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
             &mut Object::File(file) => return self.file_read(handle, file, into),
             Object::Null | Object::Output => return Ok(0),
+            Object::Zero => return Ok(into.scatter(0, &vec![0; into.len().min(super::system::READ_MAX)])?),
             Object::Random => return Ok(into.scatter(0, &self.entropy(into.len()))?),
             Object::Epoll(_) => return errno(libc::EINVAL),
             _ if into.len() < size_of::<u64>() => return errno(libc::EINVAL),
             Object::Timer(timer) => std::mem::take(&mut timer.expirations),
             Object::Counter { value, is_semaphore } => {
                 let taken = if *is_semaphore { 1.min(*value) } else { *value };
+                // Only a full counter is not writable.
+                self.changed.extend((*value == COUNT_MAX).then_some(handle));
                 *value -= taken;
                 taken
             }
@@ -186,14 +210,18 @@ impl Os {
         match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
             &mut Object::File(file) => self.file_write(handle, file, from),
-            Object::Null | Object::Random => Ok(from.len()),
+            Object::Null | Object::Zero | Object::Random => Ok(from.len()),
             Object::Output => {
                 self.print(&from.gather(0, usize::MAX)?);
                 Ok(from.len())
             }
             Object::Counter { value, .. } => {
                 let Some(&added) = from.gather(0, 8)?.first_chunk() else { return errno(libc::EINVAL) };
-                *value = value.saturating_add(u64::from_ne_bytes(added));
+                match u64::from_ne_bytes(added) {
+                    u64::MAX => return errno(libc::EINVAL),
+                    added if added > COUNT_MAX - *value => return self.block(handle),
+                    added => *value += added,
+                }
                 self.changed.push(handle);
                 Ok(added.len())
             }
@@ -204,6 +232,35 @@ impl Os {
     pub(super) fn close(&mut self, descriptor: i32) -> Reply {
         let handle = self.descriptors.handle(descriptor)?;
         self.descriptors.numbers[descriptor as usize] = None;
+        if let Object::File(file) = self.descriptors[handle].object {
+            self.release_process_locks(file);
+        }
+        self.release(handle);
+        Ok(0)
+    }
+
+    /// Keeps the description of a call that begins to wait.
+    #[inline]
+    pub(super) fn hold(&mut self, call: &mut Call, descriptor: i32) {
+        if let (None, Ok(handle)) = (call.held, self.descriptors.handle(descriptor)) {
+            self.descriptors[handle].references += 1;
+            call.held = Some(handle);
+        }
+    }
+
+    /// Closes what is open or held when the process exits.
+    pub(super) fn close_all(&mut self) {
+        for descriptor in 0..self.descriptors.numbers.len() {
+            let _ = self.close(descriptor as i32);
+        }
+        for handle in (0..self.descriptors.descriptions.len()).map(Handle) {
+            while self.descriptors.get(handle).is_some() {
+                self.release(handle);
+            }
+        }
+    }
+
+    pub(super) fn release(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
             Some(Object::Socket(socket)) => self.socket_close(socket),
@@ -216,11 +273,10 @@ impl Os {
             }
             _ => {}
         }
-        Ok(0)
     }
 
     fn fcntl(&mut self, handle: Handle, command: i32, argument: i32) -> Reply {
-        const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND;
+        const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT;
         let description = &mut self.descriptors[handle];
         match command {
             libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.descriptors.duplicate(handle, argument as usize),
@@ -245,10 +301,10 @@ impl Os {
         let readable = |holds: bool| if holds { READABLE } else { 0 };
         match &self.descriptors[handle].object {
             Object::Socket(socket) => self.net.readiness(*socket),
-            Object::Epoll(epoll) => readable(!epoll.ready.is_empty()),
-            Object::Counter { value, .. } => readable(*value > 0) | WRITABLE,
+            Object::Epoll(epoll) => readable(self.has_events(handle, epoll)),
+            Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
             Object::Timer(timer) => readable(timer.expirations > 0),
-            Object::File(_) | Object::Output | Object::Null | Object::Random => READABLE | WRITABLE,
+            Object::File(_) | Object::Output | Object::Null | Object::Zero | Object::Random => READABLE | WRITABLE,
         }
     }
 }

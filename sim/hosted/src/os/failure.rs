@@ -1,4 +1,4 @@
-//! How a program ends: by itself, or with a panic, a refused call, a deadlock or an endless loop.
+//! How a program ends: by itself, or with a panic, a crash, a refused call, a deadlock or an endless loop.
 
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
@@ -112,12 +112,27 @@ impl Os {
                     name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
                 return refuse(what, system::remedy(name.map_or("", |name| name)));
             }
+            EndCall::Crash { signal, is_overflow, is_null } => self.crash(match signal {
+                _ if is_overflow => "a stack overflow",
+                libc::SIGSEGV if is_null => "a segmentation fault at a null pointer",
+                libc::SIGSEGV => "a segmentation fault",
+                libc::SIGBUS => "a bus error",
+                libc::SIGFPE => "an arithmetic error, such as a division by zero",
+                _ => "an illegal instruction",
+            }),
             EndCall::Spin => self.fail_here(format!(
                 "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
                  end the loop, or call `thread::yield_now` in it"
             )),
         }
         Err(Stop::Wait { on: Wait::Time, until: None })
+    }
+
+    fn crash(&mut self, cause: &str) {
+        let thread = self.threads.name(self.threads.current);
+        let stack = lines(&places::here());
+        let stack = if stack.is_empty() { "a library".to_owned() } else { call_chain(&stack) };
+        self.fail_here(self.with_last_output(&format!("the program crashed with {cause}\n{thread} was in {stack}")));
     }
 
     fn with_last_output(&self, what: &str) -> String {

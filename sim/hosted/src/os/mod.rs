@@ -68,6 +68,7 @@ pub struct Os {
     files: files::Files,
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
+    limits: system::Limits,
     failure: failure::Evidence,
     steps_begun: u64,
     idle_calls: u32,
@@ -101,6 +102,7 @@ impl Os {
             entropy: Random(outside.random.bits()),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
+            limits: system::Limits::default(),
             failure: failure::Evidence::default(),
             steps_begun: 0,
             idle_calls: 0,
@@ -154,10 +156,7 @@ impl Os {
             self.busy_until = self.outside.now + self.busy_for;
         }
         if let Some(End::Succeeded | End::Failed(_)) = self.end {
-            let open: Vec<usize> = self.descriptors.all().map(|(descriptor, _)| descriptor).collect();
-            for descriptor in open {
-                let _ = self.close(descriptor as i32);
-            }
+            self.close_all();
             self.changed.clear();
         }
         if self.end.is_some() {
@@ -194,6 +193,13 @@ impl Os {
             call.began = before;
         }
         let reply = self.dispatch(call, syscall);
+        if !matches!(reply, Err(Stop::Wait { .. })) {
+            if let Some(handle) = call.held.take() {
+                self.release(handle);
+            }
+        } else if let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall {
+            self.hold(call, descriptor);
+        }
         if self.outside.now != before {
             self.expire();
         }

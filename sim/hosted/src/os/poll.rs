@@ -2,7 +2,7 @@
 
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno};
-use super::descriptors::{DESCRIPTORS_MAX, Object};
+use super::descriptors::Object;
 use super::ids::Handle;
 use crate::abi::memory::{In, Out};
 use crate::abi::syscall::PollCall;
@@ -76,6 +76,20 @@ impl Os {
         &mut epoll.ready
     }
 
+    /// Whether a wait would return anything: a candidate may have been closed or drained.
+    pub(super) fn has_events(&self, epoll: Handle, state: &Epoll) -> bool {
+        state.ready.iter().any(|&Candidate { handle, descriptor }| {
+            let mut interests = self.descriptors.peek(handle).into_iter().flat_map(|it| &it.interests);
+            let interest = interests.find(|it| it.epoll == epoll && it.descriptor == descriptor);
+            interest.is_some_and(|it| it.events & self.readiness(handle) != 0)
+        })
+    }
+
+    /// Whether an epoll instance watches `other`, directly or through further instances.
+    fn watches(&self, epoll: Handle, other: Handle) -> bool {
+        self.descriptors[other].interests.iter().any(|it| it.epoll == epoll || self.watches(epoll, it.epoll))
+    }
+
     fn epoll(&self, descriptor: i32) -> Result<Handle, Stop> {
         let handle = self.descriptors.handle(descriptor)?;
         if let Object::Epoll(_) = self.descriptors[handle].object { Ok(handle) } else { errno(libc::EINVAL) }
@@ -83,10 +97,16 @@ impl Os {
 
     fn epoll_ctl(&mut self, epoll: Handle, operation: i32, descriptor: i32, event: In<'_, epoll_event>) -> Reply {
         let handle = self.descriptors.handle(descriptor)?;
+        if operation == libc::EPOLL_CTL_ADD && self.watches(handle, epoll) {
+            return errno(libc::ELOOP);
+        }
         let description = &mut self.descriptors[handle];
         if handle == epoll {
             return errno(libc::EINVAL);
-        } else if matches!(description.object, Object::File(_) | Object::Null | Object::Random | Object::Output) {
+        } else if matches!(
+            description.object,
+            Object::File(_) | Object::Null | Object::Zero | Object::Random | Object::Output
+        ) {
             return errno(libc::EPERM);
         }
         let interests = &mut description.interests;
@@ -149,7 +169,7 @@ impl Os {
     }
 
     fn poll(&mut self, requests: In<'_, pollfd>, into: Out<'_, pollfd>, until: Option<Time>) -> Reply {
-        if requests.len() > DESCRIPTORS_MAX {
+        if requests.len() > self.descriptors.limit {
             return errno(libc::EINVAL);
         }
         let mut count = 0;

@@ -1,7 +1,7 @@
 //! The remaining system calls: identity, limits and random bytes. Any other is refused.
 
 use super::call::{Reply, Stop, Wait, errno, refuse};
-use super::descriptors::{DESCRIPTORS_MAX, Object};
+use super::descriptors::Object;
 use super::poll::Epoll;
 use super::threads::ThreadId;
 use super::{Os, UNLISTED};
@@ -9,9 +9,16 @@ use crate::abi::memory::Sink;
 use crate::abi::plain::{SystemInfo, zeroed};
 use crate::abi::syscall::SystemCall;
 use crate::abi::{PAGE, PROCESSORS};
+use std::collections::BTreeMap;
 
-/// Linux returns no more from one `getrandom`.
-const RANDOM_MAX: usize = (32 << 20) - 1;
+/// Linux returns no more from one `getrandom`, and we no more from a device.
+pub const READ_MAX: usize = (32 << 20) - 1;
+/// The hard limit of descriptors: `fs.nr_open`.
+const DESCRIPTORS_MAX: u64 = 1 << 20;
+
+/// The limits that the program has set, by resource. Only that of descriptors has an effect.
+#[derive(Default)]
+pub struct Limits(BTreeMap<u32, libc::rlimit>);
 
 /// Names for the calls that programs are known to make and we refuse.
 const NAMES: &[(i64, &str)] = {
@@ -41,7 +48,7 @@ pub fn remedy(name: &str) -> &'static str {
 
 impl Os {
     pub(super) fn entropy(&mut self, len: usize) -> Vec<u8> {
-        std::iter::repeat_with(|| self.entropy.bits().to_le_bytes()).flatten().take(len.min(RANDOM_MAX)).collect()
+        std::iter::repeat_with(|| self.entropy.bits().to_le_bytes()).flatten().take(len.min(READ_MAX)).collect()
     }
 
     pub(super) fn system_call(&mut self, operation: SystemCall<'_>) -> Reply {
@@ -69,7 +76,19 @@ impl Os {
             SystemCall::Info { into } => {
                 into.write(SystemInfo { totalram: 4 << 30, freeram: 2 << 30, mem_unit: 1, ..zeroed() })?;
             }
-            SystemCall::Limit { resource, into } => into.write(limit(resource))?,
+            SystemCall::Limit { resource, new, old } => {
+                let before = self.limit(resource);
+                if let Some(new) = new.read_optional() {
+                    self.set_limit(resource, new)?;
+                }
+                old.write_optional(before);
+            }
+            // Only the C library's functions keep such state.
+            SystemCall::OldSignalState { into, is_stack } if !into.is_null() => {
+                let state = [0, if is_stack { libc::SS_DISABLE as u64 } else { 0 }, 0, 0];
+                into.write_at(0, &state[..into.len()])?;
+            }
+            SystemCall::OldSignalState { .. } => {}
             SystemCall::AuxiliaryVector { into } => return auxiliary_vector(into),
         }
         Ok(0)
@@ -99,20 +118,32 @@ impl Os {
             SYS_prctl => errno(EINVAL),
             SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => errno(ENOSYS),
             // These change nothing that a simulated process could observe.
-            SYS_sched_yield
-            | SYS_sched_setaffinity
-            | SYS_setrlimit
-            | SYS_prlimit64
-            | SYS_mlock
-            | SYS_munlock
-            | SYS_rt_sigprocmask
-            | SYS_rt_sigaction
-            | SYS_sigaltstack => Ok(0),
+            SYS_sched_yield | SYS_sched_setaffinity | SYS_mlock | SYS_munlock => Ok(0),
             number => match NAMES.iter().find(|(known, _)| *known == number).map(|(_, name)| &name["SYS_".len()..]) {
                 Some(name) => refuse(format!("the system call `{name}`"), remedy(name)),
                 None => refuse(format!("the system call with the number {number}"), UNLISTED),
             },
         }
+    }
+
+    fn limit(&self, resource: u32) -> libc::rlimit {
+        let usual = match resource {
+            libc::RLIMIT_NOFILE => libc::rlimit { rlim_cur: self.descriptors.limit as u64, rlim_max: DESCRIPTORS_MAX },
+            _ => libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY },
+        };
+        self.limits.0.get(&resource).copied().unwrap_or(usual)
+    }
+
+    fn set_limit(&mut self, resource: u32, new: libc::rlimit) -> Result<(), Stop> {
+        if resource > libc::RLIMIT_RTTIME || new.rlim_cur > new.rlim_max {
+            return errno(libc::EINVAL);
+        } else if new.rlim_max > self.limit(resource).rlim_max {
+            return errno(libc::EPERM);
+        } else if resource == libc::RLIMIT_NOFILE {
+            self.descriptors.limit = new.rlim_cur as usize;
+        }
+        self.limits.0.insert(resource, new);
+        Ok(())
     }
 
     fn system_names(&self) -> libc::utsname {
@@ -140,9 +171,4 @@ fn auxiliary_vector(into: Sink<'_>) -> Reply {
     let bytes: Vec<u8> = entries.into_iter().flatten().flat_map(u64::to_ne_bytes).collect();
     into.scatter(0, &bytes)?;
     Ok(bytes.len())
-}
-
-fn limit(resource: u32) -> libc::rlimit {
-    let most = if resource == libc::RLIMIT_NOFILE { DESCRIPTORS_MAX as u64 } else { libc::RLIM_INFINITY };
-    libc::rlimit { rlim_cur: most, rlim_max: most }
 }

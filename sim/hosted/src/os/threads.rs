@@ -214,7 +214,15 @@ impl Os {
         let FutexWait { address, word, expected, bits, timeout, clock } = wait;
         if call.has_waited {
             let is_woken = std::mem::take(&mut self.threads.all[self.threads.current.0].is_woken);
-            return if is_woken { Ok(0) } else { errno(libc::ETIMEDOUT) };
+            // The wall clock may have been set back meanwhile.
+            let is_early = match (clock, timeout.read_optional()) {
+                (Some(libc::CLOCK_REALTIME), Some(until)) if !is_woken => {
+                    self.clock(libc::CLOCK_REALTIME) < duration(until)?
+                }
+                _ => false,
+            };
+            // A wait may end without a cause, and its caller then waits again.
+            return if is_woken || is_early { Ok(0) } else { errno(libc::ETIMEDOUT) };
         } else if word.read()? != expected {
             return errno(libc::EAGAIN);
         }

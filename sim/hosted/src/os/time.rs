@@ -10,6 +10,8 @@ use contract::{Duration, Time};
 
 /// What the monotonic clock shows when the node starts. Programs subtract from an `Instant`.
 const UPTIME: Duration = Duration::from_secs(1_000_000);
+/// The first number that names no clock.
+const UNKNOWN_CLOCKS: i32 = libc::CLOCK_TAI + 1;
 
 /// A `timerfd`.
 #[derive(Debug)]
@@ -47,11 +49,12 @@ impl Os {
 
     pub(super) fn time_call(&mut self, call: &Call, operation: TimeCall<'_>) -> Reply {
         match operation {
+            TimeCall::Read { clock: UNKNOWN_CLOCKS.., .. } => return errno(libc::EINVAL),
             TimeCall::Read { clock, into } => into.write(timespec(self.clock(clock)))?,
             TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1))),
             TimeCall::TimeOfDay { into } => {
                 let libc::timespec { tv_sec, tv_nsec } = timespec(self.clock(libc::CLOCK_REALTIME));
-                into.write(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
+                into.write_optional(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 });
             }
             TimeCall::Seconds { into } => {
                 let seconds = self.clock(libc::CLOCK_REALTIME).as_secs();

@@ -293,3 +293,43 @@ fn the_debugger_shows_each_open_file() {
     let shown = world.inspect(contract::ProcessId(0)).unwrap();
     assert!(shown.contains(" /log (offset 3, removed, locked),\n") && shown.contains(" / (directory),\n"), "{shown}");
 }
+
+#[test]
+fn a_synced_file_in_tmp_survives() {
+    let server = || {
+        if has_restarted() {
+            return say(fs::read_to_string("/tmp/kept").ok());
+        }
+        fs::write("/tmp/kept", "value").unwrap();
+        sync("/tmp/kept");
+        sync("/tmp");
+    };
+    assert_eq!(outcomes(&struck(server, "power_loss", "[disk]\nprofile = \"posix-min\"")), ["Some(\"value\")"]);
+}
+
+#[test]
+fn the_free_space_is_that_of_the_disk() {
+    let program = || {
+        let free = || rustix::fs::statvfs("/").map(|it| (it.f_bavail * it.f_frsize) >> 10).unwrap();
+        let before = free();
+        fs::write("data", vec![0; 256 << 10]).unwrap();
+        say([before, free()]);
+    };
+    assert_eq!(said(&alone(program).with("disk.capacity = \"1MiB\""), 0), ["[1024, 768]"]);
+}
+
+#[test]
+#[allow(unsafe_code, reason = "the standard library waits only on the monotonic clock")]
+fn a_wait_for_a_date_does_not_time_out_before_it() {
+    let server = || {
+        let until = SystemTime::now() + Duration::from_secs(4);
+        let since_epoch = until.duration_since(SystemTime::UNIX_EPOCH).unwrap();
+        let deadline =
+            libc::timespec { tv_sec: since_epoch.as_secs() as i64, tv_nsec: since_epoch.subsec_nanos().into() };
+        let operation = libc::FUTEX_WAIT_BITSET | libc::FUTEX_CLOCK_REALTIME;
+        // SAFETY: the word and the deadline outlive the call.
+        while unsafe { libc::syscall(libc::SYS_futex, &0, operation, 0, &deadline, 0, -1) } == 0 {}
+        say(SystemTime::now() >= until);
+    };
+    assert_eq!(outcomes(&struck(server, "clock_jump", "")), ["true"]);
+}

@@ -1,7 +1,8 @@
 //! What ends a run, and how that is reported.
 
-use crate::harness::{alone, ended, failure, say};
+use crate::harness::{alone, ended, failure, said, say};
 use scenario::engine::End;
+use std::hint::black_box;
 use std::sync::{Arc, Barrier, Mutex};
 use std::time::Duration;
 
@@ -114,4 +115,66 @@ fn a_program_that_depends_on_addresses_is_caught_when_it_is_replayed() {
     let is_caught =
         |seed| matches!(ended(&sim, seed).end, End::Panicked(it) if it.message.contains("not deterministic"));
     assert!((0..20).any(is_caught));
+}
+
+fn recurse(depth: u64, at_each_level: fn()) -> u64 {
+    at_each_level();
+    if black_box(depth) == u64::MAX { 0 } else { black_box(recurse(depth + 1, at_each_level)) + 1 }
+}
+
+#[test]
+fn a_stack_overflow_fails_only_its_run() {
+    let parts = ["crashed with a stack overflow", "the main thread was in", "failures.rs:"];
+    assert_says(&failure(&alone(|| say(recurse(0, || ())))), &parts);
+    // Here the stack ends where the simulator answers a call.
+    assert_says(&failure(&alone(|| say(recurse(0, || _ = black_box(std::process::id()))))), &parts);
+    assert_eq!(said(&alone(|| say(7)), 0), ["7"]);
+}
+
+#[test]
+fn a_thread_has_the_stack_that_it_asks_for() {
+    fn fill<const BYTES: usize>() {
+        let work = || _ = black_box(&mut [0_u8; 4 << 20]);
+        std::thread::Builder::new().name("deep".into()).stack_size(BYTES).spawn(work).unwrap().join().unwrap();
+    }
+    assert_eq!(ended(&alone(fill::<{ 16 << 20 }>), 0).end, End::Converged);
+    assert_says(&failure(&alone(fill::<{ 2 << 20 }>)), &["a stack overflow", "thread 1 (deep) was in"]);
+}
+
+#[test]
+#[allow(unsafe_code, reason = "the programs crash on purpose")]
+fn so_does_any_other_crash() {
+    const LINE: u32 = line!() + 4;
+    #[inline(never)]
+    fn read_null() {
+        // SAFETY: the call faults, and the program never continues.
+        black_box(unsafe { libc::strlen(black_box(std::ptr::null())) });
+    }
+    assert_says(&failure(&alone(read_null)), &["at a null pointer", &format!("failures.rs:{LINE}")]);
+    // SAFETY: the same holds for these.
+    let call_null = || unsafe { std::arch::asm!("call {}", in(reg) 0_usize) };
+    assert_says(&failure(&alone(call_null)), &["a segmentation fault", "failures.rs:"]);
+    // SAFETY: as above.
+    assert_says(&failure(&alone(|| unsafe { std::arch::asm!("ud2") })), &["an illegal instruction"]);
+    // SAFETY: the call takes no pointer.
+    assert_says(&failure(&alone(|| _ = unsafe { libc::raise(libc::SIGTERM) })), &["killed by signal 15"]);
+}
+
+#[test]
+fn a_program_that_allocates_without_end_fails_its_run() {
+    let program = || {
+        while black_box(true) {
+            black_box(Vec::<u8>::with_capacity(64 << 20)).leak();
+        }
+    };
+    assert_says(&failure(&alone(program)), &["aborted", "memory allocation of 67108864 bytes failed"]);
+}
+
+#[test]
+fn a_test_needs_no_server_and_may_expect_a_panic() {
+    let program = || say(std::thread::spawn(|| panic!("planned")).join().is_err());
+    for expect in ["[expect] # why\npanic = \"planned\"\n[swarm]\nknobs = false", "expect.panic = \"planned\""] {
+        let sim = hosted::Sim::new().nodes(1, hosted::client("program", "panics", program)).with(expect);
+        assert_eq!(said(&sim, 0), ["true"]);
+    }
 }

@@ -6,6 +6,7 @@
 
 mod book;
 mod conformance;
+mod corners;
 mod disk;
 mod failures;
 mod files;

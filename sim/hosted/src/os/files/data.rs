@@ -1,5 +1,6 @@
 //! The contents of an open file: reading, writing, seeking, resizing and syncing.
 
+use super::paths::TEMPORARY;
 use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
@@ -13,6 +14,8 @@ use std::ops::Range;
 
 /// The simulated disk keeps a file in memory, with an entry for each page of a hole.
 const FILE_BYTES_MAX: u64 = 1 << 30;
+/// With `O_DIRECT`, offsets and lengths are multiples of this.
+const DIRECT_BYTES: u64 = 512;
 
 impl Os {
     pub(in crate::os) fn data_call(&mut self, descriptor: i32, operation: DataCall<'_>) -> Reply {
@@ -43,6 +46,9 @@ impl Os {
             _ => return errno(libc::EBADF),
         };
         let left = self.outside.len(file)?.saturating_sub(offset);
+        if left > 0 {
+            self.check_alignment(open, offset, into.len())?;
+        }
         let mut bytes = vec![0; into.len().min(left as usize)];
         if bytes.is_empty() {
             return Ok(0);
@@ -64,6 +70,7 @@ impl Os {
         }
         let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
+        self.check_alignment(open, start, bytes.len())?;
         check_len(start + bytes.len() as u64)?;
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
@@ -77,8 +84,15 @@ impl Os {
         Ok(start..start + count as u64)
     }
 
+    fn check_alignment(&self, open: Descriptor, offset: u64, len: usize) -> Result<(), Stop> {
+        let is_direct = self.descriptors[open.handle].flags & libc::O_DIRECT != 0;
+        if is_direct && !(offset | len as u64).is_multiple_of(DIRECT_BYTES) { errno(libc::EINVAL) } else { Ok(()) }
+    }
+
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {
-        if let Object::Null | Object::Random = self.descriptors[self.descriptors.handle(descriptor)?].object {
+        if let Object::Null | Object::Zero | Object::Random =
+            self.descriptors[self.descriptors.handle(descriptor)?].object
+        {
             return Ok(0);
         }
         let id = self.file_at(descriptor, libc::ESPIPE)?.id;
@@ -175,6 +189,10 @@ impl Os {
             let path = open.location.path.clone();
             if !self.is_unmade(&path) {
                 self.outside.sync_dir(&path)?;
+                // To the program `/tmp` has always been there, so it would not sync that name itself.
+                if path == TEMPORARY {
+                    self.outside.sync_dir("")?;
+                }
             }
         }
         Ok(0)

@@ -161,7 +161,14 @@ impl Os {
         }
     }
 
-    /// Closing any description of a file also releases all the process's locks on it.
+    /// Closing any descriptor of a file releases all the process's locks on it.
+    pub(in crate::os) fn release_process_locks(&mut self, id: FileId) {
+        let inode = self.files[id].inode;
+        if !self.files[id].is_path_only() {
+            self.clear_lock(&Lock { inode, owner: Owner::Process, is_exclusive: false, start: 0, end: ENDLESS });
+        }
+    }
+
     pub(super) fn release_locks(&mut self, id: FileId) {
         let inode = self.files[id].inode;
         if self.files.locks.is_held_by(id, inode) {

@@ -11,7 +11,7 @@ use crate::os::Os;
 use crate::os::call::{Reply, Stop, duration, errno};
 use crate::os::descriptors::Object;
 use contract::Duration;
-use contract::disk::Stat;
+use contract::disk::{Space, Stat, Storage};
 use std::collections::BTreeMap;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -80,7 +80,7 @@ impl Os {
         match operation {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
-            MetadataCall::Statfs { into } => into.write(file_system())?,
+            MetadataCall::Statfs { into } => into.write(file_system(self.outside.space().ok()))?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
             MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional())?,
@@ -111,7 +111,7 @@ impl Os {
                 Subject::Stored { stat, is_named: !file.location.is_removed }
             }
             Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
-            Object::Null | Object::Random | Object::Output => Subject::Special(libc::S_IFCHR),
+            Object::Null | Object::Zero | Object::Random | Object::Output => Subject::Special(libc::S_IFCHR),
             _ => Subject::Special(0),
         })
     }
@@ -229,11 +229,15 @@ impl Status {
     }
 }
 
-fn file_system() -> libc::statfs {
+/// `space` is `None` if a real host cannot tell.
+fn file_system(space: Option<Space>) -> libc::statfs {
     let mut stat: libc::statfs = zeroed();
     (stat.f_type, stat.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
     (stat.f_bsize, stat.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
-    (stat.f_blocks, stat.f_bfree, stat.f_bavail, stat.f_files, stat.f_ffree) = (BLOCKS, BLOCKS, BLOCKS, BLOCKS, BLOCKS);
+    stat.f_blocks = space.map_or(BLOCKS, |space| space.total / BLOCK_BYTES);
+    stat.f_bfree = space.map_or(BLOCKS, |space| space.free / BLOCK_BYTES);
+    stat.f_bavail = stat.f_bfree;
+    (stat.f_files, stat.f_ffree) = (BLOCKS, BLOCKS);
     stat
 }
 

@@ -149,6 +149,7 @@ impl Os {
 pub fn device(path: &str) -> Option<Object> {
     match path {
         "dev/null" | "dev/stdin" => Some(Object::Null),
+        "dev/zero" => Some(Object::Zero),
         "dev/random" | "dev/urandom" => Some(Object::Random),
         "dev/stdout" | "dev/stderr" => Some(Object::Output),
         _ => None,

@@ -30,7 +30,7 @@ pub struct Target {
 impl Os {
     #[inline]
     pub(in crate::os) fn socket_call(&mut self, call: &mut Call, descriptor: i32, operation: SocketCall<'_>) -> Reply {
-        let target @ Target { handle, id } = self.socket_of(descriptor)?;
+        let target @ Target { handle, id } = self.socket_of(call, descriptor)?;
         match operation {
             SocketCall::Send(message) => return self.send_message(call, target, message),
             SocketCall::Receive(message) => return self.receive_message(call, target, message),
@@ -50,9 +50,10 @@ impl Os {
                 into.store(&value[..value.len().min(into.room()?)])?;
             }
             SocketCall::SetOption { level, name, value } => {
+                let before = self.net.readiness(id);
                 self.net.set_option(id, Key { level, name }, &value?.to_vec()?)?;
-                // A larger send buffer may make the socket writable.
-                self.changed.push(handle);
+                // A larger send buffer may make the socket writable. Any other edge would hide a missed wake-up.
+                self.changed.extend((self.net.readiness(id) & !before != 0).then_some(handle));
             }
         }
         Ok(0)
@@ -67,8 +68,8 @@ impl Os {
     }
 
     #[inline]
-    fn socket_of(&self, descriptor: i32) -> Result<Target, Stop> {
-        let handle = self.descriptors.handle(descriptor)?;
+    fn socket_of(&self, call: &Call, descriptor: i32) -> Result<Target, Stop> {
+        let handle = self.descriptors.handle_for(call, descriptor)?;
         match self.descriptors[handle].object {
             Object::Socket(id) if !self.net.is_pipe(id) => Ok(Target { handle, id }),
             _ => errno(libc::ENOTSOCK),

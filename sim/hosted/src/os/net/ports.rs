@@ -77,9 +77,15 @@ impl Net {
     pub(super) fn is_taken(&self, id: SocketId, address: SocketAddr) -> bool {
         let socket = &self[id];
         let ip = address.ip();
-        self.holders(socket.transport(), address.port()).filter(|other| *other != id).any(|other| {
-            let other = &self[other];
-            let held = other.bound.expect("a holder is bound").ip();
+        let holders = self.holders(socket.transport(), address.port()).filter(|other| *other != id);
+        // An accepted connection has no binding, but keeps its port in use after its listener has gone.
+        let accepted = self.sockets.iter().flatten().filter(|other| {
+            let is_open = matches!(&other.kind, Kind::Connection(it) if it.state == State::Established);
+            is_open && other.bound.is_none() && other.local().port() == address.port()
+        });
+        let accepted = accepted.filter(|_| socket.transport() == Transport::Tcp);
+        holders.map(|other| &self[other]).chain(accepted).any(|other| {
+            let held = other.bound.unwrap_or(other.local()).ip();
             let is_listener = matches!(other.kind, Kind::Listener(_));
             let is_shared = socket.options.reuses_port && other.options.reuses_port
                 || socket.options.reuses_address && other.options.reuses_address && !is_listener;
