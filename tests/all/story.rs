@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use component::oracle::Violation;
-use component::{Ask, Client, Ctx, Driver, Judge, Service, To, judge};
+use component::{Ask, Call, Client, Ctx, Driver, Judge, Service, To, judge};
 use contract::{Duration, Halt, Observed};
 use journal::Log;
 use oracles::convergence::Convergence;
@@ -119,6 +119,87 @@ impl Judge for Grows {
     }
 }
 
+/// Replies after a delay. It forgets to for key 7, and polls all the time.
+#[derive(Clone, Debug)]
+struct Delayer(BTreeMap<u64, Call<Add>>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Delay {
+    Poll,
+    Reply { key: u64 },
+}
+
+impl Service for Delayer {
+    type Config = ();
+    type Heard = Ask<Add>;
+    type Timer = Delay;
+
+    fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        ctx.set_timer(Delay::Poll, Duration::ZERO);
+        Ok(Delayer(BTreeMap::new()))
+    }
+
+    fn hear(&mut self, ask: Ask<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if self.0.insert(ask.question.key, ask.call).is_none() {
+            ctx.set_timer(Delay::Reply { key: ask.question.key }, Duration::from_millis(1));
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, timer: Delay, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match timer {
+            Delay::Poll => ctx.set_timer(Delay::Poll, Duration::from_millis(100)),
+            Delay::Reply { key: 7 } => {}
+            Delay::Reply { key } => {
+                self.0.remove(&key).unwrap().reply(1, ctx);
+                ctx.emit(Fact::Counted { key, count: 1 });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Waits until key 7 is counted.
+#[derive(Clone, Debug, Default)]
+struct AwaitsSeven(bool);
+
+impl Judge for AwaitsSeven {
+    type Fact = Fact;
+    const NAME: &'static str = "seven";
+    const ABOUT: &'static str = "key 7 is counted in the end";
+    const INVARIANTS: &'static [&'static str] = &[];
+
+    fn see(&mut self, Fact::Counted { key, .. }: Fact, _: &Observed) -> Result<(), Violation> {
+        self.0 |= key == 7;
+        Ok(())
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        (!self.0).then(|| "key 7 is not counted".to_owned())
+    }
+}
+
+mod delaying {
+    use super::{Adder, Delayer, Driver};
+
+    component::roles! {
+        system "counter": "replies late" { "main" => Delayer }
+        client "adder": "adds" { "main" => Driver<Adder> }
+    }
+}
+
+#[test]
+fn a_stall_shows_the_timer_that_did_nothing_for_the_awaited_key() {
+    let registry = Registry::of(delaying::roles(), [judge::<AwaitsSeven>()]);
+    let text = adding(&[1, 2, 7, 3, 4, 5, 6], "").replace("knobs.counter.is_wrong = true", "");
+    let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
+    let drawn = draw(&scenario, 1, Keep::ALL.trace, true).unwrap();
+    let report = Report::without_passing(&scenario, &registry, &drawn);
+    let screen = Story::new(&report, &scenario, &registry, &drawn).screen(&report);
+    let idle = screen.iter().position(|line| line.contains("wakes for timer Reply { key: 7 }"));
+    assert_eq!(idle.map(|line| screen[line + 1].trim()), Some("> nothing"), "{screen:#?}");
+}
+
 component::roles! {
     system "counter": "counts" { "main" => Counter }
     client "adder": "adds" { "main" => Driver<Adder> }
@@ -209,7 +290,8 @@ fn the_story_has_who_heard_what_the_changes_and_the_line() {
     let line = |code: &str| 1 + include_str!("story.rs").lines().position(|line| line.contains(code)).unwrap();
     assert!(screen.contains(&format!("story.rs:{}", line("self.log.append(&key, ctx)"))), "{screen}");
     let wake = screen.lines().find(|it| it.contains("wakes for")).unwrap();
-    assert!(wake.contains("story.rs:"), "a handler without effects has a line too: {wake}");
+    let place = format!("story.rs:{}", line("fn wake(&mut self, Timer::Rest"));
+    assert!(wake.ends_with(&place), "a handler without effects has a line too: {wake}");
     assert!(!screen.contains("salt") && !screen.contains("Asked"), "{screen}");
 }
 

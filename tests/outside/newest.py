@@ -1,13 +1,14 @@
 """`make outside-newest`: sweeps the versions in the lock, and prints each kind of failure.
 
-It also checks that a program with threads repeats its runs. Only that can make it fail.
+It fails if a program with threads does not repeat its runs, or a file in `found` no longer shows its failure.
 """
 
 import argparse
 import shutil
 import sys
+import tomllib
 
-from programs import OUT, build, seeds_of
+from programs import HERE, OUT, build, seeds_of
 
 STORES = ["stores/reopen.toml", "stores/crashes.toml", "stores/power.toml"]
 # Only for stores that promise to return an I/O error. The others panic on purpose.
@@ -44,6 +45,14 @@ def check_threads() -> None:
     print(f"threads: {len(seeds):,} seeds repeat their runs, with {len(distinct):,} different fingerprints", flush=True)
 
 
+def check_found(crate: str) -> None:
+    file = HERE / "found" / f"{crate}.toml"
+    if file.exists():
+        signature = build(crate).run("run", file).lines[-1]["signature"]
+        if signature != tomllib.loads(file.read_text())["expect"]["signature"]:
+            sys.exit(f"{file} no longer shows its failure: it ends with {signature}")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="name", help=f"only these of: threads, {', '.join(SCENARIOS)}")
@@ -55,6 +64,7 @@ def main() -> None:
             continue
         if name not in SCENARIOS:
             parser.error(f"there is no harness for {name}")
+        check_found(name)
         for scenario in SCENARIOS[name]:
             failures = build(name).sweep(scenario, range(args.seeds)).lines[-1]["scenarios"][0]["failures"]
             print(f"{name}, {scenario}: {sum(it['count'] for it in failures)} of {args.seeds} seeds fail", flush=True)

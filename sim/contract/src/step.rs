@@ -34,8 +34,9 @@ pub trait Steps {
     /// Begins the next step, and returns its id. The random draws of the process belong to it until it ends.
     fn begin(&mut self) -> u64;
     /// Makes the simulator's later choices for this process follow from the step `id` alone, so that removing earlier steps
-    /// does not change them. Returns a seed for the choices that the process makes itself.
-    fn reseed(&mut self, id: u64) -> u64;
+    /// does not change them. Returns a seed for the choices that the process makes itself, or `None` if the scenario
+    /// switches this off.
+    fn reseed(&mut self, id: u64) -> Option<u64>;
     /// Records a number below `bound` that the process has drawn itself, or replaces it with the listed one.
     fn draw(&mut self, drawn: u64, bound: u64) -> u64;
     /// Says in words what the step does.

@@ -144,6 +144,9 @@ impl Engine {
         if draw::lowers_limits(&scenario, drawn.seed) {
             world.lower_limits();
         }
+        if scenario.reseeds_steps() {
+            world.reseed_steps();
+        }
         if scenario.switches().threads == Some(false) {
             world.simplify_threads();
         }

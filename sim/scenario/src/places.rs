@@ -107,8 +107,8 @@ impl Symbols {
 
 fn resolve(address: usize) -> Vec<(Owner, Place)> {
     let mut found = Vec::new();
-    // A return address points to the next instruction, which may belong to the next line.
-    backtrace::resolve(address.saturating_sub(1) as *mut std::ffi::c_void, |symbol| {
+    // It takes this for a return address, and looks at the byte before it.
+    backtrace::resolve(address as *mut std::ffi::c_void, |symbol| {
         if let (Some(name), Some(file), Some(line)) = (symbol.name(), symbol.filename(), symbol.lineno()) {
             let (owner, name) = (owner(file), format!("{name:#}"));
             let function = if owner == Owner::Component { named(&name, file, line) } else { plain(&name) };

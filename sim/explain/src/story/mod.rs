@@ -9,6 +9,7 @@ mod episode;
 mod program;
 mod rank;
 mod screen;
+mod stall;
 mod state;
 mod step;
 mod transcript;

@@ -6,7 +6,8 @@
 
 use super::episode::Episodes;
 use super::watch::{Watched, is_handler};
-use super::{program, unsynced, words};
+use super::words::REQUEST_TIMER;
+use super::{program, stall, unsynced, words};
 use crate::causes::{Because, Slice};
 use crate::model::{Deed, Event, Run, matters};
 use kernel::{FaultKind, What};
@@ -30,6 +31,10 @@ const TROUBLE: f64 = 0.6;
 const LAST_IN_STALL: f64 = 0.6;
 const IN_CONE: f64 = 0.3;
 
+// What is added for the evidence, and for an event at which the work of a stall came to rest.
+const EVIDENCE: f64 = 1.0;
+const LOOSE_END: f64 = 0.5;
+
 /// A kind of step that occurs `n` times counts `n` to the power of minus this.
 const ROUTINE: f64 = 0.15;
 /// What the first step of a kind counts, compared with the most relevant one.
@@ -52,8 +57,10 @@ pub(super) struct Case<'a> {
 /// The first events of the episodes that are steps, the most relevant first.
 pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
     let count = case.run.events.len();
-    let interest: Vec<f64> = (0..count).map(|index| case.interest(index)).collect();
-    let relevance = case.by_episode(&case.relevance(&interest));
+    let loose_ends = stall::loose_ends(case);
+    let interest = |index| if loose_ends.contains(&index) { 1.0 } else { case.interest(index) };
+    let interest: Vec<f64> = (0..count).map(interest).collect();
+    let relevance = case.by_episode(&case.relevance(&interest, &loose_ends));
     let interest = case.by_episode(&interest);
     let first_fault = case.run.windows.iter().map(|window| window.event).min().unwrap_or(0);
     let mut kinds = BTreeMap::<String, Vec<usize>>::new();
@@ -75,7 +82,14 @@ pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
         let weight = if judged.contains(&case.role(steps[0])) { 1.0 } else { OTHER_ROLE };
         let mut factor = (steps.len() as f64).powf(-ROUTINE);
         for (index, score) in own {
-            scored.push((index, factor * (weight * score + f64::from(u8::from(case.is_evidence(index))))));
+            let bonus = if case.is_evidence(index) {
+                EVIDENCE
+            } else if loose_ends.contains(&index) {
+                LOOSE_END
+            } else {
+                0.0
+            };
+            scored.push((index, factor * (weight * score + bonus)));
             factor *= REPEATED;
         }
     }
@@ -137,6 +151,8 @@ impl Case<'_> {
             What::Deliver if has(|_| true) => 0.8,
             What::Deliver => 0.5,
             What::Timer if has(|_| true) => 0.4,
+            // It may be the one that should have kept the work going.
+            What::Timer if !run.has_evidence() && watched.timer.as_ref().is_some_and(|it| it != REQUEST_TIMER) => 0.4,
             What::Timer => 0.0,
         }
     }
@@ -210,10 +226,13 @@ impl Case<'_> {
         format!("{role} {:?} {input:?} {timer:?} {fault:?} {parts:?}", event.what)
     }
 
-    fn relevance(&self, interest: &[f64]) -> Vec<f64> {
+    fn relevance(&self, interest: &[f64], loose_ends: &BTreeSet<usize>) -> Vec<f64> {
         let values: Vec<Values> = (0..self.run.events.len()).map(|index| self.values(index)).collect();
         let rarity = Rarity::of(&values);
         let mut relevance = self.roots(interest, &values, &rarity);
+        for &end in loose_ends {
+            relevance[end] = 1.0;
+        }
         let writers = self.writers(&values, &rarity);
         for index in (0..relevance.len()).rev() {
             if self.slice.holds(index) {
@@ -246,8 +265,7 @@ impl Case<'_> {
         let named = tokens(&run.verdict.facts.join(" "));
         let mut roots = vec![0.0; run.events.len()];
         for (index, event) in run.events.iter().enumerate().filter(|(index, _)| slice.holds(*index)) {
-            let shared =
-                named.iter().filter(|it| values[index].used.contains(*it) || values[index].written.contains(*it));
+            let shared = named.iter().filter(|it| values[index].has(it));
             roots[index] = NAMED * shared.map(|token| rarity.of_value(token)).fold(0.0, f64::max);
             let is_trouble =
                 !is_handler(event) || event.effects.iter().any(|it| it.error().is_some() && !words::is_routine(it));
@@ -268,6 +286,7 @@ impl Case<'_> {
     fn values(&self, index: usize) -> Values {
         let event = &self.run.events[index];
         let mut values = Values { used: tokens(&event.text), written: BTreeSet::new() };
+        values.used.extend(self.watched[index].timer.iter().flat_map(|timer| tokens(&legible::short(timer))));
         for effect in &event.effects {
             match &effect.deed {
                 Deed::Mark { text, .. } => values.used.extend(tokens(text)),
@@ -321,6 +340,12 @@ impl Case<'_> {
 struct Values {
     used: BTreeSet<String>,
     written: BTreeSet<String>,
+}
+
+impl Values {
+    fn has(&self, value: &str) -> bool {
+        self.used.contains(value) || self.written.contains(value)
+    }
 }
 
 /// In how many events each value occurs.

@@ -45,6 +45,10 @@ impl Step {
             what = format!("takes {}", actions.remove(nth).text);
         }
         actions.extend(words::not_synced(case, event));
+        let is_idle = it.effects.is_empty() && watched.changes.is_empty() && watched.timers_set.is_empty();
+        if is_idle && watched.state.is_some() && it.what != What::Boot {
+            actions.push(Action::plain("nothing".to_owned()));
+        }
         let places: Vec<_> = actions.iter().map(|action| symbols.of(&action.origin).into_iter().next()).collect();
         let place = match watched.handler {
             Some(handler) => handler_line(it, handler, symbols),

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 /// Characters kept of a value.
 const VALUE_CHARS: usize = 240;
 /// The name of the timer that repeats requests and gives them up.
-const REQUEST_TIMER: &str = "Questions";
+pub(super) const REQUEST_TIMER: &str = "Questions";
 
 /// One thing that a handler did.
 #[derive(Clone, Debug, Serialize)]

@@ -331,6 +331,7 @@ unsafe fn step_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
     Some(Syscall::Step(match number as i64 {
         private::NEXT_STEP => StepCall::Next { has_more: a != 0 },
         private::BEGIN_STEP => StepCall::Begin,
+        private::LABEL_STEP => StepCall::Label { drawn: a as u64 },
         private::DRAW => StepCall::Draw { drawn: a as u64, bound: b as u64 },
         // SAFETY: only `guest` makes this call, and it passes a C string.
         private::DESCRIBE_STEP => StepCall::Describe { words: unsafe { Text::new(a, UNLIMITED) }, id: b as u64 },

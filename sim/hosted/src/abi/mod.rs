@@ -73,4 +73,6 @@ pub mod private {
     pub const DROP_WAKER: i64 = 0x500e;
     /// A signal from the processor, whether the stack has overflowed, and whether the address was null.
     pub const CRASH: i64 = 0x500f;
+    /// Random bits. Returns the bits to use instead.
+    pub const LABEL_STEP: i64 = 0x5010;
 }

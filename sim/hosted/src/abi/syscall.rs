@@ -42,6 +42,7 @@ pub(crate) enum StepCall<'c> {
     Next { has_more: bool },
     Begin,
     Draw { drawn: u64, bound: u64 },
+    Label { drawn: u64 },
     Describe { words: Text<'c>, id: u64 },
 }
 

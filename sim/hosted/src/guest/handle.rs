@@ -71,16 +71,8 @@ pub(super) fn text(text: &str) -> CString {
 }
 
 /// Each `RandomState` has other keys, and the first ones come from `getrandom`.
-fn random() -> u64 {
+pub(super) fn random() -> u64 {
     RandomState::new().hash_one(())
-}
-
-/// Random bits that do not depend on how many hash maps the program has made, so a step has the same ones in a shrunk run.
-pub(crate) fn entropy() -> u64 {
-    let mut bytes = [0; 8];
-    // SAFETY: the buffer has this length. So few bytes are always returned whole.
-    unsafe { libc::syscall(libc::SYS_getrandom, bytes.as_mut_ptr(), bytes.len(), 0) };
-    u64::from_le_bytes(bytes)
 }
 
 /// Reports a fact to the oracles. Does nothing outside the simulator.

@@ -1,7 +1,6 @@
 //! What the C library knows about the process and its user without a system call.
 
-use super::handle::entropy;
-use super::with_errno;
+use super::{call, with_errno};
 use crate::abi::PAGE;
 use libc::{c_char, passwd};
 use std::ffi::CStr;
@@ -13,18 +12,25 @@ const NAME: &CStr = c"user";
 
 /// The real vector has the test program's random bytes, and a vDSO with the real clocks.
 pub(super) extern "C" fn getauxval(kind: libc::c_ulong) -> usize {
-    static RANDOM: OnceLock<[u64; 2]> = OnceLock::new();
+    static RANDOM: OnceLock<[u8; 16]> = OnceLock::new();
     match kind {
         libc::AT_PAGESZ => PAGE,
         libc::AT_CLKTCK => 100,
         libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => USER as usize,
-        libc::AT_RANDOM => RANDOM.get_or_init(|| [entropy(), entropy()]).as_ptr() as usize,
+        libc::AT_RANDOM => RANDOM.get_or_init(random_bytes).as_ptr() as usize,
         libc::AT_SECURE | libc::AT_HWCAP | libc::AT_HWCAP2 => 0,
         _ => {
             with_errno(-libc::ENOENT as isize);
             0
         }
     }
+}
+
+fn random_bytes() -> [u8; 16] {
+    let mut bytes = [0; 16];
+    // SAFETY: only a copy calls this, and the buffer has that length.
+    unsafe { call(libc::SYS_getrandom, [bytes.as_mut_ptr() as usize, bytes.len()]) };
+    bytes
 }
 
 /// The entry points to constants, so it needs no buffer.

@@ -1,6 +1,6 @@
 //! The steps of a hosted workload. The simulator keeps them, so a shrunk scenario can list those that a failure needs.
 
-use super::handle::{is_simulated, text};
+use super::handle::{is_simulated, random, text};
 use crate::abi::private;
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -40,6 +40,13 @@ pub struct Step {
 }
 
 impl Step {
+    /// Random bits for naming what the step makes. The shrinker never lowers them, and other steps do not change them.
+    pub(crate) fn label(&self) -> u64 {
+        let drawn = random();
+        // SAFETY: this is a copy, and the call takes a number.
+        if is_simulated() { unsafe { super::call(private::LABEL_STEP, [drawn as usize]) as u64 } } else { drawn }
+    }
+
     /// Says what it does, for the shrunk scenario and for `explain`.
     pub fn describe(&self, words: impl Display) {
         if is_simulated() {

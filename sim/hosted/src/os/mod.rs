@@ -71,6 +71,8 @@ pub struct Os {
     limits: system::Limits,
     failure: failure::Evidence,
     steps_begun: u64,
+    /// Random bits that follow from the latest step alone.
+    step_label: Option<u64>,
     idle_calls: u32,
     turn_calls: u32,
     backoff: Duration,
@@ -105,6 +107,7 @@ impl Os {
             limits: system::Limits::default(),
             failure: failure::Evidence::default(),
             steps_begun: 0,
+            step_label: None,
             idle_calls: 0,
             turn_calls: 0,
             backoff: FIRST_BACKOFF,

@@ -10,6 +10,8 @@ use contract::time::nanos;
 
 /// The result of [`StepCall::Next`] if no step is left.
 const NONE_LEFT: u64 = u64::MAX;
+/// Stands on the tape for a step that is not reseeded. Every seed there is odd.
+const NO_SEED: u64 = 0;
 
 impl Os {
     #[cold]
@@ -29,14 +31,16 @@ impl Os {
                 let own = self.steps_begun;
                 self.steps_begun += 1;
                 let id = self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()));
-                let drawn = self.entropy.bits();
-                let mut seeds = Random(self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.reseed(id))));
-                self.outside.random = Random(seeds.bits());
-                self.entropy = Random(seeds.bits());
-                // Each step gets an event of its own, at which the debugger stops and a story begins a new line.
-                self.threads.suspend(Wait::Time, Some(self.outside.now + Duration::from_nanos(1)));
-                return Next::Yield(id as isize);
+                let seed = self
+                    .outside
+                    .ask_steps(|steps| steps.and_then(|steps| steps.reseed(id)).map_or(NO_SEED, |seed| seed | 1));
+                if seed != NO_SEED {
+                    self.reseed(Random(seed));
+                    return Next::Yield(id as isize);
+                }
+                id
             }
+            StepCall::Label { drawn } => self.step_label.unwrap_or(drawn),
             StepCall::Draw { drawn, bound } => {
                 self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
             }
@@ -46,5 +50,13 @@ impl Os {
             }
         };
         Next::Return(result as isize)
+    }
+
+    fn reseed(&mut self, mut seeds: Random) {
+        self.outside.random = Random(seeds.bits());
+        self.entropy = Random(seeds.bits());
+        self.step_label = Some(seeds.bits());
+        // Each step gets an event of its own, at which the debugger stops and a story begins a new line.
+        self.threads.suspend(Wait::Time, Some(self.outside.now + Duration::from_nanos(1)));
     }
 }

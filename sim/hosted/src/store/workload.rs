@@ -4,7 +4,6 @@
 
 use super::oracle::Fact;
 use super::{Batch, Change, Store};
-use crate::guest::handle::entropy;
 use crate::outside::Random;
 use crate::{Result, Step, choose, report, steps};
 use std::collections::BTreeSet;
@@ -46,7 +45,7 @@ fn work<S: Store>(config: &Config) -> Result {
                 continue;
             }
             1 => {
-                let planned = Planned::draw(config);
+                let planned = Planned::draw(config, &step);
                 step.describe(format_args!("roll back a batch: {}", planned.words()));
                 store.abandon(&planned.batch)
             }
@@ -93,7 +92,7 @@ fn open<S: Store>(config: &Config) -> Result<S> {
 }
 
 fn commit(store: &mut impl Store, config: &Config, step: &Step) -> Result {
-    let planned = Planned::draw(config);
+    let planned = Planned::draw(config, step);
     let kind = if planned.batch.is_durable { "durable" } else { "buffered" };
     step.describe(format_args!("commit a {kind} batch: {}", planned.words()));
     let Planned { number, puts, deletes, batch } = planned;
@@ -129,8 +128,8 @@ struct Planned {
 }
 
 impl Planned {
-    fn draw(config: &Config) -> Planned {
-        let number = entropy();
+    fn draw(config: &Config, step: &Step) -> Planned {
+        let number = step.label();
         let below = |bound: u64| choose(0..bound as usize) as u64;
         let keys: BTreeSet<u64> = (0..=below(config.batch_keys)).map(|_| below(config.keys)).collect();
         let (deletes, puts): (Vec<u64>, Vec<u64>) = keys.into_iter().partition(|_| choose(0..8) == 0);

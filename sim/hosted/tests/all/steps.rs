@@ -1,12 +1,13 @@
 //! A program's steps shrink one by one and outlive a crash, and its story is told in its own terms.
 
-use crate::harness::{alone, said, say};
+use crate::harness::{alone, ended, said, say};
 use hosted::{Sim, choose, steps};
 use runner::explain::{Report, Story};
 use runner::run::Keep;
 use runner::shrink::{self, Options};
 use runner::{Registry, Scenario, draw, run};
 use std::io::Write;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
@@ -197,6 +198,26 @@ fn removing_a_step_changes_neither_the_timing_nor_the_schedule_of_later_ones() {
     let all = said_in_steps(&[1, 2, 3, 4, 5], "");
     assert_eq!(said_in_steps(&[3, 5], ""), [all[2].clone(), all[4].clone()]);
     assert!(all.iter().any(|it| !it.ends_with("[0, 1, 2, 3])")), "{all:?}");
+}
+
+/// Otherwise the files that were shrunk by release 6e590f6 would get other runs.
+#[test]
+fn without_drawn_faults_steps_change_no_run() {
+    fn work<const TAKES_STEPS: bool>() -> hosted::Result {
+        let file = std::fs::File::create("/file")?;
+        let mut steps = steps(5);
+        for _ in 0..5 {
+            if TAKES_STEPS {
+                steps.next();
+            }
+            file.write_all_at(&[choose(0..200)], 0)?;
+            file.sync_all()?;
+        }
+        Ok(())
+    }
+    let fingerprint = |sim: Sim, swarm: &str| ended(&sim.with(swarm), 0).world.fingerprint();
+    let are_equal = |swarm| fingerprint(alone(work::<true>), swarm) == fingerprint(alone(work::<false>), swarm);
+    assert!(are_equal("swarm.faults = false") && !are_equal("swarm = { faults = false, steps = true }"));
 }
 
 #[test]

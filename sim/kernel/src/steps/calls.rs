@@ -21,6 +21,11 @@ impl World {
         self.steps.listed = Some(Arc::new(listed));
     }
 
+    /// Gives each step of a hosted program random choices of its own. Call it before the first event.
+    pub fn reseed_steps(&mut self) {
+        self.steps.reseeds = true;
+    }
+
     /// Records the steps from here on. That changes no run.
     pub fn record_steps(&mut self) {
         self.steps.taken.get_or_insert_default();
@@ -60,11 +65,14 @@ impl Steps for ProcessHost<'_> {
         id
     }
 
-    fn reseed(&mut self, id: u64) -> u64 {
+    fn reseed(&mut self, id: u64) -> Option<u64> {
+        if !self.world.steps.reseeds {
+            return None;
+        }
         let identity = Identity::step(self.process.0, id);
         self.continue_as(identity);
         self.world.steps.origins.insert(self.process, identity);
-        self.world.draw.topic_bits(identity.0, Topic::Step)
+        Some(self.world.draw.topic_bits(identity.0, Topic::Step))
     }
 
     fn draw(&mut self, drawn: u64, bound: u64) -> u64 {

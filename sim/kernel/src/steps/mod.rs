@@ -43,6 +43,8 @@ pub(crate) struct StepState {
     taken: Option<Vec<Step>>,
     /// The steps in progress, as far as they are listed or recorded.
     open: Vec<OpenStep>,
+    /// Whether a process may reseed.
+    reseeds: bool,
     /// For each process that has reseeded: its latest step, crash or start. Its next start follows from that.
     origins: BTreeMap<ProcessId, Identity>,
 }

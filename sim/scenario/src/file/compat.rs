@@ -27,6 +27,7 @@ pub mod reserved {
     pub(super) const REQUESTS_LEAST: &str = ":requests_least";
     pub(super) const TEMPO: &str = ":tempo";
     pub(super) const LIMITS: &str = ":limits";
+    pub(super) const STEPS: &str = ":steps";
     pub(super) const THREADS: &str = ":threads";
     pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
     pub(super) const ENDS_BOOTSTRAP: &str = ":ends_bootstrap";
@@ -210,6 +211,7 @@ impl Group {
 pub struct Switches {
     pub tempo: Option<bool>,
     pub limits: Option<bool>,
+    pub steps: Option<bool>,
     pub threads: Option<bool>,
 }
 
@@ -233,6 +235,7 @@ impl Scenario {
         Switches {
             tempo: switch(reserved::TEMPO),
             limits: switch(reserved::LIMITS),
+            steps: switch(reserved::STEPS),
             threads: switch(reserved::THREADS),
         }
     }
@@ -241,6 +244,7 @@ impl Scenario {
     pub fn set_switches(&mut self, switches: Switches) {
         self.set_entry(reserved::TEMPO, switches.tempo.map(u64::from));
         self.set_entry(reserved::LIMITS, switches.limits.map(u64::from));
+        self.set_entry(reserved::STEPS, switches.steps.map(u64::from));
         self.set_entry(reserved::THREADS, switches.threads.map(u64::from));
     }
 
@@ -254,6 +258,12 @@ impl Scenario {
     #[doc(hidden)]
     pub fn draws_limits(&self) -> bool {
         self.switches().limits.unwrap_or(self.swarm.knobs)
+    }
+
+    /// `swarm.steps`. It follows `swarm.faults` by default, for the same reason.
+    #[doc(hidden)]
+    pub fn reseeds_steps(&self) -> bool {
+        self.switches().steps.unwrap_or(self.swarm.faults)
     }
 
     /// `budget.after_bootstrap`

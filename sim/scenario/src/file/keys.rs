@@ -200,6 +200,8 @@ table! {
     + tempo: Form::Switch,
         "Each seed draws how dense and how long faults are, and they keep pace with the clients; as `faults` if left out.";
     + limits: Form::Switch, "Some seeds lower the limits that actors declare with `limit!`; as `knobs` if left out.";
+    + steps: Form::Switch,
+        "Each step of a hosted program has its own latencies and thread schedule; as `faults` if left out.";
     + threads: Form::Switch,
         "The seed picks when the threads of hosted programs switch; if false, each runs until it waits. True if left out.";
 }

@@ -88,6 +88,7 @@ fn read_settings(top: &Section<'_>, scenario: &mut Scenario) {
         scenario.set_switches(Switches {
             tempo: swarm.read("tempo"),
             limits: swarm.read("limits"),
+            steps: swarm.read("steps"),
             threads: swarm.read("threads"),
         });
     }

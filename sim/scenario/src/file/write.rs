@@ -120,9 +120,10 @@ fn budget_rows(scenario: &Scenario) -> Vec<Row> {
 
 fn swarm_rows(scenario: &Scenario) -> Vec<Row> {
     let mut rows = fields(scenario, keys::SWARM, |_| scenario.swarm != Swarm::default());
-    let Switches { tempo, limits, threads } = scenario.switches();
+    let Switches { tempo, limits, steps, threads } = scenario.switches();
     rows.push(("tempo", tempo.map(|is_on| is_on.to_string())));
     rows.push(("limits", limits.map(|is_on| is_on.to_string())));
+    rows.push(("steps", steps.map(|is_on| is_on.to_string())));
     rows.push(("threads", threads.map(|is_on| is_on.to_string())));
     rows
 }

@@ -227,9 +227,10 @@ const RESETS: [fn(&mut Scenario); 16] = [
     reset_switches,
 ];
 
-/// `swarm.threads` is simplest when it is set.
+/// `swarm.steps` and `swarm.threads` are simplest when they are set.
 fn reset_switches(scenario: &mut Scenario) {
     let mut switches = Switches::default();
+    switches.steps = scenario.switches().steps;
     switches.threads = scenario.switches().threads;
     scenario.set_switches(switches);
 }

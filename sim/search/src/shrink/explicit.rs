@@ -27,6 +27,8 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
         drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
     let mut switches = Switches::default();
     switches.limits = draw::lowers_limits(scenario, drawn.seed).then_some(true);
+    let has_programs = drawn.plan.processes.iter().any(explain::model::is_program);
+    switches.steps = (has_programs && scenario.reseeds_steps()).then_some(true);
     switches.threads = scenario.switches().threads;
     explicit.set_switches(switches);
     explicit.update_host(draw::host(scenario, drawn.seed));

@@ -1,0 +1,65 @@
+//! Finds the events at which the work of a stalled run came to rest.
+//!
+//! A stall has no evidence, and its cause is often an event that did too little. Such an event would otherwise tell least.
+
+use super::rank::Case;
+use super::watch::is_handler;
+use super::words::REQUEST_TIMER;
+use crate::model::Deed;
+use scenario::legible;
+use std::collections::BTreeSet;
+
+/// A shorter value counts only together with its name, as in `job 0`.
+const UNIQUE_CHARS: usize = 4;
+/// The trail of one value is followed into so many processes.
+const PROCESSES_MAX: usize = 3;
+
+/// The last events of actors that then wait for nothing, and the last ones with a value that the oracle waits for.
+pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
+    let mut ends = BTreeSet::new();
+    if case.run.has_evidence() {
+        return ends;
+    }
+    let latest_first = || (0..case.run.events.len()).rev().filter(|event| is_own_work(case, *event));
+    let mut processes = BTreeSet::new();
+    let last = latest_first().filter(|event| processes.insert(case.run.events[*event].process));
+    ends.extend(last.filter(|event| starts_nothing(case, *event)));
+    let wait = words(case.run.verdict.facts.first().map_or("", |fact| fact));
+    for [name, value] in wait.array_windows().filter(|[_, value]| value.contains(|c: char| c.is_ascii_digit())) {
+        let mut processes = BTreeSet::new();
+        let trail = latest_first().filter(|event| mentions(case, *event, name, value));
+        ends.extend(trail.filter(|event| processes.insert(case.run.events[*event].process)).take(PROCESSES_MAX));
+    }
+    ends
+}
+
+/// Whether an actor of the system handled it. The framework's timer for requests also fires when none is open.
+fn is_own_work(case: &Case<'_>, index: usize) -> bool {
+    let event = &case.run.events[index];
+    let watched = &case.watched[index];
+    let is_system = event.process.is_some_and(|process| !case.run.processes[process].client);
+    let is_leftover =
+        watched.timer.as_deref() == Some(REQUEST_TIMER) && event.effects.is_empty() && !watched.has_expired;
+    is_system && is_handler(event) && watched.state.is_some() && !is_leftover
+}
+
+fn starts_nothing(case: &Case<'_>, index: usize) -> bool {
+    let sends = case.run.events[index].effects.iter().any(|effect| matches!(effect.deed, Deed::Send { .. }));
+    !sends && case.watched[index].timers_set.iter().all(|timer| timer == REQUEST_TIMER)
+}
+
+/// Whether an event has heard or stated the value, or is a timer for it.
+fn mentions(case: &Case<'_>, index: usize, name: &str, value: &str) -> bool {
+    let event = &case.run.events[index];
+    let marks = event.effects.iter().filter_map(|effect| match &effect.deed {
+        Deed::Mark { text, .. } => Some(text),
+        _ => None,
+    });
+    let is_it = |[before, word]: &[&str; 2]| *word == value && (*before == name || value.len() >= UNIQUE_CHARS);
+    let timer = case.watched[index].timer.as_deref().map(legible::short).unwrap_or_default();
+    words(&timer).contains(&value) || marks.chain([&event.text]).any(|text| words(text).array_windows().any(is_it))
+}
+
+fn words(text: &str) -> Vec<&str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty()).collect()
+}
