@@ -10,6 +10,7 @@ import json
 import re
 import sys
 import tomllib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -35,7 +36,7 @@ class Bug:
     scenario: str | None = None
     failure: str = ""
     aimed: str = "no"
-    also: str | None = None
+    also: Sequence[str] = ()
     fix: Json | None = None
     miss: str | None = None
 
@@ -62,12 +63,15 @@ def failures_of(program: Program, scenario: str) -> list[Json]:
 
 
 def unexplained_failures(bug: Bug, scenario: str) -> list[Json]:
-    """The failures of the good version, except those with the signature of the shrunk file that `also` names."""
+    """The failures of the good version, except those with the signature of a shrunk file that `also` names."""
     good = build(bug.crate, bug.good)
-    other = good.run("run", bug.also).lines[-1]["signature"] if bug.also else None
-    if bug.also and (other is None or re.search(bug.failure, other)):
-        sys.exit(f"{bug.also} must show another failure than {bug.link} on {bug.good}, but shows {other}")
-    return [it for it in failures_of(good, scenario) if it["signature"] != other]
+    others = set()
+    for file in bug.also:
+        signature = good.run("run", file).lines[-1]["signature"]
+        if signature is None or re.search(bug.failure, signature):
+            sys.exit(f"{file} must show another failure than {bug.link} on {bug.good}, but shows {signature}")
+        others.add(signature)
+    return [it for it in failures_of(good, scenario) if it["signature"] not in others]
 
 
 def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:

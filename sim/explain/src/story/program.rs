@@ -12,11 +12,21 @@ use std::collections::BTreeSet;
 const LEVEL_WITHIN: usize = 60;
 /// The shortest run of zeros in a name that is abbreviated.
 const PADDING: &str = "00000000";
+/// How the kernel's name for an open file ends once it has no path.
+const UNLINKED: &str = "(unlinked)";
 
 /// The files that the failure is likely to be about: those that failed, those that the evidence changed, and those with
-/// unsynced changes at a power loss.
+/// unsynced changes at a power loss. The contents of a file that nobody reads, such as a lock, cannot matter.
 pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c str> {
     let mut files = BTreeSet::new();
+    let mut read = BTreeSet::new();
+    for effect in case.run.events.iter().flat_map(|event| &event.effects) {
+        if let Deed::Disk(call) = &effect.deed
+            && (call.call == "read" || call.call == "open" && call.detail == "Read")
+        {
+            read.insert(&*call.path);
+        }
+    }
     for (index, event) in case.run.events.iter().enumerate() {
         // The last event of the evidence is where the loss was seen, often at the end of a recovery.
         let is_promise = case.is_evidence(case.episodes.first(index)) && !case.is_last_evidence(index);
@@ -27,7 +37,11 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c str> {
                 files.insert(&*call.path);
             }
         }
-        files.extend(unsynced::at(case.run, index).into_iter().map(|(_, call)| &*call.path));
+        for (_, call) in unsynced::at(case.run, index) {
+            if read.contains(&*call.path) || !matches!(call.call, "append" | "write" | "truncate") {
+                files.insert(&*call.path);
+            }
+        }
     }
     files
 }
@@ -52,17 +66,28 @@ pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&str>) 
     all.list
 }
 
-/// A list in which a call that is repeated on one file stands once.
+/// A list in which a repeated call on one file stands once, and so do the packets of one long write.
 #[derive(Default)]
 struct Actions<'r> {
     list: Vec<Action>,
     /// The last action, if it is such a call, and how often it was made.
     repeated: Option<(&'r DiskNote, usize)>,
+    /// The last action, if it sends data.
+    sending: Option<Sending>,
+}
+
+struct Sending {
+    /// Its text up to the data: the receiver and the ports.
+    route: String,
+    /// Its text for the first packet alone.
+    first: String,
+    packets: usize,
 }
 
 impl<'r> Actions<'r> {
     fn add_sentence(&mut self, sentence: &Sentence) {
         self.repeated = None;
+        self.sending = None;
         let Some(output) = sentence.text.strip_prefix(PRINTS) else {
             return self.list.push(Action { weight: Weight::Essential, ..Action::plain(sentence.text.clone()) });
         };
@@ -73,6 +98,16 @@ impl<'r> Actions<'r> {
     }
 
     fn add_effect(&mut self, effect: &'r Effect, action: Action) {
+        let is_sent = matches!(effect.deed, Deed::Send { .. }) && !action.is_trouble;
+        let route = action.text.split_once('"').map(|(route, _)| route).filter(|it| is_sent && it.contains(": TCP "));
+        if let (Some(sending), Some(last)) = (&mut self.sending, self.list.last_mut())
+            && route == Some(&sending.route)
+        {
+            sending.packets += 1;
+            last.text = sending.first.replacen("sends to", &format!("sends {} packets to", sending.packets), 1);
+            return;
+        }
+        self.sending = route.map(|route| Sending { route: route.to_owned(), first: action.text.clone(), packets: 1 });
         let call = match &effect.deed {
             Deed::Disk(call) if !action.is_trouble && call.call != "rename" => Some(call),
             _ => None,
@@ -105,6 +140,7 @@ fn weight(case: &Case<'_>, index: usize, effect: &Effect, suspects: &BTreeSet<&s
             return case.is_last_evidence(index).then_some(weight);
         }
         Deed::Disk(_) if !matters(effect) => return None,
+        Deed::Disk(call) if call.path.ends_with(UNLINKED) => Weight::Essential,
         Deed::Disk(call) if matches!(call.call, "rename" | "unlink") || call.outcome.is_err() => Weight::Suspect,
         Deed::Disk(call) if suspects.contains(&*call.path) => Weight::Suspect,
         Deed::Disk(call) if call.is_change() => Weight::Ordinary,
@@ -128,7 +164,7 @@ pub(super) fn call_in_own_terms(call: &DiskNote) -> DiskNote {
 
 /// An absolute path, without the long runs of zeros that pad the numbers in many names.
 fn path(relative: &str) -> String {
-    if relative.ends_with("(unlinked)") {
+    if relative.ends_with(UNLINKED) {
         return "a file that has no name any more".to_owned();
     }
     let mut path = format!("/{relative}");

@@ -329,7 +329,10 @@ impl Case<'_> {
                     writers.push((writer, OVER_FILE));
                 }
             }
-            writers.extend(unsynced::at(self.run, index).into_iter().map(|(writer, _)| (writer, OVER_FAULT)));
+            // A removal that is undone loses no data.
+            let at_risk =
+                unsynced::at(self.run, index).into_iter().filter(|(_, it)| !matches!(it.call, "unlink" | "rmdir"));
+            writers.extend(at_risk.map(|(writer, _)| (writer, OVER_FAULT)));
             all.push(writers);
         }
         all

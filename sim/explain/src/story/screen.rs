@@ -8,6 +8,8 @@ use std::cmp::Reverse;
 /// The columns of a screen.
 pub(super) const WIDTH: usize = 120;
 const INDENT: &str = "         ";
+/// The most lines for a step of a program, which would fill any room with routine calls.
+const PROGRAM_LINES: usize = 4;
 /// The room for the number of items that are left out.
 const MORE: usize = " (+999)".len();
 
@@ -38,7 +40,12 @@ pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
         }
         return lines;
     };
-    let most = if step.is_spacious { 2 * most } else { most };
+    let most = match (step.is_program, step.is_evidence) {
+        (false, _) => most,
+        (true, false) => most.min(PROGRAM_LINES),
+        // It is often a whole recovery.
+        (true, true) => 2 * most.min(PROGRAM_LINES),
+    };
     let mut lines = match place {
         Some(place) => {
             let place = tail_of(&place);

@@ -6,15 +6,17 @@ use super::rank::Case;
 use super::watch::is_handler;
 use super::words::REQUEST_TIMER;
 use crate::model::Deed;
+use kernel::What;
 use scenario::legible;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A shorter value counts only together with its name, as in `job 0`.
 const UNIQUE_CHARS: usize = 4;
 /// The trail of one value is followed into so many processes.
 const PROCESSES_MAX: usize = 3;
 
-/// The last events of actors that then wait for nothing, and the last ones with a value that the oracle waits for.
+/// The last events of actors that then wait for nothing, the last ones with a value that the oracle waits for, and the
+/// first exit of each program since its last crash.
 pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
     let mut ends = BTreeSet::new();
     if case.run.has_evidence() {
@@ -30,6 +32,15 @@ pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
         let trail = latest_first().filter(|event| mentions(case, *event, name, value));
         ends.extend(trail.filter(|event| processes.insert(case.run.events[*event].process)).take(PROCESSES_MAX));
     }
+    let mut exits = BTreeMap::new();
+    for (index, event) in case.run.events.iter().enumerate().filter(|(index, _)| case.watched[*index].is_program) {
+        match event.what {
+            What::Crash => _ = exits.remove(&event.process),
+            What::Halt => _ = exits.entry(event.process).or_insert(index),
+            _ => {}
+        }
+    }
+    ends.extend(exits.into_values());
     ends
 }
 

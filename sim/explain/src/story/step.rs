@@ -25,8 +25,8 @@ pub(super) struct Step {
     pub place: Option<Place>,
     /// The line of each action.
     pub places: Vec<Option<Place>>,
-    /// Whether it gets more room than the others: a program's evidence is often a whole recovery.
-    pub is_spacious: bool,
+    pub is_program: bool,
+    pub is_evidence: bool,
 }
 
 impl Step {
@@ -44,7 +44,7 @@ impl Step {
         if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.text.starts_with(STEP)) {
             what = format!("takes {}", actions.remove(nth).text);
         }
-        actions.extend(words::not_synced(case, event));
+        actions.extend(words::not_synced(case, event, suspects));
         let is_idle = it.effects.is_empty() && watched.changes.is_empty() && watched.timers_set.is_empty();
         if is_idle && watched.state.is_some() && it.what != What::Boot {
             actions.push(Action::plain("nothing".to_owned()));
@@ -65,7 +65,8 @@ impl Step {
             actions,
             place,
             places,
-            is_spacious: watched.is_program && case.is_evidence(event),
+            is_program: watched.is_program,
+            is_evidence: case.is_evidence(event),
         }
     }
 }

@@ -48,7 +48,10 @@ fn apply<'r>(pending: &mut Vec<Pending<'r>>, event: usize, call: &'r DiskNote) {
             pending.push(Pending { event, call, path: folder(to) });
         }
         "create" | "mkdir" => pending.push(Pending { event, call, path: folder(path) }),
-        "unlink" | "rmdir" => pending.retain(|it| it.path != path),
+        "unlink" | "rmdir" => {
+            pending.retain(|it| it.path != path);
+            pending.push(Pending { event, call, path: folder(path) });
+        }
         _ => {}
     }
 }

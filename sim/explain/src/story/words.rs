@@ -125,12 +125,13 @@ pub(super) fn actions(run: &Run, event: &Event, watched: &Watched, has_reads: bo
     actions
 }
 
-/// What a power loss found unsynced, latest first. Only the latest call of each kind on a file has full weight.
-pub(super) fn not_synced(case: &Case<'_>, crash: usize) -> Vec<Action> {
+/// What a power loss found unsynced, latest first. Only the latest call of each kind on a suspect file has full weight.
+pub(super) fn not_synced(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&str>) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut kinds = BTreeSet::new();
     for (written, call) in unsynced::at(case.run, crash) {
-        let weight = if kinds.insert((call.call, &call.path)) { Weight::Suspect } else { Weight::Routine };
+        let is_telling = suspects.contains(&*call.path) && kinds.insert((call.call, &call.path));
+        let weight = if is_telling { Weight::Suspect } else { Weight::Routine };
         let call = if case.watched[written].is_program { program::call_in_own_terms(call) } else { call.clone() };
         let text = format!("not synced: {call}, of event {}", case.run.events[case.episodes.first(written)].number);
         actions.push(Action { text, is_trouble: true, origin: call.origin, weight });

@@ -153,6 +153,30 @@ fn a_stall_shows_where_each_task_waits() {
 }
 
 #[test]
+fn repeated_calls_and_packets_stand_once() {
+    fn program() -> hosted::Result {
+        let mut file = std::fs::File::create("/00000000000000000007.log")?;
+        std::fs::remove_file("/00000000000000000007.log")?;
+        for _ in 0..3 {
+            file.write_all(b"x")?;
+        }
+        std::thread::sleep(Duration::from_secs(1));
+        std::net::TcpStream::connect("server:80")?.write_all(&[b'a'; 80_000])?;
+        std::thread::sleep(Duration::from_secs(1));
+        Err("the end".into())
+    }
+    let server = || std::io::copy(&mut std::net::TcpListener::bind("0.0.0.0:80")?.accept()?.0, &mut std::io::sink());
+    let sim = Sim::new().servers("server", 1, move || server().map(drop));
+    let (registry, scenario) = parse(&sim.nodes(1, hosted::client("program", "writes", program)), "");
+    let story = story(&scenario, &registry);
+    for part in
+        ["> unlink /0..07.log", "> write a file that has no name any more (3 times)", " packets to server-0: TCP "]
+    {
+        assert!(story.contains(part), "no `{part}` in\n{story}");
+    }
+}
+
+#[test]
 fn a_server_that_cannot_start_shows_its_error() {
     let server = || std::fs::read("/settings").map(drop);
     let sim = Sim::new().servers("server", 1, server).client("caller", || async {
