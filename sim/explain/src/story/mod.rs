@@ -3,6 +3,7 @@
 //! `watch` repeats the run and compares each actor's `state` before and after its events. `rank` chooses the steps,
 //! `words` and `program` phrase them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
 
+mod case;
 mod debug_text;
 mod details;
 mod episode;
@@ -26,9 +27,9 @@ pub use transcript::{Divergence, Transcript};
 use crate::changes::shortened;
 use crate::course::Course;
 use crate::report::Report;
+use case::Case;
 use contract::Time;
 use episode::Episodes;
-use rank::Case;
 use scenario::draw::Drawn;
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;

@@ -1,15 +1,13 @@
 //! What a hosted program did in an episode, and how much each part of that tells a reader.
 
-use super::rank::Case;
+use super::case::Case;
 use super::unsynced;
-use super::watch::{PRINTS, Sentence};
+use super::watch::{PRINTS, Sentence, is_warning};
 use super::words::{self, Action, Weight};
 use crate::model::{Deed, Effect, Event, matters};
 use kernel::DiskNote;
 use std::collections::BTreeSet;
 
-/// The level of a line of a log comes within so many characters, after its date.
-const LEVEL_WITHIN: usize = 60;
 /// The shortest run of zeros in a name that is abbreviated.
 const PADDING: &str = "00000000";
 /// How the kernel's name for an open file ends once it has no path.
@@ -179,13 +177,6 @@ fn path(relative: &str) -> String {
 pub(super) fn is_handshake(packet: &Event) -> bool {
     let content = packet.text.split("; ").next().unwrap_or_default();
     matches!(content.split(' ').nth(4), Some("SYN" | "ACK" | "probe")) && content.starts_with("TCP ")
-}
-
-/// Whether a line of output reports a problem.
-pub(super) fn is_warning(line: &str) -> bool {
-    let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
-    let mut words = start.split(|c: char| !c.is_alphabetic());
-    words.any(|word| matches!(word, "error" | "warn" | "warning" | "fatal" | "panicked"))
 }
 
 #[cfg(test)]

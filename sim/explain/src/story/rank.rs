@@ -4,12 +4,12 @@
 //! process, and to whoever last wrote a field or a value that an event used. It fades with each step. A step then counts
 //! for more if its kind is rare, and for less if one of its kind is shown already or if it belongs to another component.
 
-use super::episode::Episodes;
-use super::watch::{Watched, is_handler};
+use super::case::{Case, tokens};
+use super::watch::is_handler;
 use super::words::REQUEST_TIMER;
 use super::{program, stall, unsynced, words};
-use crate::causes::{Because, Slice};
-use crate::model::{Deed, Event, Run, matters};
+use crate::causes::Because;
+use crate::model::{Deed, Event, matters};
 use kernel::{FaultKind, What};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,14 +45,6 @@ const REPEATED: f64 = 0.75;
 const OTHER_ROLE: f64 = 0.5;
 /// Warnings that begin with the same characters, numbers aside, are of one kind.
 const WARNING_CHARS: usize = 80;
-
-/// What is known about the events of a run.
-pub(super) struct Case<'a> {
-    pub run: &'a Run,
-    pub slice: &'a Slice,
-    pub watched: &'a [Watched],
-    pub episodes: &'a Episodes,
-}
 
 /// The first events of the episodes that are steps, the most relevant first.
 pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
@@ -98,23 +90,6 @@ pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
 }
 
 impl Case<'_> {
-    /// Whether the verdict points at an event of the episode that begins with `first`.
-    pub fn is_evidence(&self, first: usize) -> bool {
-        self.run.has_evidence() && self.slice.evidence.iter().any(|event| self.episodes.first(*event) == first)
-    }
-
-    /// Whether an event belongs to the episode in which the failure was seen.
-    pub fn is_last_evidence(&self, event: usize) -> bool {
-        let last = self.slice.evidence.iter().max().filter(|_| self.run.has_evidence());
-        last.is_some_and(|last| self.episodes.first(*last) == self.episodes.first(event))
-    }
-
-    /// Whether a mark of this event is likely to be one behind the verdict: it shares a value with it.
-    pub fn is_cited(&self, event: usize, mark: &str) -> bool {
-        let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
-        is_evidence && !tokens(mark).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
-    }
-
     /// Gives the first event of each episode the highest value of all its events, and the others 0.
     fn by_episode(&self, values: &[f64]) -> Vec<f64> {
         let highest = |first| self.episodes.events(first).iter().map(|event| values[*event]).fold(0.0, f64::max);
@@ -372,11 +347,4 @@ impl<'v> Rarity<'v> {
         let events = self.events.max(4) as f64;
         ((events / count).ln() / (events / 2.0).ln()).clamp(0.0, 1.0)
     }
-}
-
-/// The words of a text that identify something: those with a digit.
-fn tokens(text: &str) -> BTreeSet<String> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_' | '.'));
-    let words = words.map(|word| word.trim_matches('.')).filter(|word| word.contains(|c: char| c.is_ascii_digit()));
-    words.map(str::to_owned).collect()
 }

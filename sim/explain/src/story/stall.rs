@@ -2,7 +2,7 @@
 //!
 //! A stall has no evidence, and its cause is often an event that did too little. Such an event would otherwise tell least.
 
-use super::rank::Case;
+use super::case::Case;
 use super::watch::is_handler;
 use super::words::REQUEST_TIMER;
 use crate::model::Deed;
@@ -12,36 +12,57 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A shorter value counts only together with its name, as in `job 0`.
 const UNIQUE_CHARS: usize = 4;
-/// The trail of one value is followed into so many processes.
-const PROCESSES_MAX: usize = 3;
+/// So many of the last events with one value are loose ends, and so many of those may be of one process.
+const ENDS_OF_VALUE: usize = 4;
+const ENDS_OF_PROCESS: usize = 2;
 
 /// The last events of actors that then wait for nothing, the last ones with a value that the oracle waits for, and the
-/// first exit of each program since its last crash.
+/// last exit of each program.
 pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
     let mut ends = BTreeSet::new();
     if case.run.has_evidence() {
         return ends;
     }
-    let latest_first = || (0..case.run.events.len()).rev().filter(|event| is_own_work(case, *event));
+    let latest_first = (0..case.run.events.len()).rev().filter(|event| is_own_work(case, *event));
     let mut processes = BTreeSet::new();
-    let last = latest_first().filter(|event| processes.insert(case.run.events[*event].process));
+    let last = latest_first.filter(|event| processes.insert(case.run.events[*event].process));
     ends.extend(last.filter(|event| starts_nothing(case, *event)));
     let wait = words(case.run.verdict.facts.first().map_or("", |fact| fact));
     for [name, value] in wait.array_windows().filter(|[_, value]| value.contains(|c: char| c.is_ascii_digit())) {
-        let mut processes = BTreeSet::new();
-        let trail = latest_first().filter(|event| mentions(case, *event, name, value));
-        ends.extend(trail.filter(|event| processes.insert(case.run.events[*event].process)).take(PROCESSES_MAX));
+        ends.extend(end_of_trail(case, name, value));
     }
     let mut exits = BTreeMap::new();
     for (index, event) in case.run.events.iter().enumerate().filter(|(index, _)| case.watched[*index].is_program) {
         match event.what {
             What::Crash => _ = exits.remove(&event.process),
-            What::Halt => _ = exits.entry(event.process).or_insert(index),
+            What::Halt => _ = exits.insert(event.process, index),
             _ => {}
         }
     }
     ends.extend(exits.into_values());
     ends
+}
+
+/// The last events with a value. Retries go on to the end of a stall, so an event that repeats an earlier one does not count.
+fn end_of_trail(case: &Case<'_>, name: &str, value: &str) -> Vec<usize> {
+    let mut seen = BTreeSet::new();
+    let mut trail = Vec::new();
+    for (index, event) in case.run.events.iter().enumerate() {
+        let watched = &case.watched[index];
+        if is_own_work(case, index)
+            && mentions(case, index, name, value)
+            && seen.insert((event.process, &event.text, &watched.timer, event.effects.len(), watched.changes.len()))
+        {
+            trail.push(index);
+        }
+    }
+    let mut counts = BTreeMap::<Option<usize>, usize>::new();
+    let has_room = |index: &usize| {
+        let count = counts.entry(case.run.events[*index].process).or_default();
+        *count += 1;
+        *count <= ENDS_OF_PROCESS
+    };
+    trail.into_iter().rev().filter(has_room).take(ENDS_OF_VALUE).collect()
 }
 
 /// Whether an actor of the system handled it. The framework's timer for requests also fires when none is open.

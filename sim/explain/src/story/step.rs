@@ -1,7 +1,7 @@
 //! One step of a story, in words and with its place in the code.
 
+use super::case::Case;
 use super::program;
-use super::rank::Case;
 use super::watch::STEP;
 use super::words::{self, Action};
 use crate::model::Event;

@@ -1,7 +1,6 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
 use super::debug_text::{Compound, without_main};
-use super::program::is_warning;
 use super::state::{self, Change};
 use crate::changes::own_lines;
 use crate::course::Course;
@@ -19,6 +18,8 @@ use std::sync::Arc;
 const TEXT_BYTES_MAX: usize = 32 << 20;
 /// One step of the engine has fewer events than this, unless a whole cluster crashes in it.
 const TRACE_EVENTS: usize = 256;
+/// The level of a line of a log comes within so many characters, after its date.
+const LEVEL_WITHIN: usize = 60;
 /// So many changes fit on a screen, and keep the order of their fields.
 const CHANGES_IN_ORDER: usize = 3;
 
@@ -243,6 +244,13 @@ fn sentences(world: &World, event: u64) -> Vec<Sentence> {
         }
     }
     sentences
+}
+
+/// Whether a line of output reports a problem.
+pub(super) fn is_warning(line: &str) -> bool {
+    let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
+    let mut words = start.split(|c: char| !c.is_alphabetic());
+    words.any(|word| matches!(word, "error" | "warn" | "warning" | "fatal" | "panicked"))
 }
 
 /// How the sentences with a program's output begin.

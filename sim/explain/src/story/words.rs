@@ -1,7 +1,7 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
+use super::case::Case;
 use super::debug_text::{readable, without_main};
-use super::rank::Case;
 use super::watch::Watched;
 use super::{program, unsynced};
 use crate::changes::shortened;

@@ -6,6 +6,7 @@ use super::trap::Watch;
 use crate::abi::{PAGE, Registers, private};
 use libc::{REG_RIP, REG_RSP, c_void, siginfo_t, ucontext_t};
 use std::arch::naked_asm;
+use std::cell::OnceCell;
 use std::mem::offset_of;
 use std::sync::OnceLock;
 
@@ -43,15 +44,30 @@ struct Frame {
     scratch: [i64; SCRATCH.len()],
 }
 
+thread_local! {
+    static RESCUE: OnceCell<Rescue> = const { OnceCell::new() };
+}
+
+/// Prepares this thread for crashes in guest mode.
+///
+/// # Safety
+/// `watch` is this thread's.
+#[inline]
+pub unsafe fn enable(watch: *const Watch) {
+    // SAFETY: a watch lives as long as its thread, and so does the result.
+    RESCUE.with(|rescue| _ = rescue.get_or_init(|| unsafe { Rescue::new(watch) }));
+}
+
 /// The stacks on which one real thread handles crashes. The report stack ends where the signal stack starts.
-pub struct Rescue {
+struct Rescue {
     _memory: Stack,
 }
 
 impl Rescue {
     /// # Safety
     /// `watch` is this thread's, and outlives the result. The result is dropped on this thread.
-    pub unsafe fn new(watch: *const Watch) -> Rescue {
+    #[cold]
+    unsafe fn new(watch: *const Watch) -> Rescue {
         EARLIER.get_or_init(|| SIGNALS.map(install));
         let memory = Stack::new(fiber::GUARD + REPORT_STACK + SIGNAL_STACK);
         let start = memory.end() - SIGNAL_STACK;

@@ -140,8 +140,8 @@ pub unsafe fn guard() -> usize {
     let start;
     // SAFETY: `Fiber::new` stored it above this thread's pointer.
     unsafe {
-        asm!("mov {}, fs:{AT}", out(reg) start, AT = const STACK_START, options(nostack, readonly, preserves_flags))
-    };
+        asm!("mov {}, fs:{AT}", out(reg) start, AT = const STACK_START, options(nostack, readonly, preserves_flags));
+    }
     start
 }
 

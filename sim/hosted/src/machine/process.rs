@@ -6,7 +6,7 @@ use super::host::Lent;
 use super::pages::Pages;
 use super::slot::{Slot, in_copy};
 use super::wakers::{self, Hooks};
-use super::{trap, unwind};
+use super::{crash, trap, unwind};
 use crate::abi::syscall::Start;
 use crate::guest::start::{self, Launch};
 use crate::os::Os;
@@ -108,6 +108,8 @@ impl Process {
         }
         let fiber = self.fibers[index].as_mut().expect("a thread that has ended is not run");
         let watch = trap::enable().unwrap_or_else(|why| panic!("{}", why.0));
+        // SAFETY: `enable` returns the watch of this thread.
+        unsafe { crash::enable(watch) };
         // SAFETY: the fiber is suspended at `resume`, and no reference to the port or the `Os` is alive.
         let has_ended = unsafe {
             ((*port).thread_pointer, (*port).watch) = (fiber::thread_pointer(), watch);

@@ -1,6 +1,5 @@
 //! Catches what does not go through the C library: `syscall` instructions, and loops that make no call at all.
 
-use super::crash::Rescue;
 use super::{Unsupported, gate};
 use crate::abi::{SPIN_SECONDS, private};
 use libc::{REG_RAX, REG_RCX, REG_RIP, SIGSYS, c_void, siginfo_t, ucontext_t};
@@ -26,12 +25,11 @@ pub struct Watch {
     ticks: AtomicU8,
     /// Set while system calls are watched.
     timer: Cell<Option<libc::timer_t>>,
-    rescue: Cell<Option<Rescue>>,
 }
 
 thread_local! {
     static WATCH: Watch = const {
-        Watch { selector: AtomicU8::new(ALLOW), ticks: AtomicU8::new(0), timer: Cell::new(None), rescue: Cell::new(None) }
+        Watch { selector: AtomicU8::new(ALLOW), ticks: AtomicU8::new(0), timer: Cell::new(None) }
     };
 }
 
@@ -79,9 +77,6 @@ impl Watch {
             let every_second = libc::itimerspec { it_interval: second, it_value: second };
             libc::timer_settime(timer, 0, &raw const every_second, std::ptr::null_mut());
             self.timer.set(Some(timer));
-            // The child of a fork has its parent's, whose end would withdraw the new signal stack.
-            drop(self.rescue.take());
-            self.rescue.set(Some(Rescue::new(self)));
         }
         Ok(())
     }

@@ -338,7 +338,7 @@ fn a_file_that_is_cut_again_and_again_is_written_back_in_the_end() {
             disk.abandon(ino, 11).unwrap();
         }
         disk.resize(ino, 0, at(10 * round + 5)).unwrap();
-        most_pending = most_pending.max(disk.pending().map(|(_, changes)| changes.len()).sum());
+        most_pending = most_pending.max(disk.pending().filter(|it| it.0 == ino).map(|it| it.1.len()).sum());
     }
     assert_eq!(most_pending, 2 * 17, "the 17th MiB exceeds the limit");
 }

@@ -3,7 +3,7 @@
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script, step_list, timeline};
+use super::{Progress, knobs, redraw, restart, script, step_list};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -218,7 +218,7 @@ impl<'a> Search<'a> {
     fn minimise(&mut self) -> bool {
         self.list_steps();
         self.simplify_threads();
-        self.reported_step("timeline", timeline::count, timeline::reduce);
+        self.reported_step("timeline", Search::timeline_len, Search::reduce_timeline);
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
         self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));

@@ -18,34 +18,36 @@ enum Item {
     Occurrence { slot: usize, number: u32 },
 }
 
-/// Delta debugging over time, down to pairs. The other dimensions remove single items.
-pub fn reduce(search: &mut Search<'_>) -> bool {
-    let all = moments(search);
-    let steps = all.iter().filter(|moment| matches!(moment.item, Item::Step { .. })).count();
-    if steps < 2 || all.len() - steps < 2 {
-        return false;
-    }
-    let mut changed = false;
-    let mut chunk = all.len() / 2;
-    while chunk >= 2 {
-        let mut from = 0;
-        loop {
-            let all = moments(search);
-            let base = &search.current;
-            let candidates = all[from.min(all.len())..].chunks(chunk).map(|gone| without(base, gone));
-            let Some(found) = search.trials.first(candidates) else { break };
-            from += found.index * chunk;
-            search.adopt(found);
-            changed = true;
+impl Search<'_> {
+    /// Delta debugging over time, down to pairs. The other dimensions remove single items.
+    pub fn reduce_timeline(&mut self) -> bool {
+        let all = moments(self);
+        let steps = all.iter().filter(|moment| matches!(moment.item, Item::Step { .. })).count();
+        if steps < 2 || all.len() - steps < 2 {
+            return false;
         }
-        chunk /= 2;
+        let mut changed = false;
+        let mut chunk = all.len() / 2;
+        while chunk >= 2 {
+            let mut from = 0;
+            loop {
+                let all = moments(self);
+                let base = &self.current;
+                let candidates = all[from.min(all.len())..].chunks(chunk).map(|gone| without(base, gone));
+                let Some(found) = self.trials.first(candidates) else { break };
+                from += found.index * chunk;
+                self.adopt(found);
+                changed = true;
+            }
+            chunk /= 2;
+        }
+        changed
     }
-    changed
-}
 
-/// The number of steps and occurrences that could be removed.
-pub fn count(search: &Search<'_>) -> usize {
-    moments(search).len()
+    /// The number of steps and occurrences that could be removed.
+    pub fn timeline_len(&self) -> usize {
+        moments(self).len()
+    }
 }
 
 fn moments(search: &Search<'_>) -> Vec<Moment> {

@@ -1,0 +1,41 @@
+//! A failing run with all that is known about its events, and which of them the verdict is about.
+
+use super::episode::Episodes;
+use super::watch::Watched;
+use crate::causes::Slice;
+use crate::model::Run;
+use std::collections::BTreeSet;
+
+/// What is known about the events of a run.
+pub(super) struct Case<'a> {
+    pub run: &'a Run,
+    pub slice: &'a Slice,
+    pub watched: &'a [Watched],
+    pub episodes: &'a Episodes,
+}
+
+impl Case<'_> {
+    /// Whether the verdict points at an event of the episode that begins with `first`.
+    pub fn is_evidence(&self, first: usize) -> bool {
+        self.run.has_evidence() && self.slice.evidence.iter().any(|event| self.episodes.first(*event) == first)
+    }
+
+    /// Whether an event belongs to the episode in which the failure was seen.
+    pub fn is_last_evidence(&self, event: usize) -> bool {
+        let last = self.slice.evidence.iter().max().filter(|_| self.run.has_evidence());
+        last.is_some_and(|last| self.episodes.first(*last) == self.episodes.first(event))
+    }
+
+    /// Whether a mark of this event is likely to be one behind the verdict: it shares a value with it.
+    pub fn is_cited(&self, event: usize, mark: &str) -> bool {
+        let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
+        is_evidence && !tokens(mark).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
+    }
+}
+
+/// The words of a text that identify something: those with a digit.
+pub(super) fn tokens(text: &str) -> BTreeSet<String> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_' | '.'));
+    let words = words.map(|word| word.trim_matches('.')).filter(|word| word.contains(|c: char| c.is_ascii_digit()));
+    words.map(str::to_owned).collect()
+}
