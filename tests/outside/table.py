@@ -37,6 +37,7 @@ class Bug:
     failure: str = ""
     aimed: str = "no"
     also: Sequence[str] = ()
+    also_seeds: Sequence[int] = ()
     fix: Json | None = None
     miss: str | None = None
 
@@ -63,7 +64,7 @@ def failures_of(program: Program, scenario: str) -> list[Json]:
 
 
 def unexplained_failures(bug: Bug, scenario: str) -> list[Json]:
-    """The failures of the good version, except those with the signature of a shrunk file that `also` names."""
+    """The failures of the good version, except those of `also_seeds` with the signature of a file in `also`."""
     good = build(bug.crate, bug.good)
     others = set()
     for file in bug.also:
@@ -71,7 +72,12 @@ def unexplained_failures(bug: Bug, scenario: str) -> list[Json]:
         if signature is None or re.search(bug.failure, signature):
             sys.exit(f"{file} must show another failure than {bug.link} on {bug.good}, but shows {signature}")
         others.add(signature)
-    return [it for it in failures_of(good, scenario) if it["signature"] not in others]
+    # A signature may be as general as "a batch is lost", so it excuses only one seed whose cause is known.
+    return [
+        it
+        for it in failures_of(good, scenario)
+        if it["signature"] not in others or it["count"] > 1 or it["first_seed"] not in bug.also_seeds
+    ]
 
 
 def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:
