@@ -4,6 +4,7 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
+use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::timer::{Alarm, Timers};
 use std::sync::Arc;
@@ -32,6 +33,16 @@ pub trait Cell: Send {
     #[doc(hidden)]
     fn glimpse(&self) -> Option<Glimpse> {
         None
+    }
+    /// Whether the notice would have an effect now. If not, the host makes no event for it.
+    #[doc(hidden)]
+    fn wants(&self, _notice: Notice) -> bool {
+        false
+    }
+    /// Handles a notice that it wants.
+    #[doc(hidden)]
+    fn notify(&mut self, _notice: Notice, _host: &mut dyn Host) -> Result<(), Stop> {
+        Ok(())
     }
     /// What its machine sends when the process is killed, as an operating system closes a process's connections.
     fn on_kill(&mut self) -> Vec<Farewell> {

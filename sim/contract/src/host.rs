@@ -2,6 +2,7 @@
 
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
+use crate::machine::Machine;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
 use crate::step::{self, Steps};
@@ -76,6 +77,11 @@ pub trait Host {
     /// The steps of this process, if the host keeps them.
     #[doc(hidden)]
     fn steps(&mut self) -> Option<&mut dyn Steps> {
+        None
+    }
+    /// The machine of a hosted program, if it is simulated.
+    #[doc(hidden)]
+    fn machine(&mut self) -> Option<&mut dyn Machine> {
         None
     }
     /// Whether the threads of a hosted program switch at random points, and not only when one waits.

@@ -31,6 +31,8 @@ pub mod history;
 pub mod host;
 pub mod knobs;
 mod limit;
+#[doc(hidden)]
+pub mod machine;
 pub mod mark;
 pub mod message;
 pub mod plan;

@@ -1,0 +1,62 @@
+//! What a hosted program needs from a simulated host, beyond what an actor does.
+
+use crate::address::ProcessId;
+use crate::time::Duration;
+
+/// The simulated machine of a hosted program.
+pub trait Machine {
+    /// How programs run in this world.
+    fn conditions(&self) -> Conditions;
+    /// Sets the timing of this handler's further disk calls. Returns the time that was deferred since the last call.
+    fn set_disk_timing(&mut self, timing: DiskTiming) -> Duration;
+    /// Draws how long a write or a sync that began now would take, with the faults that slow the disk.
+    fn draw_disk_time(&mut self, is_sync: bool) -> Duration;
+    /// Whether a fault makes a name lookup fail now.
+    fn fails_lookup(&mut self) -> bool;
+    /// Whether a partition separates this node from that of `peer`.
+    fn is_cut_off(&self, peer: ProcessId) -> bool;
+    /// How long ago the previous incarnation ended. `None` if there was none since the machine booted.
+    fn since_last_exit(&self) -> Option<Duration>;
+}
+
+/// What the seed may vary in a program.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Conditions {
+    /// The seed of the run, which selects the addresses of its programs.
+    pub seed: u64,
+    /// `swarm.preempt`. Each preemption draws a number below 32, and happens only if that bit is set.
+    pub preemptions: u32,
+    /// `swarm.quirks`: spurious wake-ups, late timers, `EINTR` and ports in `TIME_WAIT`.
+    pub has_quirks: bool,
+    /// `swarm.overlap`: other threads run while one waits for the disk.
+    pub overlaps_disk_calls: bool,
+}
+
+/// How the time of a disk call passes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DiskTiming {
+    /// The whole process waits for it.
+    #[default]
+    Blocking,
+    /// The call takes effect at once, and the caller lets its thread wait afterwards.
+    Deferred,
+    /// The call takes effect at once, because its thread has already waited.
+    Prepaid,
+    /// An access to a mapped file. It takes no time, so a crash undoes all adjacent ones or none. It is never short, and
+    /// fails only for lack of space or on a damaged sector.
+    Cached,
+}
+
+/// What a machine tells a running program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Notice {
+    /// A planned stop begins, as with `SIGTERM`. The process halts when it is done, or is killed later.
+    Terminate,
+    /// A pause has ended, as with `SIGCONT`.
+    Continued,
+    /// The wall clock has jumped.
+    ClockSet,
+}
