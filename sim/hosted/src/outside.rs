@@ -10,6 +10,8 @@ use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+/// After this mark of a process, each of its disk calls that a fault makes fail is followed by `hosted.disk_failed`.
+pub const WATCH_DISK: &str = "hosted.watch_disk";
 /// Clones of a tape share its full chunks.
 const CHUNK: usize = 128;
 pub const DIVERGED: &str = "the program is not deterministic: it acted differently when its inputs were replayed. \
@@ -44,6 +46,8 @@ pub struct Tape {
     last: Vec<Entry>,
     /// A hash of what the process did.
     pub digest: Digest,
+    /// See [`WATCH_DISK`].
+    watches_disk: bool,
 }
 
 impl Tape {
@@ -176,6 +180,7 @@ impl Outside {
                 }
             }
         }
+        self.tape.watches_disk |= mark.kind == WATCH_DISK;
         mark.kind.hash(&mut self.tape.digest);
         for (_, value) in &mark.facts {
             hash(value, &mut self.tape.digest);
@@ -232,6 +237,11 @@ impl Outside {
             return answer.clone();
         };
         let answer = ask(host);
+        if self.tape.watches_disk
+            && let Err(DiskError::NoSpace | DiskError::Io | DiskError::ReadOnly | DiskError::TooManyOpen) = answer
+        {
+            host.mark(Mark::new("hosted.disk_failed"));
+        }
         self.now = host.now().max(self.now);
         self.tape.push(Entry::Answer { now: self.now, answer: answer.clone() });
         answer

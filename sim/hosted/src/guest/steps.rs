@@ -47,6 +47,11 @@ impl Step {
         if is_simulated() { unsafe { super::call(private::LABEL_STEP, [drawn as usize]) as u64 } } else { drawn }
     }
 
+    /// Makes a number below `bound` a draw of this step, however the caller has weighted it.
+    pub(crate) fn record(drawn: usize, bound: usize) -> usize {
+        draw(drawn, bound)
+    }
+
     /// Says what it does, for the shrunk scenario and for `explain`.
     pub fn describe(&self, words: impl Display) {
         if is_simulated() {

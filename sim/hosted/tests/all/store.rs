@@ -1,13 +1,16 @@
 //! The test for storage engines passes a sound store, and finds each mistake in it.
 
-use hosted::store::{Batch, Store};
+use hosted::store::{Batch, Pair, Store, Survives, setting};
 use hosted::{Result, Sim};
 use kernel::FaultKind;
 use scenario::{Scenario, run};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+
+const MIX: &str = "mix = \"1..1000000000\"\nkeys = 8";
 
 const SOUND: u8 = 0;
 const SKIPS_DIRECTORY_SYNC: u8 = 1;
@@ -85,11 +88,15 @@ impl<const MISTAKE: u8> Store for Toy<MISTAKE> {
 
 /// The signature of the first run that fails.
 fn first_failure<const MISTAKE: u8>(faults: &[FaultKind]) -> Option<String> {
-    let knobs = "limits = { liveness = \"10s\" }\nknobs.store = { value_bytes = 200, steps = 20, pause = \"100ms\" }";
-    let sim = Sim::new().store::<Toy<MISTAKE>>().faults(faults.iter().copied()).with(knobs);
+    first_signature::<Toy<MISTAKE>>(faults, "", 200)
+}
+
+fn first_signature<S: Store>(faults: &[FaultKind], more_knobs: &str, seeds: u64) -> Option<String> {
+    let knobs = "limits = { liveness = \"10s\" }\n[knobs.store]\nvalue_bytes = 200\nsteps = 20\npause = \"100ms\"";
+    let sim = Sim::new().store::<S>().faults(faults.iter().copied()).with(knobs).with(more_knobs);
     let registry = sim.registry();
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|error| panic!("{error}"));
-    (0..200).find_map(|seed| run::run(&scenario, &registry, seed, run::Keep::LITTLE).unwrap().verdict.signature)
+    (0..seeds).find_map(|seed| run::run(&scenario, &registry, seed, run::Keep::LITTLE).unwrap().verdict.signature)
 }
 
 #[test]
@@ -109,4 +116,116 @@ fn each_mistake_is_found() {
     ] {
         assert!(found.as_ref().is_some_and(|it| it.contains(expected)), "{found:?} instead of {expected}");
     }
+}
+
+const SYNCS_NOTHING: u8 = 5;
+const CLOSES_UNSAVED: u8 = 6;
+const SCANS_PAST_THE_END: u8 = 7;
+const CHECK_DROPS_BUFFER: u8 = 8;
+const BACKS_UP_THE_FILE: u8 = 9;
+const SHARES_SNAPSHOT: u8 = 10;
+const IGNORES_ERRORS: u8 = 11;
+const FAILS_READS: u8 = 12;
+
+/// Keeps buffered batches in memory, and implements every call.
+struct Full<const MISTAKE: u8> {
+    toy: Toy<SOUND>,
+    snapshot: BTreeMap<Vec<u8>, Vec<u8>>,
+}
+
+impl<const MISTAKE: u8> Store for Full<MISTAKE> {
+    const BUFFERED: Survives = Survives::Close;
+
+    fn open(directory: &Path) -> Result<Self> {
+        // All data would be lost if a setting changed within a run.
+        let inner = directory.join(setting("folder", ["a", "b"]));
+        fs::create_dir_all(&inner)?;
+        Ok(Full { toy: Toy::open(&inner)?, snapshot: BTreeMap::new() })
+    }
+
+    fn commit(&mut self, batch: &Batch) -> Result {
+        for change in &batch.changes {
+            match &change.value {
+                Some(value) => self.toy.values.insert(change.key.clone(), value.clone()),
+                None => self.toy.values.remove(&change.key),
+            };
+        }
+        let saved = if batch.is_durable { self.toy.save(&self.toy.values) } else { Ok(()) };
+        if MISTAKE == IGNORES_ERRORS { Ok(()) } else { saved }
+    }
+
+    fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        fs::read_dir(&self.toy.directory)?;
+        if MISTAKE == FAILS_READS { Err("bad block 7".into()) } else { self.toy.get(key) }
+    }
+
+    fn sync_commits(&mut self) -> Result {
+        if MISTAKE == SYNCS_NOTHING { Ok(()) } else { self.toy.commit(&Batch::new(Vec::new(), true)) }
+    }
+
+    fn scan_range(&mut self, keys: Range<&[u8]>, is_reverse: bool) -> Result<Vec<Pair>> {
+        let is_inside = |(key, _): &Pair| keys.contains(&&**key) || (MISTAKE == SCANS_PAST_THE_END && key == keys.end);
+        let pairs = self.toy.values.clone().into_iter().filter(is_inside);
+        Ok(if is_reverse { pairs.rev().collect() } else { pairs.collect() })
+    }
+
+    fn self_check(&mut self) -> Result {
+        let saved = Toy::open(&self.toy.directory)?;
+        if MISTAKE == CHECK_DROPS_BUFFER {
+            self.toy = saved;
+        }
+        Ok(())
+    }
+
+    fn back_up(&mut self, directory: &Path) -> Result {
+        let saved = Toy::<SOUND>::open(&self.toy.directory)?;
+        Self::open(directory)?.toy.save(if MISTAKE == BACKS_UP_THE_FILE { &saved.values } else { &self.toy.values })
+    }
+
+    fn take_snapshot(&mut self) -> Result {
+        self.snapshot.clone_from(&self.toy.values);
+        Ok(())
+    }
+
+    fn read_snapshot(&mut self) -> Result<Option<Vec<Pair>>> {
+        let values = if MISTAKE == SHARES_SNAPSHOT { &self.toy.values } else { &self.snapshot };
+        Ok(Some(values.clone().into_iter().collect()))
+    }
+
+    fn close(self) -> Result {
+        if MISTAKE == CLOSES_UNSAVED { Ok(()) } else { self.toy.save(&self.toy.values) }
+    }
+}
+
+#[test]
+fn sound_stores_pass_with_a_mix() {
+    use FaultKind as F;
+    let faults = [F::ProcessCrash, F::PowerLoss, F::DiskFull, F::DiskError, F::TooManyOpen, F::ShortIo];
+    assert_eq!(first_signature::<Full<SOUND>>(&faults, MIX, 40), None);
+    assert_eq!(first_signature::<Toy<SOUND>>(&faults, MIX, 10), None);
+}
+
+#[test]
+fn with_a_mix_each_mistake_has_its_own_signature() {
+    fn check<const MISTAKE: u8>(faults: &[FaultKind], expected: &str) {
+        assert_eq!(first_signature::<Full<MISTAKE>>(faults, MIX, 200), Some(format!("commits/{expected}")));
+    }
+    check::<SYNCS_NOTHING>(&[FaultKind::PowerLoss], "C1: a synced batch is lost after a power loss");
+    check::<SYNCS_NOTHING>(&[FaultKind::ProcessCrash], "C1: a synced batch is lost after a crash");
+    check::<CLOSES_UNSAVED>(&[], "C1: a buffered batch is lost after reopening");
+    check::<CHECK_DROPS_BUFFER>(&[], "C1: a buffered batch is lost after the store's own check");
+    check::<IGNORES_ERRORS>(
+        &[FaultKind::DiskFull],
+        "C1: a durable batch is lost after reopening, with a disk error in its commit",
+    );
+    check::<FAILS_READS>(&[], "C4: a read fails on a healthy disk: bad block #");
+    check::<SCANS_PAST_THE_END>(&[], "C5: a scan differs from reads of single keys");
+    check::<BACKS_UP_THE_FILE>(&[], "C5: a backup differs from reads of single keys");
+    check::<SHARES_SNAPSHOT>(&[], "C5: a snapshot differs from reads of single keys");
+}
+
+#[test]
+fn damage_excuses_a_failing_read() {
+    let signature = first_signature::<Full<FAILS_READS>>(&[], "mix = 1\ndamaged = true", 1);
+    assert_eq!(signature.as_deref(), Some("commits/LIVE: the store keeps failing: bad block #"));
 }
