@@ -7,6 +7,7 @@ use crate::outside::{DIVERGED, Input, Outside, Tape};
 use crate::packet::Packet;
 use crate::setup::Setup;
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
+use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
@@ -26,6 +27,7 @@ impl Blueprint for Program {
             seed: host.random(),
             message_bytes: host.message_bytes_max(),
             varies_threads: host.varies_threads(),
+            conditions: host.machine().map(|machine| machine.conditions()).unwrap_or_default(),
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted = Hosted { boot, state, generation: 0, armed: None };
@@ -53,12 +55,15 @@ struct Boot {
     seed: u64,
     message_bytes: usize,
     varies_threads: bool,
+    conditions: Conditions,
 }
 
 impl Boot {
     /// A process that is about to replay `tape`.
     fn process(&self, tape: Tape) -> Process {
-        let mut os = Os::new(&self.setup, Outside::new(self.seed, self.message_bytes, tape));
+        let mut outside = Outside::new(self.seed, self.message_bytes, tape);
+        outside.conditions = self.conditions;
+        let mut os = Os::new(&self.setup, outside);
         os.threads.is_varied = self.varies_threads;
         Process::new(&self.setup, os)
     }

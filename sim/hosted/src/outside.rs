@@ -5,6 +5,7 @@
 use crate::machine::host::Lent;
 use crate::packet::Packet;
 use contract::disk::{Space, Stat, Storage};
+use contract::machine::{Conditions, Machine};
 use contract::step::Steps;
 use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
@@ -125,13 +126,22 @@ pub struct Outside {
     pub random: Random,
     /// The largest message that the host carries.
     pub message_bytes: usize,
+    pub conditions: Conditions,
 }
 
 impl Outside {
     /// Starts at the beginning of `tape`, which the caller replays.
     pub fn new(seed: u64, message_bytes: usize, tape: Tape) -> Outside {
         let tape = Tape { digest: Digest::default(), ..tape };
-        Outside { host: Lent::default(), tape, replayed: 0, now: Time::ZERO, random: Random(seed), message_bytes }
+        Outside {
+            host: Lent::default(),
+            tape,
+            replayed: 0,
+            now: Time::ZERO,
+            random: Random(seed),
+            message_bytes,
+            conditions: Conditions::default(),
+        }
     }
 
     /// Drops the previous loan. Nothing else moves a loan, so none outlasts its turn.
@@ -204,6 +214,22 @@ impl Outside {
         let number = ask(host.steps());
         self.tape.push(Entry::Answer { now: self.now, answer: Ok(Answer::Number(number)) });
         number
+    }
+
+    /// Asks the simulated machine. A real host answers 0.
+    pub fn ask_machine(&mut self, ask: impl FnOnce(&mut dyn Machine) -> u64) -> u64 {
+        self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
+    }
+
+    /// Makes a disk call that only a simulated machine has; `None` on a real host.
+    pub fn with_machine(
+        &mut self,
+        act: impl FnOnce(&mut dyn Machine) -> Result<(), DiskError>,
+    ) -> Option<Result<(), DiskError>> {
+        match self.number("machine", |host| host.machine().map_or(Ok(0), |machine| act(machine).and(Ok(1)))) {
+            Ok(0) => None,
+            result => Some(result.map(drop)),
+        }
     }
 
     fn number_from_tape(&mut self) -> u64 {
