@@ -6,6 +6,17 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 const V4: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
 const V6: u128 = Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 1).to_bits();
 
+/// All nodes share the network `10.0.0.0/8`.
+pub const BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
+/// The indices of a node's two interfaces.
+pub const LOOPBACK_INDEX: u32 = 1;
+pub const ETHERNET_INDEX: u32 = 2;
+
+/// Whether it is an address for multicast or broadcast.
+pub fn is_group(address: IpAddr) -> bool {
+    address.is_multicast() || address == Ipv4Addr::BROADCAST || address == BROADCAST
+}
+
 pub fn v4(process: ProcessId) -> Ipv4Addr {
     Ipv4Addr::from_bits(V4 + process.0)
 }

@@ -1,5 +1,6 @@
 //! The packets that travel between nodes.
 
+use crate::addresses::is_group;
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -62,6 +63,12 @@ pub enum Body {
     },
     /// Nothing is bound to the port that a datagram was for.
     Unreachable(Hosts),
+    /// A datagram whose traffic class is not 0.
+    Classed {
+        hosts: Hosts,
+        data: Blob,
+        class: u8,
+    },
 }
 
 /// Positions count the bytes of one direction from 0. The FIN takes one position.
@@ -120,7 +127,10 @@ impl Packet {
             Body::Segment(Segment { content: Content::Nothing, flag: Flag::Plain, ack: 1.., .. }) => return None,
             Body::Syn { name, .. } => Body::Reset(Names { from: NAMELESS, to: name }),
             Body::SynAck { names, .. } | Body::Segment(Segment { names, .. }) => Body::Reset(names.reversed()),
-            Body::Datagram { hosts, .. } => Body::Unreachable(Hosts { from: hosts.to, to: hosts.from }),
+            Body::Datagram { hosts, .. } | Body::Classed { hosts, .. } if is_group(hosts.to) => return None,
+            Body::Datagram { hosts, .. } | Body::Classed { hosts, .. } => {
+                Body::Unreachable(Hosts { from: hosts.to, to: hosts.from })
+            }
         };
         Some(Packet { ports: Ports { from: self.ports.to, to: self.ports.from }, body })
     }
@@ -142,6 +152,7 @@ impl Hash for Packet {
             Body::Syn { hosts, name, .. } => (self.ports, hosts, name).hash(state),
             Body::SynAck { names, .. } | Body::Reset(names) => names.hash(state),
             Body::Datagram { hosts, data } => (self.ports, hosts, &data[..]).hash(state),
+            Body::Classed { hosts, data, class } => (self.ports, hosts, &data[..], class).hash(state),
             Body::Unreachable(hosts) => (self.ports, hosts).hash(state),
         }
     }
@@ -149,14 +160,16 @@ impl Hash for Packet {
 
 impl fmt::Debug for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_udp = matches!(self.body, Body::Datagram { .. } | Body::Unreachable(_));
+        let is_udp = matches!(self.body, Body::Datagram { .. } | Body::Classed { .. } | Body::Unreachable(_));
         write!(f, "{} {} > {} ", if is_udp { "UDP" } else { "TCP" }, self.ports.from, self.ports.to)?;
         match &self.body {
             Body::Syn { .. } => f.write_str("SYN"),
             Body::SynAck { .. } => f.write_str("SYN ACK"),
             Body::Reset(_) => f.write_str("RST"),
             Body::Unreachable(_) => f.write_str("port unreachable"),
-            Body::Datagram { data, .. } | Body::Segment(Segment { content: Content::Data(data), .. }) => {
+            Body::Datagram { data, .. }
+            | Body::Classed { data, .. }
+            | Body::Segment(Segment { content: Content::Data(data), .. }) => {
                 write!(f, "\"{}\"", data[..data.len().min(SHOWN_BYTES)].escape_ascii())?;
                 if data.len() > SHOWN_BYTES { write!(f, "... ({} bytes)", data.len()) } else { Ok(()) }
             }

@@ -5,11 +5,12 @@
 
 #![allow(non_upper_case_globals, clippy::wildcard_imports, reason = "each row names a constant of Linux and a variant")]
 
+use super::library::library_call;
 use super::memory::{GuestMark, In, Out, Sink, Source, Text, ValueResult, length};
+use super::messages::{Batch, incoming, outgoing};
 use super::syscall::*;
 use super::{Registers, private};
 use libc::*;
-use std::mem::offset_of;
 
 /// From linux/prctl.h.
 const PR_GET_AUXV: i32 = 0x4155_5856;
@@ -35,6 +36,8 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
             .or_else(|| name_call(registers))
             .or_else(|| metadata_call(registers))
             .or_else(|| new_socket(registers))
+            .or_else(|| select_call(registers))
+            .or_else(|| library_call(registers))
             .or_else(|| system_call(registers))
             .or_else(|| step_call(registers))
             .or_else(|| waker_call(registers))
@@ -63,12 +66,32 @@ unsafe fn poll_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>
     }))
 }
 
+unsafe fn select_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Syscall<'_>> {
+    let unit_nanos = match number as i64 {
+        SYS_select => 1_000,
+        SYS_pselect6 => 1,
+        _ => return None,
+    };
+    let words = |set: usize| if set == 0 { 0 } else { length(a as i32).unwrap_or(0).div_ceil(64) };
+    // SAFETY: each set has a bit for every descriptor below the count, and the timeout has two words.
+    // All are read and written.
+    Some(Syscall::Poll(PollCall::Select(unsafe {
+        Select {
+            count: a as i32,
+            sets: [b, c, d].map(|set| In::new(set, words(set))),
+            into: [b, c, d].map(|set| Out::new(set, words(set))),
+            timeout: In::new(e, 1),
+            unit_nanos,
+            left: Out::new(e, 1),
+        }
+    })))
+}
+
 #[inline]
 unsafe fn socket_call(&[number, a, b, c, d, e, f]: &Registers) -> Option<Syscall<'_>> {
     use SocketCall::*;
     // SAFETY: data and input addresses are followed by their length, and output addresses by a pointer to it, which
-    // counts only if an optional address is there. A `msghdr` has the same pairs in its seven words, and `recvmsg` may
-    // write three of its fields. Without a header those become null too.
+    // counts only if an optional address is there. An array of headers is followed by its length.
     let operation = unsafe {
         let address = |at: usize, len: usize| In::new(at, len as u32 as usize);
         let destination = |at: usize, len: usize| (at != 0 && len as u32 != 0).then(|| address(at, len));
@@ -78,34 +101,20 @@ unsafe fn socket_call(&[number, a, b, c, d, e, f]: &Registers) -> Option<Syscall
                 from: Ok(Source::new(b, c)),
                 flags: d as i32,
                 to: destination(e, f),
-                has_control: false,
+                control: In::new(0, 0),
             }),
             SYS_recvfrom => Receive(Incoming {
                 into: Ok(Sink::new(b, c)),
                 flags: d as i32,
                 sender: optional(e, f),
+                control: Out::new(0, 0),
                 control_len: Out::ABSENT,
                 result_flags: Out::ABSENT,
             }),
-            number @ (SYS_sendmsg | SYS_recvmsg) => {
-                let header = In::<[usize; 7]>::new(b, 1).read();
-                let [name, name_len, parts, count, _, control_len, _] = header.unwrap_or_default();
-                let count = i32::try_from(count).unwrap_or(i32::MAX);
-                let field = |offset: usize| if b == 0 { 0 } else { b + offset };
-                if number == SYS_sendmsg {
-                    let from = header.and(Source::vectored(parts, count));
-                    let to = destination(name, name_len);
-                    Send(Outgoing { from, flags: c as i32, to, has_control: control_len != 0 })
-                } else {
-                    Receive(Incoming {
-                        into: header.and(Sink::vectored(parts, count)),
-                        flags: c as i32,
-                        sender: optional(name, field(offset_of!(msghdr, msg_namelen))),
-                        control_len: Out::new(field(offset_of!(msghdr, msg_controllen)), 1),
-                        result_flags: Out::new(field(offset_of!(msghdr, msg_flags)), 1),
-                    })
-                }
-            }
+            SYS_sendmsg => Send(outgoing(b, c as i32)),
+            SYS_recvmsg => Receive(incoming(b, c as i32)),
+            SYS_sendmmsg => SendMany(Batch::new(b, c as u32, d as i32, outgoing)),
+            SYS_recvmmsg => ReceiveMany { batch: Batch::new(b, c as u32, d as i32, incoming), timeout: In::new(e, 1) },
             SYS_bind => Bind { address: address(b, c) },
             SYS_listen => Listen { backlog: b as i32 },
             SYS_accept => Accept { peer: optional(b, c), flags: 0 },
@@ -228,6 +237,7 @@ unsafe fn data_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>
             SYS_ftruncate => Truncate { len: b as i64 },
             SYS_fallocate => Allocate { mode: b as i32, offset: c as i64, len: d as i64 },
             SYS_fsync | SYS_fdatasync => Sync,
+            SYS_syncfs => SyncDisk,
             // Not even `sync_file_range` makes anything durable.
             SYS_fadvise64 | SYS_readahead | SYS_sync_file_range => Hint,
             SYS_flock => Lock { operation: b as i32 },
@@ -239,7 +249,7 @@ unsafe fn data_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>
 
 unsafe fn name_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Syscall<'_>> {
     use NameCall::*;
-    // SAFETY: each path is a C string, which follows a descriptor in the calls that end in `at`. The buffer of `getcwd`
+    // SAFETY: each path is a C string, which follows a descriptor in the calls that end in `at`. Each buffer
     // is followed by its length.
     Some(Syscall::Name(unsafe {
         let at = |start: usize, text: usize| PathAt { start: start as i32, text: Text::new(text, UNLIMITED) };
@@ -256,10 +266,12 @@ unsafe fn name_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Syscall<'
             SYS_rename => Rename { old: plain(a), new: plain(b), flags: 0 },
             SYS_renameat => Rename { old: at(a, b), new: at(c, d), flags: 0 },
             SYS_renameat2 => Rename { old: at(a, b), new: at(c, d), flags: e as u32 },
-            SYS_link => Link { old: plain(a), new: plain(b) },
-            SYS_linkat => Link { old: at(a, b), new: at(c, d) },
-            SYS_readlink => ReadLink { path: plain(a) },
-            SYS_readlinkat => ReadLink { path: at(a, b) },
+            SYS_link => Link { old: plain(a), new: plain(b), flags: 0 },
+            SYS_linkat => Link { old: at(a, b), new: at(c, d), flags: e as i32 },
+            SYS_symlink => MakeLink { target: Text::new(a, UNLIMITED), path: plain(b) },
+            SYS_symlinkat => MakeLink { target: Text::new(a, UNLIMITED), path: at(b, c) },
+            SYS_readlink => ReadLink { path: plain(a), into: Out::new(b, length(c as i32).unwrap_or(0)) },
+            SYS_readlinkat => ReadLink { path: at(a, b), into: Out::new(c, length(d as i32).unwrap_or(0)) },
             SYS_truncate => Truncate { path: plain(a), len: b as i64 },
             SYS_getcwd => WorkingDirectory { into: Out::new(a, b) },
             SYS_chdir => ChangeDirectory { path: plain(a) },
@@ -278,9 +290,11 @@ unsafe fn metadata_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Sysca
         let path = |start: i32, text: usize| PathAt { start, text: Text::new(text, UNLIMITED) };
         let plain = || FileRef::Path { path: path(AT_FDCWD, a), flags: 0 };
         let at = |flags: usize| FileRef::Path { path: path(a as i32, b), flags: flags as i32 };
+        let link = || FileRef::Path { path: path(AT_FDCWD, a), flags: AT_SYMLINK_NOFOLLOW };
         let open = FileRef::Descriptor(a as i32);
         match number as i64 {
-            SYS_stat | SYS_lstat => (plain(), Stat { into: Out::new(b, 1) }),
+            SYS_lstat => (link(), Stat { into: Out::new(b, 1) }),
+            SYS_stat => (plain(), Stat { into: Out::new(b, 1) }),
             SYS_fstat => (open, Stat { into: Out::new(b, 1) }),
             SYS_newfstatat => (at(d), Stat { into: Out::new(c, 1) }),
             SYS_statx => (at(c), Statx { into: Out::new(e, 1) }),
@@ -293,7 +307,14 @@ unsafe fn metadata_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Sysca
             SYS_fchmod => (open, SetMode { mode: b as i32 }),
             SYS_fchmodat => (at(0), SetMode { mode: c as i32 }),
             SYS_utimensat => (if b == 0 { open } else { at(d) }, SetTimes { times: In::new(c, 1) }),
-            SYS_chown | SYS_lchown => (plain(), SetOwner { user: b as i32, group: c as i32 }),
+            SYS_getxattr | SYS_setxattr | SYS_removexattr => (plain(), Attribute),
+            SYS_lgetxattr | SYS_lsetxattr | SYS_lremovexattr => (link(), Attribute),
+            SYS_fgetxattr | SYS_fsetxattr | SYS_fremovexattr => (open, Attribute),
+            SYS_listxattr => (plain(), ListAttributes),
+            SYS_llistxattr => (link(), ListAttributes),
+            SYS_flistxattr => (open, ListAttributes),
+            SYS_lchown => (link(), SetOwner { user: b as i32, group: c as i32 }),
+            SYS_chown => (plain(), SetOwner { user: b as i32, group: c as i32 }),
             SYS_fchown => (open, SetOwner { user: b as i32, group: c as i32 }),
             SYS_fchownat => (at(e), SetOwner { user: c as i32, group: d as i32 }),
             _ => return None,
@@ -310,6 +331,15 @@ unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'
         match number as i64 {
             SYS_getrandom => Random { into: Out::new(a, b) },
             SYS_eventfd2 => EventFd { value: a as u32, flags: b as i32 },
+            SYS_setpriority => SetNiceness { value: c as i32 },
+            SYS_sched_setscheduler => SetPolicy { policy: b as i32 },
+            SYS_sched_getparam => Priority { into: Out::new(b, 1) },
+            SYS_sched_get_priority_min => PriorityBound { policy: a as i32, of_real_time: 1 },
+            SYS_sched_get_priority_max => PriorityBound { policy: a as i32, of_real_time: 99 },
+            SYS_getgroups => Groups { into: Out::new(b, length(a as i32).unwrap_or(0)) },
+            SYS_getresuid | SYS_getresgid => Owners { into: [a, b, c].map(|at| Out::new(at, 1)) },
+            SYS_setuid | SYS_setgid => SetOwner { id: a as u32 },
+            SYS_times => Times { into: Out::new(a, 1) },
             SYS_uname => Uname { into: Out::new(a, 1) },
             SYS_sched_getaffinity if b >= size_of::<u64>() => Affinity { into: Out::new(c, b) },
             SYS_getcpu => Processor { processor: Out::new(a, 1), node: Out::new(b, 1) },

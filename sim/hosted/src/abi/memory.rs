@@ -233,6 +233,11 @@ impl<P: Copy> Buffers<P> {
         self.parts().map(|part| part.iov_len).sum()
     }
 
+    /// The address and the length of each buffer.
+    pub fn ranges(self) -> impl Iterator<Item = [usize; 2]> {
+        self.parts().map(|part| [part.iov_base as usize, part.iov_len])
+    }
+
     #[inline]
     fn parts(self) -> impl Iterator<Item = libc::iovec> {
         let count = if let Parts::Many { count, .. } = self.0 { count } else { 1 };

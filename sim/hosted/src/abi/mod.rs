@@ -18,7 +18,9 @@
 //! reports, or that a thread starts once. Types cannot ensure that; the conformance tests compare the results with Linux.
 
 mod decode;
+pub mod library;
 pub mod memory;
+pub mod messages;
 pub mod plain;
 pub mod syscall;
 

@@ -4,6 +4,7 @@
 
 use super::Errno;
 use super::memory::{GuestMark, In, Out, Sink, Source, Text, ValueResult};
+use super::messages::Batch;
 use super::plain::{Flock, SystemInfo};
 use libc::{epoll_event, itimerspec, pollfd, timespec};
 
@@ -14,6 +15,7 @@ pub(crate) enum Syscall<'c> {
     Descriptor { descriptor: i32, operation: DescriptorCall<'c> },
     Socket { descriptor: i32, operation: SocketCall<'c> },
     NewSocket(NewSocket<'c>),
+    Library(LibraryCall),
     Poll(PollCall<'c>),
     Thread(ThreadCall<'c>),
     Time(TimeCall<'c>),
@@ -46,6 +48,13 @@ pub(crate) enum StepCall<'c> {
     Describe { words: Text<'c>, id: u64 },
 }
 
+/// A request of our C library that is no system call on Linux, and so lets no other thread run.
+#[derive(Clone, Copy)]
+pub(crate) enum LibraryCall {
+    Done(isize),
+    LookUp,
+}
+
 /// `Fcntl` and `Ioctl` stand for the commands whose argument is not a pointer, or is unknown.
 #[derive(Clone, Copy)]
 pub(crate) enum DescriptorCall<'c> {
@@ -65,6 +74,8 @@ pub(crate) enum DescriptorCall<'c> {
 pub(crate) enum SocketCall<'c> {
     Send(Outgoing<'c>),
     Receive(Incoming<'c>),
+    SendMany(Batch<Outgoing<'c>>),
+    ReceiveMany { batch: Batch<Incoming<'c>>, timeout: In<'c, timespec> },
     Bind { address: In<'c, u8> },
     Listen { backlog: i32 },
     Accept { peer: Option<ValueResult<'c>>, flags: i32 },
@@ -81,7 +92,7 @@ pub(crate) struct Outgoing<'c> {
     pub from: Result<Source<'c>, Errno>,
     pub flags: i32,
     pub to: Option<In<'c, u8>>,
-    pub has_control: bool,
+    pub control: In<'c, u8>,
 }
 
 /// The arguments of `recvfrom` and `recvmsg`.
@@ -90,6 +101,7 @@ pub(crate) struct Incoming<'c> {
     pub into: Result<Sink<'c>, Errno>,
     pub flags: i32,
     pub sender: Option<ValueResult<'c>>,
+    pub control: Out<'c, u8>,
     pub control_len: Out<'c, usize>,
     pub result_flags: Out<'c, i32>,
 }
@@ -107,6 +119,20 @@ pub(crate) enum PollCall<'c> {
     EpollWait { epoll: i32, into: Out<'c, epoll_event>, millis: i32 },
     Poll { requests: In<'c, pollfd>, into: Out<'c, pollfd>, millis: i32 },
     Ppoll { requests: In<'c, pollfd>, into: Out<'c, pollfd>, timeout: In<'c, timespec> },
+    Select(Select<'c>),
+}
+
+/// The arguments of `select` and `pselect6`.
+#[derive(Clone, Copy)]
+pub(crate) struct Select<'c> {
+    pub count: i32,
+    /// For reading, writing and exceptions. One that is absent is empty.
+    pub sets: [In<'c, u64>; 3],
+    pub into: [Out<'c, u64>; 3],
+    /// Seconds, and a fraction in this unit.
+    pub timeout: In<'c, [u64; 2]>,
+    pub unit_nanos: u32,
+    pub left: Out<'c, [u64; 2]>,
 }
 
 #[derive(Clone, Copy)]
@@ -179,8 +205,10 @@ pub(crate) enum NameCall<'c> {
     MakeDirectory { path: PathAt<'c>, mode: i32 },
     Remove { path: PathAt<'c>, flags: i32 },
     Rename { old: PathAt<'c>, new: PathAt<'c>, flags: u32 },
-    Link { old: PathAt<'c>, new: PathAt<'c> },
-    ReadLink { path: PathAt<'c> },
+    Link { old: PathAt<'c>, new: PathAt<'c>, flags: i32 },
+    MakeLink { target: Text<'c>, path: PathAt<'c> },
+    ReadLink { path: PathAt<'c>, into: Out<'c, u8> },
+    RealPath { path: PathAt<'c>, into: Sink<'c> },
     Truncate { path: PathAt<'c>, len: i64 },
     WorkingDirectory { into: Out<'c, u8> },
     ChangeDirectory { path: PathAt<'c> },
@@ -197,6 +225,7 @@ pub(crate) enum DataCall<'c> {
     Truncate { len: i64 },
     Allocate { mode: i32, offset: i64, len: i64 },
     Sync,
+    SyncDisk,
     Hint,
     Lock { operation: i32 },
 }
@@ -216,12 +245,22 @@ pub(crate) enum MetadataCall<'c> {
     SetMode { mode: i32 },
     SetTimes { times: In<'c, [timespec; 2]> },
     SetOwner { user: i32, group: i32 },
+    Attribute,
+    ListAttributes,
 }
 
 #[derive(Clone, Copy)]
 pub(crate) enum SystemCall<'c> {
     Random { into: Out<'c, u8> },
     EventFd { value: u32, flags: i32 },
+    SetNiceness { value: i32 },
+    SetPolicy { policy: i32 },
+    Priority { into: Out<'c, i32> },
+    PriorityBound { policy: i32, of_real_time: usize },
+    Groups { into: Out<'c, u32> },
+    Owners { into: [Out<'c, u32>; 3] },
+    SetOwner { id: u32 },
+    Times { into: Out<'c, [u64; 4]> },
     Uname { into: Out<'c, libc::utsname> },
     Affinity { into: Out<'c, u8> },
     Processor { processor: Out<'c, u32>, node: Out<'c, u32> },

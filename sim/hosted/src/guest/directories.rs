@@ -1,10 +1,8 @@
 //! The functions on directories and paths that are not simply a system call.
 
 use super::{call, heap, with_errno};
+use crate::abi::library::REAL_PATH;
 use libc::{c_char, dirent64};
-use std::ffi::{CStr, OsStr};
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Component, Path, PathBuf};
 use std::ptr::null_mut;
 
 const BUFFER: usize = 4096;
@@ -73,31 +71,52 @@ pub(super) unsafe extern "C" fn getcwd(into: *mut u8, size: usize) -> *mut u8 {
     }
 }
 
-/// The simulated disk has no symbolic links, so a path that exists needs only its dots removed.
+/// It makes two calls, because shrunk files depend on the points at which threads may switch.
 pub(super) unsafe extern "C" fn realpath(path: *const c_char, into: *mut u8) -> *mut u8 {
+    let mut bytes = vec![0_u8; PATH_MAX];
     // SAFETY: the path is a C string. The caller's buffer has `PATH_MAX` bytes, and a new one the length of the result.
     unsafe {
         if with_errno(call(libc::SYS_access, [path as usize, libc::F_OK as usize])) < 0 {
             return null_mut();
         }
-        let path = Path::new(OsStr::from_bytes(CStr::from_ptr(path).to_bytes()));
-        let mut plain = PathBuf::new();
-        for part in std::env::current_dir().unwrap_or_default().join(path).components() {
-            match part {
-                Component::ParentDir => _ = plain.pop(),
-                _ => plain.push(part),
-            }
-        }
-        let bytes = [plain.as_os_str().as_bytes(), &[0]].concat();
-        if bytes.len() > PATH_MAX {
-            with_errno(-libc::ENAMETOOLONG as isize);
+        let len = call(REAL_PATH, [path as usize, bytes.as_mut_ptr() as usize, PATH_MAX]);
+        if with_errno(if len > PATH_MAX as isize { -libc::ENAMETOOLONG as isize } else { len }) < 0 {
             return null_mut();
         }
-        let into = if into.is_null() { heap::malloc(bytes.len()) } else { into };
+        let into = if into.is_null() { heap::malloc(len as usize) } else { into };
         if !into.is_null() {
-            into.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+            into.copy_from_nonoverlapping(bytes.as_ptr(), len as usize);
         }
         into
+    }
+}
+
+pub(super) unsafe extern "C" fn remove(path: usize) -> isize {
+    // SAFETY: the path is a C string.
+    with_errno(unsafe {
+        let result = call(libc::SYS_unlink, [path]);
+        if result == -libc::EISDIR as isize { call(libc::SYS_rmdir, [path]) } else { result }
+    })
+}
+
+pub(super) unsafe extern "C" fn utimes(path: usize, times: Option<&[libc::timeval; 2]>) -> isize {
+    let precise =
+        |time: libc::timeval| libc::timespec { tv_sec: time.tv_sec, tv_nsec: time.tv_usec.saturating_mul(1_000) };
+    let times = times.map(|both| both.map(precise));
+    let times = times.as_ref().map_or(0, |both| both.as_ptr() as usize);
+    // SAFETY: the path is a C string, and the times are null or a local array.
+    with_errno(unsafe { call(libc::SYS_utimensat, [libc::AT_FDCWD as usize, path, times, 0]) })
+}
+
+/// Also `fpathconf`: the limits are the same for all files.
+pub(super) extern "C" fn pathconf(_: usize, name: i32) -> isize {
+    match name {
+        libc::_PC_NAME_MAX => 255,
+        libc::_PC_PATH_MAX | libc::_PC_PIPE_BUF | libc::_PC_REC_XFER_ALIGN | libc::_PC_REC_MIN_XFER_SIZE => 4096,
+        libc::_PC_LINK_MAX => 65_000,
+        libc::_PC_FILESIZEBITS => 64,
+        libc::_PC_NO_TRUNC | libc::_PC_CHOWN_RESTRICTED | libc::_PC_2_SYMLINKS => 1,
+        _ => with_errno(-libc::EINVAL as isize),
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::{call, with_errno};
 use crate::abi::PAGE;
-use libc::{c_char, passwd};
+use libc::{c_char, group, passwd};
 use std::ffi::CStr;
 use std::sync::OnceLock;
 
-/// The only user, who has the same number as its group.
+/// The user of every process, who has the same number as its group.
 const USER: u32 = 1000;
 const NAME: &CStr = c"user";
 
@@ -33,28 +33,83 @@ fn random_bytes() -> [u8; 16] {
     bytes
 }
 
-/// The entry points to constants, so it needs no buffer.
-pub(super) unsafe extern "C" fn getpwuid_r(
-    user: u32,
-    entry: *mut passwd,
+/// A user, with the group of the same name and number.
+pub(super) struct Account {
+    id: u32,
+    name: &'static CStr,
+    home: &'static CStr,
+}
+
+const ACCOUNTS: [Account; 2] =
+    [Account { id: 0, name: c"root", home: c"/root" }, Account { id: USER, name: NAME, home: c"/" }];
+
+/// A `passwd` or a `group`. It points to constants, so it needs no buffer.
+pub(super) trait Entry {
+    fn of(account: &Account) -> Self;
+}
+
+fn text(text: &'static CStr) -> *mut c_char {
+    text.as_ptr().cast_mut()
+}
+
+impl Entry for passwd {
+    fn of(&Account { id, name, home }: &Account) -> passwd {
+        passwd {
+            pw_name: text(name),
+            pw_passwd: text(c"x"),
+            pw_uid: id,
+            pw_gid: id,
+            pw_gecos: text(c""),
+            pw_dir: text(home),
+            pw_shell: text(c"/bin/sh"),
+        }
+    }
+}
+
+impl Entry for group {
+    fn of(&Account { id, name, .. }: &Account) -> group {
+        static NO_MEMBERS: usize = 0;
+        group {
+            gr_name: text(name),
+            gr_passwd: text(c"x"),
+            gr_gid: id,
+            gr_mem: (&raw const NO_MEMBERS).cast_mut().cast(),
+        }
+    }
+}
+
+/// The key is a C string if `BY_NAME`, and otherwise a number of 32 bits.
+unsafe fn entry<E: Entry, const BY_NAME: bool>(key: usize) -> Option<E> {
+    // SAFETY: the caller passes a C string.
+    let name = BY_NAME.then(|| unsafe { CStr::from_ptr(key as *const c_char) });
+    ACCOUNTS.iter().find(|account| name.map_or(account.id == key as u32, |name| account.name == name)).map(E::of)
+}
+
+/// `getpwuid_r` and its three relatives.
+pub(super) unsafe extern "C" fn find_into<E: Entry, const BY_NAME: bool>(
+    key: usize,
+    into: *mut E,
     _buffer: *mut c_char,
     _len: usize,
-    found: *mut *mut passwd,
+    found: *mut *mut E,
 ) -> i32 {
-    let text = |text: &'static CStr| text.as_ptr().cast_mut();
-    let known = passwd {
-        pw_name: text(NAME),
-        pw_passwd: text(c"x"),
-        pw_uid: USER,
-        pw_gid: USER,
-        pw_gecos: text(c""),
-        pw_dir: text(c"/"),
-        pw_shell: text(c"/bin/sh"),
-    };
-    // SAFETY: the caller passes writable places for the entry and for its address.
+    // SAFETY: the caller passes such a key, and writable places for the entry and for its address.
     unsafe {
-        entry.write(known);
-        found.write(if user == USER { entry } else { std::ptr::null_mut() });
+        found.write(std::ptr::null_mut());
+        if let Some(entry) = entry::<E, BY_NAME>(key) {
+            into.write(entry);
+            found.write(into);
+        }
     }
     0
+}
+
+/// `getpwuid` and its three relatives. The entry is never freed.
+pub(super) unsafe extern "C" fn find<E: Entry, const BY_NAME: bool>(key: usize) -> Option<Box<E>> {
+    // SAFETY: the caller passes such a key.
+    unsafe { entry::<E, BY_NAME>(key) }.map(Box::new)
+}
+
+pub(super) extern "C" fn getlogin() -> *const c_char {
+    NAME.as_ptr()
 }

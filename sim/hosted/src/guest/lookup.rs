@@ -1,6 +1,7 @@
 //! Name lookup. A node's name gives its addresses, and a role's name those of all its nodes.
 
-use super::handle;
+use super::{call, handle, wrappers};
+use crate::abi::library::LOOK_UP;
 use crate::addresses;
 use libc::{addrinfo, c_char};
 use std::ffi::CStr;
@@ -33,6 +34,25 @@ fn resolve(name: Option<&str>, flags: i32) -> Vec<IpAddr> {
     named().map(|it| addresses::v4(it).into()).chain(named().map(|it| addresses::v6(it).into())).collect()
 }
 
+/// Takes the time of a query, and returns whether it was answered. A node knows its own names without one.
+fn query(name: &str) -> bool {
+    let name = name.strip_suffix('.').unwrap_or(name);
+    if name.parse::<IpAddr>().is_ok()
+        || name.eq_ignore_ascii_case("localhost")
+        || name.eq_ignore_ascii_case(&handle::node())
+    {
+        return true;
+    }
+    // SAFETY: only a copy gets here, and neither call takes a pointer.
+    unsafe {
+        let micros = call(LOOK_UP, []);
+        if micros > 0 {
+            wrappers::usleep(micros as u32);
+        }
+        micros >= 0
+    }
+}
+
 pub(super) unsafe extern "C" fn getaddrinfo(
     name: *const c_char,
     service: *const c_char,
@@ -45,6 +65,9 @@ pub(super) unsafe extern "C" fn getaddrinfo(
         (text(name), text(service), hints.as_ref().copied().unwrap_or(std::mem::zeroed()))
     };
     let Ok(port) = service.map_or(Ok(0), |service| service.parse()) else { return libc::EAI_SERVICE };
+    if hints.ai_flags & libc::AI_NUMERICHOST == 0 && !name.as_deref().is_none_or(query) {
+        return libc::EAI_AGAIN;
+    }
     let mut first: *mut addrinfo = std::ptr::null_mut();
     for ip in resolve(name.as_deref(), hints.ai_flags).into_iter().rev() {
         let ai_family = if ip.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 };
@@ -73,4 +96,45 @@ pub(super) unsafe extern "C" fn freeaddrinfo(mut next: *mut addrinfo) {
         // SAFETY: each entry is the first field of a `Found` that `getaddrinfo` has boxed, and a list is freed once.
         next = unsafe { Box::from_raw(next.cast::<Found>()) }.info.ai_next;
     }
+}
+
+fn host_name(ip: IpAddr, flags: i32) -> Result<String, i32> {
+    let owner = addresses::owner(ip, u32::MAX);
+    let peer = handle::peers().iter().find(|peer| Some(peer.process) == owner);
+    let name = if ip.to_canonical().is_loopback() { Some("localhost") } else { peer.map(|peer| &*peer.name) };
+    match name.filter(|_| flags & libc::NI_NUMERICHOST == 0) {
+        Some(name) if query(name) => Ok(name.to_owned()),
+        Some(_) => Err(libc::EAI_AGAIN),
+        None if flags & libc::NI_NAMEREQD != 0 => Err(libc::EAI_NONAME),
+        None => Ok(ip.to_string()),
+    }
+}
+
+/// Services have no names.
+pub(super) unsafe extern "C" fn getnameinfo(
+    address: *const u8,
+    len: u32,
+    host: *mut u8,
+    host_room: u32,
+    service: *mut u8,
+    service_room: u32,
+    flags: i32,
+) -> i32 {
+    // SAFETY: the caller's address has `len` bytes.
+    let bytes = if address.is_null() { &[] } else { unsafe { std::slice::from_raw_parts(address, len as usize) } };
+    let Some(address) = addresses::decode(bytes) else { return libc::EAI_FAMILY };
+    let store = |into: *mut u8, room: u32, find: &dyn Fn() -> Result<String, i32>| {
+        if into.is_null() || room == 0 {
+            return Ok(());
+        }
+        let text = find()? + "\0";
+        if text.len() > room as usize {
+            return Err(libc::EAI_OVERFLOW);
+        }
+        // SAFETY: the caller's buffer has `room` bytes, and the text has no more.
+        unsafe { into.copy_from_nonoverlapping(text.as_ptr(), text.len()) };
+        Ok(())
+    };
+    let stored = store(host, host_room, &|| host_name(address.ip(), flags));
+    stored.and_then(|()| store(service, service_room, &|| Ok(address.port().to_string()))).err().unwrap_or(0)
 }

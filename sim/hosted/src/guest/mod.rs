@@ -4,17 +4,22 @@
 //! here. Its threads take turns only at system calls, which makes plain access to those statics safe. The functions
 //! with C names are bound only in a copy, and have the preconditions of their originals.
 
+mod calendar;
 mod directories;
 mod environment;
 mod facts;
+mod format;
 pub mod handle;
 pub mod heap;
 mod identity;
 pub mod imports;
+mod interfaces;
 mod lookup;
+mod random;
 mod signals;
 pub mod start;
 pub mod steps;
+mod streams;
 mod threads;
 pub mod wakers;
 mod wrappers;

@@ -104,9 +104,90 @@ pub(super) extern "C" fn sysconf(name: i32) -> isize {
         libc::_SC_PHYS_PAGES | libc::_SC_AVPHYS_PAGES => 1 << 20,
         libc::_SC_CLK_TCK => 100,
         libc::_SC_HOST_NAME_MAX => 64,
-        libc::_SC_IOV_MAX | libc::_SC_OPEN_MAX => 1024,
+        libc::_SC_IOV_MAX | libc::_SC_OPEN_MAX | libc::_SC_GETPW_R_SIZE_MAX | libc::_SC_GETGR_R_SIZE_MAX => 1024,
         _ => with_errno(-libc::EINVAL as isize),
     }
+}
+
+/// The check of `_FORTIFY_SOURCE`.
+pub(super) fn check_room(len: usize, room: usize) {
+    const MESSAGE: &str = "*** buffer overflow detected ***\n";
+    if len > room {
+        // SAFETY: only a copy gets here, and the message has that length.
+        unsafe {
+            call(libc::SYS_write, [2, MESSAGE.as_ptr() as usize, MESSAGE.len()]);
+            call(private::ABORT, []);
+        }
+    }
+}
+
+/// A fortified call whose third argument is a length. The size of the buffer is inserted as argument `ROOM`, from 0.
+pub(super) unsafe extern "C" fn checked<const CALL: i64, const ROOM: usize>(
+    a: usize,
+    b: usize,
+    c: usize,
+    d: usize,
+    e: usize,
+) -> isize {
+    check_room(c, [a, b, c, d, e][ROOM]);
+    // SAFETY: without that size the arguments are the first of `CALL`, and zeros mean that there is no address.
+    with_errno(unsafe { call(CALL, [a, b, c, if ROOM == 3 { e } else { d }]) })
+}
+
+/// Unlike the system call, it leaves the timeout as it is.
+pub(super) unsafe extern "C" fn pselect(
+    count: usize,
+    reading: usize,
+    writing: usize,
+    failing: usize,
+    timeout: Option<&timespec>,
+    mask: usize,
+) -> isize {
+    let mut timeout = timeout.copied();
+    let timeout = timeout.as_mut().map_or(0, |copy| std::ptr::from_mut(copy) as usize);
+    let mask = [mask, size_of::<u64>()];
+    // SAFETY: the sets are the caller's, and the other two pointers are to local variables.
+    with_errno(unsafe { call(libc::SYS_pselect6, [count, reading, writing, failing, timeout, mask.as_ptr() as usize]) })
+}
+
+pub(super) unsafe extern "C" fn getpriority(which: usize, who: usize) -> isize {
+    // SAFETY: the call takes no pointer.
+    20 - unsafe { call(libc::SYS_getpriority, [which, who]) }
+}
+
+pub(super) unsafe extern "C" fn nice(by: i32) -> isize {
+    // SAFETY: neither call takes a pointer.
+    unsafe {
+        let wanted = (getpriority(0, 0) + by as isize).min(19);
+        if call(libc::SYS_setpriority, [0, 0, wanted as usize]) < 0 {
+            with_errno(-libc::EPERM as isize)
+        } else {
+            wanted
+        }
+    }
+}
+
+/// Computing takes no virtual time, so there is no load.
+pub(super) unsafe extern "C" fn getloadavg(into: *mut f64, count: i32) -> i32 {
+    let count = count.clamp(0, 3);
+    // SAFETY: the caller's array has at least that many elements.
+    unsafe { into.write_bytes(0, count as usize) };
+    count
+}
+
+pub(super) extern "C" fn get_nprocs() -> usize {
+    PROCESSORS
+}
+
+/// glibc's own would allocate the text for an unknown number.
+pub(super) extern "C" fn strerror(number: i32) -> *const libc::c_char {
+    unsafe extern "C" {
+        /// The GNU form, which uses the buffer only for such a text.
+        fn strerror_r(number: i32, buffer: *mut libc::c_char, len: usize) -> *const libc::c_char;
+    }
+    thread_local!(static UNKNOWN: std::cell::Cell<[libc::c_char; 32]> = const { std::cell::Cell::new([0; _]) });
+    // SAFETY: the buffer has that length, and lasts as long as the thread.
+    UNKNOWN.with(|buffer| unsafe { strerror_r(number, buffer.as_ptr().cast(), size_of_val(buffer)) })
 }
 
 /// glibc's own would allocate from the heap of the real process.

@@ -12,6 +12,9 @@ use crate::abi::syscall::DescriptorCall;
 const DESCRIPTORS_USUAL: usize = 1024;
 /// An `eventfd` never counts further.
 const COUNT_MAX: u64 = u64::MAX - 1;
+/// From linux/fcntl.h.
+const F_SET_RW_HINT: i32 = 1036;
+pub const PIPE_BYTES: usize = 65_536;
 pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
 pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
 
@@ -114,6 +117,11 @@ impl Descriptors {
         self.descriptions.get(handle.0)?.as_ref()
     }
 
+    /// The open descriptors, in order.
+    pub fn all(&self) -> impl Iterator<Item = (usize, Handle)> {
+        self.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, (*handle)?)))
+    }
+
     fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
         self.check_room(1)?;
         if least >= self.limit {
@@ -172,7 +180,17 @@ impl Os {
                 Ok(0)
             }
             DescriptorCall::Ioctl { request: libc::FIOCLEX | libc::FIONCLEX } => Ok(0),
-            DescriptorCall::Ioctl { request: libc::TCGETS | libc::TIOCGWINSZ } => errno(libc::ENOTTY),
+            // Nothing is a terminal or a block device, and the file system has neither flags nor shared extents.
+            DescriptorCall::Ioctl {
+                request:
+                    libc::TCGETS..=libc::TIOCSPGRP
+                    | libc::TCGETS2
+                    | libc::TIOCGWINSZ
+                    | libc::BLKSSZGET
+                    | libc::FS_IOC_GETFLAGS
+                    | libc::FS_IOC_SETFLAGS,
+            } => errno(libc::ENOTTY),
+            DescriptorCall::Ioctl { request: libc::FICLONE | libc::FICLONERANGE } => errno(libc::EOPNOTSUPP),
             DescriptorCall::Ioctl { request } => refuse_ioctl(request),
         }
     }
@@ -291,6 +309,14 @@ impl Os {
             _ if matches!(description.object, Object::File(file) if self.files[file].is_path_only()) => {
                 errno(libc::EBADF)
             }
+            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => match description.object {
+                Object::Socket(id) if self.net.is_pipe(id) => {
+                    let grows = command == libc::F_SETPIPE_SZ && argument as usize > PIPE_BYTES;
+                    if grows { errno(libc::EPERM) } else { Ok(PIPE_BYTES) }
+                }
+                _ => errno(libc::EBADF),
+            },
+            libc::F_ADD_SEALS | libc::F_GET_SEALS | libc::F_SETLEASE | F_SET_RW_HINT => errno(libc::EINVAL),
             _ => refuse_fcntl(command),
         }
     }

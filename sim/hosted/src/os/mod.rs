@@ -181,6 +181,9 @@ impl Os {
 
     #[inline]
     pub fn attempt(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Next {
+        if let Syscall::Library(operation) = *syscall {
+            return Next::Return(self.library_call(operation));
+        }
         if let Syscall::Waker(operation) = *syscall {
             self.tasks.see(operation);
             return Next::Return(0);
@@ -255,6 +258,7 @@ impl Os {
         match *syscall {
             Syscall::Descriptor { descriptor, operation } => self.descriptor_call(call, descriptor, operation),
             Syscall::Socket { descriptor, operation } => self.socket_call(call, descriptor, operation),
+            Syscall::Library(_) => unreachable!("`attempt` answers it"),
             Syscall::NewSocket(operation) => self.new_socket(operation),
             Syscall::Poll(operation) => self.poll_call(call, operation),
             Syscall::Thread(operation) => self.thread_call(call, operation),

@@ -1,11 +1,11 @@
-//! `epoll` and `poll`. The seed orders the events, and with them the tasks that they wake.
+//! `epoll`, `poll` and `select`. The seed orders the events, and with them the tasks that they wake.
 
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno};
 use super::descriptors::Object;
 use super::ids::Handle;
 use crate::abi::memory::{In, Out};
-use crate::abi::syscall::PollCall;
+use crate::abi::syscall::{PollCall, Select};
 use contract::{Duration, Time};
 use libc::{epoll_event, pollfd};
 
@@ -46,6 +46,7 @@ impl Os {
                 self.epoll_wait(self.epoll(epoll)?, into, after_millis(call.began, millis))
             }
             PollCall::Poll { requests, into, millis } => self.poll(requests, into, after_millis(call.began, millis)),
+            PollCall::Select(select) => self.select(call, &select),
             PollCall::Ppoll { requests, into, timeout } => {
                 let timeout = timeout.read_optional().map(duration).transpose()?;
                 self.poll(requests, into, timeout.map(|span| call.began + span))
@@ -183,6 +184,41 @@ impl Os {
             count += usize::from(revents != 0);
         }
         self.found(count, Wait::Descriptions, until)
+    }
+
+    fn select(&mut self, call: &Call, select: &Select<'_>) -> Reply {
+        const EVENTS: [i32; 3] =
+            [libc::EPOLLIN | libc::EPOLLHUP | libc::EPOLLERR, libc::EPOLLOUT | libc::EPOLLERR, libc::EPOLLPRI];
+        let Ok(count) = usize::try_from(select.count) else { return errno(libc::EINVAL) };
+        let until = match select.timeout.read_optional() {
+            Some([seconds, fraction]) if (seconds | fraction) >> 63 != 0 => return errno(libc::EINVAL),
+            Some([seconds, fraction]) => {
+                Some(call.began + (Duration::from_secs(seconds) + Duration::from_nanos(fraction) * select.unit_nanos))
+            }
+            None => None,
+        };
+        let count = count.min(self.descriptors.limit);
+        let mut found = 0;
+        let mut results = Vec::new();
+        for (set, events) in select.sets.into_iter().zip(EVENTS) {
+            let asked = set.truncated(count.div_ceil(64)).to_vec()?;
+            let mut ready = vec![0; asked.len()];
+            for descriptor in (0..count.min(64 * asked.len())).filter(|nth| asked[nth / 64] >> (nth % 64) & 1 == 1) {
+                if self.readiness(self.descriptors.handle(descriptor as i32)?) & events as u32 != 0 {
+                    ready[descriptor / 64] |= 1 << (descriptor % 64);
+                    found += 1;
+                }
+            }
+            results.push(ready);
+        }
+        self.found(found, Wait::Descriptions, until)?;
+        for (into, ready) in select.into.into_iter().zip(results) {
+            into.write_at(0, &ready)?;
+        }
+        if let Some(left) = until.map(|until| until.since(self.outside.now)) {
+            select.left.write([left.as_secs(), (left.subsec_nanos() / select.unit_nanos).into()])?;
+        }
+        Ok(found)
     }
 
     #[inline]

@@ -7,18 +7,33 @@ use super::threads::ThreadId;
 use super::{Os, UNLISTED};
 use crate::abi::memory::Sink;
 use crate::abi::plain::{SystemInfo, zeroed};
-use crate::abi::syscall::SystemCall;
+use crate::abi::syscall::{LibraryCall, SystemCall};
 use crate::abi::{PAGE, PROCESSORS};
 use std::collections::BTreeMap;
 
 /// Linux returns no more from one `getrandom`, and we no more from a device.
 pub const READ_MAX: usize = (32 << 20) - 1;
+/// The memory that a node reports.
+pub const MEMORY_BYTES: u64 = 4 << 30;
+pub const FREE_BYTES: u64 = 2 << 30;
+/// Under quirks a name lookup takes up to this long.
+const LOOKUP_MICROS_MAX: usize = 2_000;
 /// The hard limit of descriptors: `fs.nr_open`.
 const DESCRIPTORS_MAX: u64 = 1 << 20;
 
-/// The limits that the program has set, by resource. Only that of descriptors has an effect.
+/// The limits and priorities that the program has set. Only the limit of descriptors has an effect.
 #[derive(Default)]
-pub struct Limits(BTreeMap<u32, libc::rlimit>);
+pub struct Limits {
+    by_resource: BTreeMap<u32, libc::rlimit>,
+    /// By thread.
+    priorities: BTreeMap<u32, Priority>,
+}
+
+#[derive(Default)]
+struct Priority {
+    niceness: i32,
+    policy: i32,
+}
 
 /// Names for the calls that programs are known to make and we refuse.
 const NAMES: &[(i64, &str)] = {
@@ -26,18 +41,30 @@ const NAMES: &[(i64, &str)] = {
         ($($call:ident)+) => { &[$((libc::$call, stringify!($call))),+] };
     }
     names! {
-        SYS_brk SYS_clone SYS_clone3 SYS_execve SYS_fork SYS_getxattr SYS_inotify_init1 SYS_io_setup SYS_io_uring_setup
-        SYS_kill SYS_memfd_create SYS_mount SYS_msync SYS_pidfd_open SYS_pselect6 SYS_recvmmsg SYS_select SYS_sendmmsg
-        SYS_setuid SYS_signalfd4 SYS_tgkill SYS_timer_create SYS_vfork SYS_wait4 SYS_waitid
+        SYS_brk SYS_clone SYS_clone3 SYS_execve SYS_fork SYS_inotify_init SYS_inotify_init1
+        SYS_kill SYS_mount SYS_msync SYS_pidfd_open
+        SYS_signalfd4 SYS_tgkill SYS_timer_create SYS_vfork SYS_wait4 SYS_waitid
     }
 };
 
 /// What to do about a function or system call that is not simulated.
 pub fn remedy(name: &str) -> &'static str {
     let is = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    if is(&["spawn", "fork", "exec", "clone", "wait", "system", "pidfd"]) {
+    if is(&["spawn", "fork", "exec", "clone", "wait", "system", "pidfd", "popen", "daemon"]) {
         "a process cannot start another: make the other program a node of its own"
-    } else if is(&["io_uring", "io_setup"]) {
+    } else if is(&["inotify", "fanotify"]) {
+        "poll the files instead, as `notify::PollWatcher` does"
+    } else if is(&["shm", "mkfifo", "mq_", "sem_open"]) {
+        "a node has only one process: use a channel or shared variables"
+    } else if is(&["gethostby", "res_"]) {
+        "look names up with `getaddrinfo`"
+    } else if is(&["syslog", "openlog"]) {
+        "log to the standard error instead"
+    } else if is(&["scanf"]) {
+        "read with `fgets`, and parse with `strtol` or `strtod`"
+    } else if is(&["timer_"]) {
+        "use a `timerfd`, or a thread that sleeps"
+    } else if is(&["io_uring", "aio_"]) {
         "choose the library's backend with epoll or ordinary files"
     } else if is(&["SSL_", "OPENSSL_", "EVP_", "CRYPTO_", "dlopen"]) || name.starts_with("_Z") {
         "shared libraries are outside the simulation: link this one statically, often with a feature `vendored`"
@@ -51,6 +78,19 @@ impl Os {
         std::iter::repeat_with(|| self.entropy.bits().to_le_bytes()).flatten().take(len.min(READ_MAX)).collect()
     }
 
+    pub(super) fn library_call(&mut self, operation: LibraryCall) -> isize {
+        match operation {
+            LibraryCall::Done(result) => result,
+            LibraryCall::LookUp if self.outside.ask_machine(|machine| machine.fails_lookup().into()) != 0 => {
+                -libc::EAGAIN as isize
+            }
+            LibraryCall::LookUp if self.outside.conditions.has_quirks => {
+                1 + self.outside.random.below(LOOKUP_MICROS_MAX) as isize
+            }
+            LibraryCall::LookUp => 0,
+        }
+    }
+
     pub(super) fn system_call(&mut self, operation: SystemCall<'_>) -> Reply {
         match operation {
             SystemCall::Random { into } => {
@@ -61,6 +101,28 @@ impl Os {
             SystemCall::EventFd { value, flags } => {
                 let counter = Object::Counter { value: value.into(), is_semaphore: flags & libc::EFD_SEMAPHORE != 0 };
                 return Ok(self.descriptors.open(counter, flags & libc::O_NONBLOCK | libc::O_RDWR)?.descriptor);
+            }
+            // The process has no privileges.
+            SystemCall::SetNiceness { value } if value < self.priority().niceness => return errno(libc::EACCES),
+            SystemCall::SetNiceness { value } => self.priority().niceness = value.min(19),
+            SystemCall::SetPolicy { policy: policy @ (libc::SCHED_OTHER | libc::SCHED_BATCH | libc::SCHED_IDLE) } => {
+                self.priority().policy = policy
+            }
+            SystemCall::SetOwner { id: 1000 } => {}
+            SystemCall::SetPolicy { .. } | SystemCall::SetOwner { .. } => return errno(libc::EPERM),
+            SystemCall::Priority { into } => into.write(0)?,
+            SystemCall::PriorityBound { policy: libc::SCHED_FIFO | libc::SCHED_RR, of_real_time } => {
+                return Ok(of_real_time);
+            }
+            SystemCall::PriorityBound { .. } => {}
+            SystemCall::Groups { into } => {
+                into.write_at(0, &[1000][..into.len().min(1)])?;
+                return Ok(1);
+            }
+            SystemCall::Owners { into } => into.into_iter().try_for_each(|id| id.write(1000))?,
+            SystemCall::Times { into } => {
+                into.write_optional([0; 4]);
+                return Ok(self.monotonic().as_millis() as usize / 10);
             }
             SystemCall::Uname { into } => into.write(self.system_names())?,
             SystemCall::Affinity { into } => {
@@ -74,7 +136,7 @@ impl Os {
             }
             SystemCall::Usage { into } => into.write(zeroed())?,
             SystemCall::Info { into } => {
-                into.write(SystemInfo { totalram: 4 << 30, freeram: 2 << 30, mem_unit: 1, ..zeroed() })?;
+                into.write(SystemInfo { totalram: MEMORY_BYTES, freeram: FREE_BYTES, mem_unit: 1, ..zeroed() })?;
             }
             SystemCall::Limit { resource, new, old } => {
                 let before = self.limit(resource);
@@ -104,21 +166,26 @@ impl Os {
                 Ok(self.descriptors.open(Object::Epoll(Epoll::default()), O_RDWR)?.descriptor)
             }
             SYS_pause => Err(Stop::Wait { on: Wait::Time, until: None }),
-            SYS_getpid => Ok(ThreadId::default().number() as usize),
+            SYS_getpid | SYS_getpgrp | SYS_getpgid | SYS_getsid => Ok(ThreadId::default().number() as usize),
             SYS_gettid => Ok(self.threads.current.number() as usize),
             SYS_getppid => Ok(1),
             SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(1000),
             SYS_mmap => refuse("`mmap` of a file", "configure the library to read and write the file instead"),
-            SYS_symlink | SYS_symlinkat => refuse("a symbolic link", "use a hard link, or a file that holds the path"),
             SYS_mknod | SYS_mknodat => refuse("a named pipe or device", "use a channel or a socket"),
-            SYS_sync | SYS_syncfs => refuse("syncing a whole file system", "sync each file and its directory"),
+            SYS_sync => self.sync_disk().or(Ok(0)),
+            SYS_getpriority => Ok((20 - self.priority().niceness) as usize),
+            SYS_sched_getscheduler => Ok(self.priority().policy as usize),
             // Callers fall back on `openat`, `read` and `write`.
             SYS_openat2 | SYS_copy_file_range | SYS_sendfile | SYS_splice | SYS_preadv2 | SYS_pwritev2 => errno(ENOSYS),
             // What an old or restricted Linux answers, and programs are prepared for.
             SYS_prctl => errno(EINVAL),
+            SYS_memfd_create | SYS_io_uring_setup | SYS_io_setup | SYS_close_range | SYS_fchmodat2 => errno(ENOSYS),
+            SYS_sched_getattr | SYS_sched_setattr | SYS_set_mempolicy | SYS_perf_event_open => errno(ENOSYS),
+            SYS_setsid | SYS_setgroups | SYS_chroot | SYS_unshare => errno(EPERM),
             SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => errno(ENOSYS),
             // These change nothing that a simulated process could observe.
             SYS_sched_yield | SYS_sched_setaffinity | SYS_mlock | SYS_munlock => Ok(0),
+            SYS_mlockall | SYS_munlockall | SYS_sched_setparam | SYS_ioprio_set | SYS_ioprio_get => Ok(0),
             number => match NAMES.iter().find(|(known, _)| *known == number).map(|(_, name)| &name["SYS_".len()..]) {
                 Some(name) => refuse(format!("the system call `{name}`"), remedy(name)),
                 None => refuse(format!("the system call with the number {number}"), UNLISTED),
@@ -126,12 +193,16 @@ impl Os {
         }
     }
 
-    fn limit(&self, resource: u32) -> libc::rlimit {
+    fn priority(&mut self) -> &mut Priority {
+        self.limits.priorities.entry(self.threads.current.number()).or_default()
+    }
+
+    pub(super) fn limit(&self, resource: u32) -> libc::rlimit {
         let usual = match resource {
             libc::RLIMIT_NOFILE => libc::rlimit { rlim_cur: self.descriptors.limit as u64, rlim_max: DESCRIPTORS_MAX },
             _ => libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY },
         };
-        self.limits.0.get(&resource).copied().unwrap_or(usual)
+        self.limits.by_resource.get(&resource).copied().unwrap_or(usual)
     }
 
     fn set_limit(&mut self, resource: u32, new: libc::rlimit) -> Result<(), Stop> {
@@ -142,7 +213,7 @@ impl Os {
         } else if resource == libc::RLIMIT_NOFILE {
             self.descriptors.limit = new.rlim_cur as usize;
         }
-        self.limits.0.insert(resource, new);
+        self.limits.by_resource.insert(resource, new);
         Ok(())
     }
 

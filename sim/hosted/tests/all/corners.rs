@@ -229,7 +229,10 @@ fn a_read_that_waits_keeps_its_description() {
 fn limits_direct_writes_and_the_main_thread() {
     let program = || {
         let file = File::options().write(true).create_new(true).custom_flags(O_DIRECT).open("direct").unwrap();
-        let write = |len: usize, offset| file.write_at(&vec![0; len], offset).map_err(|error| error.kind());
+        let room = [0_u8; 1_025];
+        let aligned = &room[room.as_ptr().align_offset(512)..];
+        assert_eq!(file.write_at(&aligned[1..513], 0).unwrap_err().raw_os_error(), Some(EINVAL));
+        let write = |len: usize, offset| file.write_at(&aligned[..len], offset).map_err(|error| error.kind());
         say([write(512, 512), write(100, 0), write(512, 3)]);
         for most in [10, 2_000] {
             // SAFETY: the pointer is to one `rlimit`.

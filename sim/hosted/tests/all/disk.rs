@@ -17,7 +17,7 @@ const SEEDS: std::ops::Range<u64> = 0..40;
 const LONG: Duration = Duration::from_secs(1_000);
 
 /// A server that meets a fault after two seconds, for five. `more` has further keys and tables.
-fn struck(server: impl Fn() + Copy + 'static, fault: &str, more: &str) -> Sim {
+pub fn struck(server: impl Fn() + Copy + 'static, fault: &str, more: &str) -> Sim {
     let client = hosted::client("client", "waits", || sleep(Duration::from_secs(60)));
     let toml = format!(
         "[swarm]\nfaults = false\nsafety = false\n[[fault]]\nkind = {fault:?}\nat = \"2s\"\nlasts = \"5s\"\n{more}"
@@ -26,23 +26,23 @@ fn struck(server: impl Fn() + Copy + 'static, fault: &str, more: &str) -> Sim {
 }
 
 /// The different things that the runs said. Some say nothing: a crash that waits for a write spares an idle server.
-fn outcomes(sim: &Sim) -> Vec<String> {
+pub fn outcomes(sim: &Sim) -> Vec<String> {
     let all: BTreeSet<String> = SEEDS.map(|seed| said(sim, seed).join(" ")).collect();
     all.into_iter().filter(|text| !text.is_empty()).collect()
 }
 
-fn sync(path: &str) {
+pub fn sync(path: &str) {
     File::open(path).unwrap().sync_all().unwrap();
 }
 
 /// Creates the file `data` durably, and returns whether it was there.
-fn has_restarted() -> bool {
+pub fn has_restarted() -> bool {
     let is_there = File::create_new("data").is_err();
     sync(".");
     is_there
 }
 
-fn number<T>(result: io::Result<T>) -> i32 {
+pub fn number<T>(result: io::Result<T>) -> i32 {
     result.map_or_else(|error| error.raw_os_error().unwrap(), |_| 0)
 }
 
@@ -104,7 +104,7 @@ fn faults_have_their_error_numbers_and_spare_absent_paths() {
         let mut file = File::create("data").unwrap();
         file.write_all(b"unsynced").unwrap();
         sleep(Duration::from_secs(3));
-        for path in ["/proc/self/cgroup", "/sys/fs/cgroup", "/etc/resolv.conf"] {
+        for path in ["/proc/self/cgroup", "/sys/fs/cgroup", "/etc/absent"] {
             assert_eq!([number(File::open(path)), number(fs::read_dir(path))], [libc::ENOENT; 2]);
         }
         assert_eq!(fs::read_dir("/tmp").unwrap().count(), 0);
@@ -274,10 +274,6 @@ fn modes_follow_the_umask_and_times_the_wall_clock() {
 #[test]
 fn what_the_disk_lacks_is_refused_by_name() {
     let check = |report: String, part: &str| assert!(report.contains(part) && report.contains("disk.rs"), "{report}");
-    check(
-        failure(&alone(|| std::os::unix::fs::symlink("a", "b"))),
-        "a symbolic link is not simulated: use a hard link",
-    );
     check(failure(&alone(|| fs::write(OsStr::from_bytes(b"a\xff"), ""))), r#""a\xff", which is not UTF-8"#);
     check(failure(&alone(|| File::create("a")?.set_len(1 << 31))), "the limit is 1 GiB");
 }

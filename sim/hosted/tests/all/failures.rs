@@ -66,8 +66,8 @@ fn a_function_that_is_not_simulated_is_named_with_its_caller_and_a_remedy() {
 
 #[test]
 fn so_is_an_inline_system_call() {
-    let program = || drop(rustix::fs::memfd_create("scratch", rustix::fs::MemfdFlags::empty()));
-    assert_says(&failure(&alone(program)), &["the system call `memfd_create` is not simulated", "failures.rs:"]);
+    let program = || drop(rustix::fs::inotify::init(rustix::fs::inotify::CreateFlags::empty()));
+    assert_says(&failure(&alone(program)), &["the system call `inotify_init1` is not simulated: poll", "failures.rs:"]);
 }
 
 #[test]

@@ -401,12 +401,9 @@ fn a_request_costs_one_packet_and_so_does_its_answer() {
 fn what_is_not_simulated_is_refused_by_name() {
     let udp = || std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
     let refusals = [
-        (alone(|| std::os::unix::net::UnixListener::bind("socket").map(drop)), "a Unix socket with a path is not"),
+        (alone(|| Socket::new(Domain::UNIX, Type::SEQPACKET, None).map(drop)), "a Unix socket of type 5 is not"),
         (alone(|| Socket::new(Domain::IPV4, Type::RAW, None).map(drop)), "a raw socket is not simulated: use TCP"),
-        (alone(move || udp().send_to(b"x", "224.0.0.1:9").map(drop)), "multicast is not simulated: send to each"),
-        (alone(move || udp().set_multicast_loop_v4(true)), "multicast is not simulated"),
-        (alone(move || udp().send_to(b"x", "255.255.255.255:9").map(drop)), "broadcast is not simulated"),
-        (alone(move || SockRef::from(&udp()).set_mark(1)), "the socket option 36 of SOL_SOCKET is not simulated"),
+        (alone(move || SockRef::from(&udp()).detach_filter()), "the socket option 27 of SOL_SOCKET is not simulated"),
         (alone(move || SockRef::from(&udp()).send_out_of_band(b"x").map(drop)), "sending with the flags 0x1 is not"),
     ];
     for (sim, expected) in refusals {

@@ -1,6 +1,7 @@
 //! The contents of an open file: reading, writing, seeking, resizing and syncing.
 
-use super::paths::TEMPORARY;
+use super::paths::{TEMPORARY, join};
+use super::provided::Provided;
 use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
@@ -9,12 +10,12 @@ use crate::os::call::{Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
 use crate::os::ids::FileId;
 use contract::disk::Storage;
-use contract::{File, Open};
+use contract::{DiskError, File, Open};
 use std::ops::Range;
 
 /// The simulated disk keeps a file in memory, with an entry for each page of a hole.
 const FILE_BYTES_MAX: u64 = 1 << 30;
-/// With `O_DIRECT`, offsets and lengths are multiples of this.
+/// With `O_DIRECT`, offsets, addresses and lengths are multiples of this.
 const DIRECT_BYTES: u64 = 512;
 
 impl Os {
@@ -34,6 +35,7 @@ impl Os {
             DataCall::Truncate { len } => self.truncate_file(descriptor, unsigned(len)?),
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
             DataCall::Sync => self.sync_file(descriptor),
+            DataCall::SyncDisk => self.descriptors.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
         }
@@ -42,12 +44,13 @@ impl Os {
     pub(super) fn read_file(&mut self, open: Descriptor, offset: u64, into: Sink<'_>) -> Reply {
         let file = match self.files[open.id].kind {
             Kind::Regular { file, .. } if self.may_read(open) => file,
+            Kind::Provided(_) => return self.read_provided(open.id, offset, into),
             Kind::Directory(_) => return errno(libc::EISDIR),
             _ => return errno(libc::EBADF),
         };
         let left = self.outside.len(file)?.saturating_sub(offset);
         if left > 0 {
-            self.check_alignment(open, offset, into.len())?;
+            self.check_alignment(open, offset, into.ranges())?;
         }
         let mut bytes = vec![0; into.len().min(left as usize)];
         if bytes.is_empty() {
@@ -55,6 +58,17 @@ impl Os {
         }
         let count = self.outside.read_at(file, offset, &mut bytes)?;
         Ok(into.scatter(0, &bytes[..count])?)
+    }
+
+    fn read_provided(&mut self, id: FileId, offset: u64, into: Sink<'_>) -> Reply {
+        if offset == 0 || matches!(&self.files[id].kind, Kind::Provided(bytes) if bytes.is_empty()) {
+            self.note_system_times();
+            if let Some(Provided::File(bytes)) = self.provided_inode(self.files[id].inode) {
+                self.files[id].kind = Kind::Provided(bytes);
+            }
+        }
+        let Kind::Provided(bytes) = &self.files[id].kind else { unreachable!("it is a provided file") };
+        Ok(into.scatter(0, bytes.get(offset as usize..).unwrap_or_default())?)
     }
 
     /// Returns where the bytes went. With `O_APPEND` Linux ignores the offset, even that of `pwrite`.
@@ -70,13 +84,15 @@ impl Os {
         }
         let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
-        self.check_alignment(open, start, bytes.len())?;
+        self.check_alignment(open, start, from.ranges())?;
         check_len(start + bytes.len() as u64)?;
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
         }
-        let count =
-            if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
+        let written =
+            if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) };
+        self.files.found_full = (written == Err(DiskError::NoSpace)).then_some(self.outside.now);
+        let count = written?;
         self.note_modified(self.files[open.id].inode);
         if syncs {
             self.outside.sync(file)?;
@@ -84,9 +100,19 @@ impl Os {
         Ok(start..start + count as u64)
     }
 
-    fn check_alignment(&self, open: Descriptor, offset: u64, len: usize) -> Result<(), Stop> {
+    fn check_alignment(
+        &self,
+        open: Descriptor,
+        offset: u64,
+        buffers: impl Iterator<Item = [usize; 2]>,
+    ) -> Result<(), Stop> {
         let is_direct = self.descriptors[open.handle].flags & libc::O_DIRECT != 0;
-        if is_direct && !(offset | len as u64).is_multiple_of(DIRECT_BYTES) { errno(libc::EINVAL) } else { Ok(()) }
+        let mut numbers = buffers.filter(|[_, len]| *len > 0).flatten().map(|number| number as u64).chain([offset]);
+        if is_direct && !numbers.all(|number| number.is_multiple_of(DIRECT_BYTES)) {
+            errno(libc::EINVAL)
+        } else {
+            Ok(())
+        }
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {
@@ -118,8 +144,9 @@ impl Os {
         let open = &self.files[id];
         Ok(match open.kind {
             Kind::Regular { file, .. } => self.outside.len(file)?,
-            Kind::Path { is_directory: false } if !open.location.is_removed => {
-                self.outside.stat(&open.location.path)?.len
+            Kind::Path { is_directory: false } | Kind::Provided(_) if !open.location.is_removed => {
+                let path = open.location.path.clone();
+                self.stat_path(&path)?.len
             }
             _ => 0,
         })
@@ -139,7 +166,7 @@ impl Os {
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
-        } else if target.is_fixed() {
+        } else if target.is_fixed() || self.special(stat.inode).is_some() {
             return errno(libc::EINVAL);
         }
         let file = self.outside.open(&target.path, Open::Write)?;
@@ -179,6 +206,27 @@ impl Os {
         self.outside.truncate(file, len)?;
         self.note_modified(inode);
         Ok(0)
+    }
+
+    /// Syncs every file and directory, also after one has failed, and reports the first error.
+    pub(in crate::os) fn sync_disk(&mut self) -> Reply {
+        let mut outcome = Ok(());
+        let mut paths = vec![String::new()];
+        while let Some(path) = paths.pop() {
+            let synced = if self.outside.stat(&path)?.directory {
+                let listed = self.outside.list(&path);
+                paths.extend(listed.iter().flatten().map(|name| join(&path, name)));
+                listed.and(self.outside.sync_dir(&path))
+            } else {
+                self.outside.open(&path, Open::Write).and_then(|file| {
+                    let synced = self.outside.sync(file);
+                    self.outside.close(file);
+                    synced
+                })
+            };
+            outcome = outcome.and(synced);
+        }
+        Ok(outcome.map(|()| 0)?)
     }
 
     fn sync_file(&mut self, descriptor: i32) -> Reply {

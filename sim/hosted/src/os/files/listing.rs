@@ -2,17 +2,21 @@
 
 use super::Kind;
 use super::paths::{Location, join, parent};
+use super::provided::Provided;
+use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
 use crate::os::Os;
 use crate::os::call::{Reply, Stop, errno};
-use contract::disk::{Stat, Storage};
+use contract::disk::Storage;
 
 /// The size of a `dirent64` before the name.
 const HEADER_BYTES: usize = std::mem::offset_of!(libc::dirent64, d_name);
 
 pub struct Entry {
     name: String,
-    stat: Stat,
+    inode: u64,
+    /// `d_type`.
+    kind: u8,
 }
 
 impl Os {
@@ -44,18 +48,32 @@ impl Os {
         if is_removed {
             return Ok(Vec::new());
         }
-        let names = if self.is_unmade(&path) { Vec::new() } else { self.outside.list(&path)? };
-        let mut entries = vec![
-            Entry { name: ".".to_owned(), stat: self.stat_path(&path)? },
-            Entry { name: "..".to_owned(), stat: self.stat_path(parent(&path))? },
-        ];
+        let mut names = if self.is_unmade(&path) { Vec::new() } else { self.outside.list(&path)? };
+        names.retain(|name| !path.is_empty() || name != REGISTER);
+        if let Some(Provided::Directory(provided)) = self.provided(&path) {
+            names.extend(provided);
+            names.sort();
+            names.dedup();
+        }
+        let mut entries = vec![self.entry(&path, ".".to_owned())?, self.entry(parent(&path), "..".to_owned())?];
         for name in names {
-            entries.push(Entry { stat: self.stat_path(&join(&path, &name))?, name });
+            entries.push(self.entry(&join(&path, &name), name)?);
         }
         for last in 1..entries.len() {
             entries.swap(last, self.outside.random.below(last + 1));
         }
         Ok(entries)
+    }
+
+    fn entry(&mut self, path: &str, name: String) -> Result<Entry, Stop> {
+        let stat = self.stat_path(path)?;
+        let kind = match self.special(stat.inode) {
+            Some(Special::Link(_)) => libc::DT_LNK,
+            Some(Special::Socket) => libc::DT_SOCK,
+            None if stat.directory => libc::DT_DIR,
+            None => libc::DT_REG,
+        };
+        Ok(Entry { name, inode: stat.inode, kind })
     }
 }
 
@@ -63,11 +81,10 @@ impl Entry {
     /// A `dirent64`. `next` is the offset of the entry after it.
     fn record(&self, next: u64) -> Vec<u8> {
         let len = (HEADER_BYTES + self.name.len() + 1).next_multiple_of(align_of::<libc::dirent64>());
-        let kind = if self.stat.directory { libc::DT_DIR } else { libc::DT_REG };
-        let inode = self.stat.inode.to_ne_bytes();
+        let inode = self.inode.to_ne_bytes();
         let next = next.to_ne_bytes();
         let size = (len as u16).to_ne_bytes();
-        let mut record = [&inode[..], &next, &size, &[kind], self.name.as_bytes()].concat();
+        let mut record = [&inode[..], &next, &size, &[self.kind], self.name.as_bytes()].concat();
         record.resize(len, 0);
         record
     }

@@ -4,7 +4,8 @@
 //! restart a file has the usual mode, one link, and the time at which the new process first used any metadata.
 //! Modes are reported but not enforced, and reading changes no time.
 
-use super::paths::{NAME_MAX, device, parent};
+use super::paths::{Lookup, NAME_MAX, device, parent};
+use super::special::Special;
 use crate::abi::plain::zeroed;
 use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::os::Os;
@@ -17,10 +18,12 @@ use std::collections::BTreeMap;
 const BLOCK_BYTES: u64 = 4096;
 /// The unit of `st_blocks`.
 const SECTOR_BYTES: u64 = 512;
-/// What `statfs` reports as the size and as free: 1 TiB. Only a write finds out that the disk is full.
+/// What `statfs` reports as the size and as free if the host cannot tell: 1 TiB.
 const BLOCKS: u64 = 1 << 28;
 /// The user and the group of every process.
 const OWNER: u32 = 1000;
+/// How long a disk seems full after a failed write. A program may wait for room without writing.
+const FULL_FOR: Duration = Duration::from_secs(2);
 const DISK_MAJOR: u32 = 8;
 const PERMISSIONS: u32 = 0o7777;
 
@@ -80,13 +83,27 @@ impl Os {
         match operation {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
-            MetadataCall::Statfs { into } => into.write(file_system(self.outside.space().ok()))?,
+            MetadataCall::Statfs { into } => into.write(file_system(self.shown_space()))?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
             MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional())?,
+            // As on a file system without extended attributes.
+            MetadataCall::Attribute => return errno(libc::ENOTSUP),
+            MetadataCall::ListAttributes => {}
             MetadataCall::SetOwner { user, group } => check_owner([user, group])?,
         }
         Ok(0)
+    }
+
+    /// The fault `disk_full` comes without warning. Under quirks it shows once a write has met it.
+    fn shown_space(&mut self) -> Option<Space> {
+        let mut space = self.outside.space().ok()?;
+        if self.outside.conditions.has_quirks
+            && self.files.found_full.is_some_and(|at| self.outside.now < at + FULL_FOR)
+        {
+            space.free = 0;
+        }
+        Some(space)
     }
 
     fn subject(&mut self, path: PathAt<'_>, flags: i32) -> Result<Subject, Stop> {
@@ -97,7 +114,8 @@ impl Os {
             let path = self.files.working.path.clone();
             return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
         }
-        let target = self.target(path)?;
+        let lookup = if flags & libc::AT_SYMLINK_NOFOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow };
+        let target = self.look_up(path, lookup)?;
         let stat = target.stat()?;
         Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
     }
@@ -110,6 +128,7 @@ impl Os {
                 let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
                 Subject::Stored { stat, is_named: !file.location.is_removed }
             }
+            Object::Socket(id) if self.net.is_pipe(id) => Subject::Special(libc::S_IFIFO),
             Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
             Object::Null | Object::Zero | Object::Random | Object::Output => Subject::Special(libc::S_IFCHR),
             _ => Subject::Special(0),
@@ -124,15 +143,14 @@ impl Os {
             Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
                 let mut attributes = *self.attributes(inode);
                 attributes.links = attributes.links.max(is_named.into());
-                let (kind, usual) = if directory { (libc::S_IFDIR, 0o755) } else { (libc::S_IFREG, 0o644) };
-                let len = if directory { BLOCK_BYTES } else { len };
-                Status {
-                    mode: kind | attributes.permissions.unwrap_or(usual),
-                    inode,
-                    len,
-                    major: DISK_MAJOR,
-                    attributes,
-                }
+                let permissions = |usual| attributes.permissions.unwrap_or(usual);
+                let (mode, len) = match self.special(inode) {
+                    Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, target.len() as u64),
+                    Some(Special::Socket) => (libc::S_IFSOCK | permissions(0o755), 0),
+                    None if directory => (libc::S_IFDIR | permissions(0o755), BLOCK_BYTES),
+                    None => (libc::S_IFREG | permissions(0o644), len),
+                };
+                Status { mode, inode, len, major: DISK_MAJOR, attributes }
             }
         }
     }
@@ -164,7 +182,7 @@ impl Os {
 
     /// Call it after any attempt to create `path`, since a failing disk may have created it too.
     pub(super) fn note_created(&mut self, path: &str, mode: i32) {
-        let Ok(stat) = self.stat_path(path) else { return };
+        let Ok(stat) = self.stat_stored(path) else { return };
         self.note_entry(path);
         let permissions = Some(mode as u32 & PERMISSIONS & !self.files.inodes.umask);
         *self.attributes(stat.inode) = Attributes { permissions, ..Attributes::new(self.clock(libc::CLOCK_REALTIME)) };

@@ -4,12 +4,16 @@
 //! `stat` and `len`, which are free, and then makes only the disk calls that Linux would need the device for.
 
 mod data;
+mod links;
 mod listing;
 mod locks;
 mod metadata;
 mod names;
 mod open;
 mod paths;
+mod provided;
+mod special;
+mod system;
 
 use super::Os;
 use super::call::{Reply, Stop, errno};
@@ -26,6 +30,14 @@ pub struct Files {
     working: paths::Location,
     inodes: metadata::Inodes,
     locks: locks::Locks,
+    specials: special::Specials,
+    layer: provided::Layer,
+    /// When a provided file was first read. `/proc` gives that as the start of the process.
+    first_read: Option<contract::Time>,
+    /// The wall-clock time of the boot, as of the latest such read.
+    boot_seconds: u64,
+    /// The time of the latest write, if it failed for lack of space.
+    found_full: Option<contract::Time>,
 }
 
 /// An open file description.
@@ -45,6 +57,8 @@ enum Kind {
     },
     /// With its entries, from when they were first read.
     Directory(Option<Vec<listing::Entry>>),
+    /// A file that is not on the disk, with its contents from when its start was last read.
+    Provided(Vec<u8>),
     /// `O_PATH`.
     Path { is_directory: bool },
 }
@@ -58,9 +72,10 @@ impl Os {
             NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),
             NameCall::Remove { .. } => errno(libc::EINVAL),
             NameCall::Rename { old, new, flags } => self.rename_path(old, new, flags),
-            NameCall::Link { old, new } => self.link_file(old, new),
-            // The disk has no symbolic links.
-            NameCall::ReadLink { path } => self.target(path)?.stat().and(errno(libc::EINVAL)),
+            NameCall::Link { old, new, flags } => self.link_file(old, new, flags),
+            NameCall::MakeLink { target, path } => self.make_link(target, path),
+            NameCall::ReadLink { path, into } => self.read_link(path, into),
+            NameCall::RealPath { path, into } => self.real_path(path, into),
             NameCall::Truncate { path, len } => self.truncate_path(path, len),
             NameCall::WorkingDirectory { into } => self.working_directory(into),
             NameCall::ChangeDirectory { path } => self.change_directory(path),

@@ -2,7 +2,7 @@
 //!
 //! A failing disk may report an error for a change that it has made. So after an error we look at what it did.
 
-use super::paths::{Last, Location, below};
+use super::paths::{Last, Location, Lookup, below};
 use crate::abi::syscall::PathAt;
 use crate::os::Os;
 use crate::os::call::{Reply, errno};
@@ -10,7 +10,7 @@ use contract::disk::{Stat, Storage};
 
 impl Os {
     pub(super) fn make_directory(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
-        let target = self.target(path)?;
+        let target = self.look_up(path, Lookup::StoredEntry)?;
         if target.found.is_some() {
             return errno(libc::EEXIST);
         }
@@ -21,7 +21,7 @@ impl Os {
     }
 
     pub(super) fn remove_directory(&mut self, path: PathAt<'_>) -> Reply {
-        let target = self.target(path)?;
+        let target = self.look_up(path, Lookup::Entry)?;
         let stat = target.stat()?;
         match target.last {
             Last::Dot => return errno(libc::EINVAL),
@@ -31,14 +31,14 @@ impl Os {
             _ => {}
         }
         let result = self.outside.rmdir(&target.path);
-        if result.is_ok() || self.stat_path(&target.path).is_err() {
+        if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
         }
         Ok(result.map(|()| 0)?)
     }
 
     pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
-        let target = self.target(path)?;
+        let target = self.look_up(path, Lookup::Entry)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
@@ -46,16 +46,17 @@ impl Os {
             return errno(libc::EACCES);
         }
         let result = self.outside.unlink(&target.path);
-        if result.is_ok() || self.stat_path(&target.path).is_err() {
+        if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
         }
         Ok(result.map(|()| 0)?)
     }
 
-    pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>) -> Reply {
-        let from = self.target(existing)?;
+    pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>, flags: i32) -> Reply {
+        let lookup = if flags & libc::AT_SYMLINK_FOLLOW == 0 { Lookup::NoFollow } else { Lookup::Follow };
+        let from = self.look_up(existing, lookup)?;
         let stat = from.stat()?;
-        let to = self.target(new)?;
+        let to = self.look_up(new, Lookup::Entry)?.for_creation();
         if to.found.is_some() {
             return errno(libc::EEXIST);
         } else if to.has_slash {
@@ -67,7 +68,7 @@ impl Os {
         }
         self.prepare_parent(&to.path)?;
         let result = self.outside.link(&from.path, &to.path);
-        if result.is_ok() || self.stat_path(&to.path).is_ok() {
+        if result.is_ok() || self.stat_stored(&to.path).is_ok() {
             self.note_links(stat.inode, 1);
             self.note_entry(&to.path);
         }
@@ -80,8 +81,8 @@ impl Os {
         if flags & !libc::RENAME_NOREPLACE != 0 {
             return errno(libc::EINVAL);
         }
-        let from = self.target(old)?;
-        let to = self.target(new)?;
+        let from = self.look_up(old, Lookup::Entry)?;
+        let to = self.look_up(new, Lookup::Entry)?.for_creation();
         if from.is_fixed() {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {
@@ -100,7 +101,7 @@ impl Os {
             _ => self.prepare_parent(&to.path)?,
         }
         let result = self.outside.rename(&from.path, &to.path);
-        if result.is_ok() || self.stat_path(&from.path).is_err() {
+        if result.is_ok() || self.stat_stored(&from.path).is_err() {
             if let Some(replaced) = to.found {
                 self.forget_name(&to.path, replaced);
             }

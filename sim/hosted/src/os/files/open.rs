@@ -1,6 +1,8 @@
 //! `open` and its flags.
 
-use super::paths::{Location, Target, device};
+use super::paths::{Location, Lookup, Target, device};
+use super::provided::is_provided;
+use super::special::Special;
 use super::{Kind, OpenFile};
 use crate::abi::syscall::PathAt;
 use crate::os::Os;
@@ -9,17 +11,19 @@ use crate::os::descriptors::Object;
 use crate::os::ids::FileId;
 use contract::Open;
 use contract::disk::{Stat, Storage};
-use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
+use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
 
 impl Os {
     pub(super) fn open_path(&mut self, path: PathAt<'_>, flags: i32, mode: i32) -> Reply {
-        let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY) };
+        let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY | O_NOFOLLOW) };
         let has = |wanted: i32| flags & wanted == wanted;
         if has(O_CREAT | O_DIRECTORY) {
             return errno(libc::EINVAL);
         }
         self.descriptors.check_room(1)?;
-        let target = self.target(path)?;
+        let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
+        let target = self.look_up(path, lookup)?;
+        let target = if has(O_CREAT) { target.for_creation() } else { target };
         if has(O_CREAT) && target.has_slash {
             return errno(libc::EISDIR);
         } else if has(O_CREAT) && target.found.is_none() {
@@ -38,10 +42,15 @@ impl Os {
         } else if let Some(object) = device(&target.path) {
             return Ok(self.descriptors.open(object, flags)?.descriptor);
         }
+        let special = self.special(stat.inode);
         let kind = match stat.directory {
             is_directory if has(O_PATH) => Kind::Path { is_directory },
             true if changes || has(O_CREAT) => return errno(libc::EISDIR),
             true => Kind::Directory(None),
+            false if matches!(special, Some(Special::Link(_))) => return errno(libc::ELOOP),
+            false if special.is_some() => return errno(libc::ENXIO),
+            false if is_provided(stat.inode) && changes => return errno(libc::EACCES),
+            false if is_provided(stat.inode) => Kind::Provided(Vec::new()),
             false => {
                 let file = self.outside.open(&target.path, if changes { Open::Write } else { Open::Read })?;
                 if has(O_TRUNC) {

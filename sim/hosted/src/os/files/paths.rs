@@ -1,5 +1,7 @@
 //! From the paths of a program to those of the disk, which have no leading slash and no dots.
 
+use super::provided::{Provided, is_provided};
+use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
 use crate::abi::syscall::PathAt;
 use crate::os::Os;
@@ -16,6 +18,20 @@ pub const TEMPORARY: &str = "tmp";
 /// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
 const FIRST_INODE: u64 = 2;
 const TEMPORARY_INODE: u64 = 1;
+/// Linux follows no more symbolic links in one path.
+const LINKS_MAX: usize = 40;
+
+/// What a path means if its last component is a symbolic link.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Lookup {
+    Follow,
+    /// The link itself, unless a slash follows.
+    NoFollow,
+    /// The link itself, for a call that adds or removes a name.
+    Entry,
+    /// The same, and only the disk counts: a program may create `/etc` although it seems to exist.
+    StoredEntry,
+}
 
 /// The path of something that is open. It follows renames.
 #[derive(Clone, Default)]
@@ -53,50 +69,107 @@ impl Target {
 
     /// Whether it can be neither removed nor replaced, like a mount point.
     pub fn is_fixed(&self) -> bool {
-        self.last != Last::Name || self.path == TEMPORARY || device(&self.path).is_some()
+        self.last != Last::Name || self.path == TEMPORARY || device(&self.path).is_some() || self.is_provided()
+    }
+
+    fn is_provided(&self) -> bool {
+        self.found.is_some_and(|stat| is_provided(stat.inode))
+    }
+
+    /// A provided file is not in the way of a new one.
+    pub fn for_creation(self) -> Target {
+        Target { found: self.found.filter(|stat| stat.directory || !is_provided(stat.inode)), ..self }
     }
 }
 
 impl Os {
     pub(super) fn target(&mut self, argument: PathAt<'_>) -> Result<Target, Stop> {
-        let bytes = argument.text.to_vec()?;
-        let Ok(text) = str::from_utf8(&bytes) else {
-            return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
-        };
-        let mut path = match text.len() {
-            0 => return errno(libc::ENOENT),
-            PATH_MAX.. => return errno(libc::ENAMETOOLONG),
-            _ if text.starts_with('/') => String::new(),
-            _ => match self.directory_at(argument.start)? {
-                Location { is_removed: true, .. } => return errno(libc::ENOENT),
-                Location { path, .. } => path,
-            },
-        };
-        let mut last = Last::Root;
-        for name in text.split('/').filter(|name| !name.is_empty()) {
-            last = match name {
-                "." => Last::Dot,
-                ".." => Last::Dots,
-                _ if name.len() > NAME_MAX => return errno(libc::ENAMETOOLONG),
-                _ => Last::Name,
-            };
-            if last == Last::Name {
-                path = join(&path, name);
-            } else if !self.stat_path(&path)?.directory {
-                return errno(libc::ENOTDIR);
-            } else if last == Last::Dots {
-                path.truncate(parent(&path).len());
-            }
-        }
-        let found = match self.stat_path(&path) {
-            Err(DiskError::NotFound) => self.stat_path(parent(&path)).map(|_| None),
-            other => other.map(Some),
-        };
-        Ok(Target { found: found?, path, last, has_slash: text.ends_with('/') })
+        self.look_up(argument, Lookup::Follow)
     }
 
-    /// Looks a path up, with the inode number that the program sees.
+    pub(super) fn look_up(&mut self, argument: PathAt<'_>, lookup: Lookup) -> Result<Target, Stop> {
+        self.resolve(argument.start, &argument.text.to_vec()?, lookup)
+    }
+
+    pub(super) fn resolve(&mut self, start: i32, bytes: &[u8], lookup: Lookup) -> Result<Target, Stop> {
+        let mut text = path_text(bytes)?.to_owned();
+        let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
+        let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
+        self.load_specials()?;
+        let stat = if lookup == Lookup::StoredEntry { Os::stat_stored } else { Os::stat_path };
+        let mut last = Last::Root;
+        let mut links = 0;
+        let mut rest = text.as_str();
+        while let Some(at) = rest.find(|letter| letter != '/') {
+            let trimmed = &rest[at..];
+            let name;
+            (name, rest) = trimmed.split_at(trimmed.find('/').unwrap_or(trimmed.len()));
+            last = self.descend(&mut path, name)?;
+            let follows = match lookup {
+                Lookup::Follow => true,
+                Lookup::NoFollow => !rest.is_empty(),
+                Lookup::Entry | Lookup::StoredEntry => rest.contains(|letter| letter != '/'),
+            };
+            let may_be_link =
+                !self.files.specials.by_inode.is_empty() || matches!(self.provided(&path), Some(Provided::Link(_)));
+            if follows
+                && may_be_link
+                && let Ok(found) = stat(self, &path)
+                && let Some(Special::Link(target)) = self.special(found.inode)
+            {
+                links += 1;
+                if links > LINKS_MAX {
+                    return errno(libc::ELOOP);
+                }
+                path.truncate(if target.starts_with('/') { 0 } else { parent(&path).len() });
+                text = target + rest;
+                (rest, last) = (text.as_str(), Last::Root);
+            }
+        }
+        let found = match stat(self, &path) {
+            Err(DiskError::NotFound) if stat(self, parent(&path))?.directory => None,
+            Err(DiskError::NotFound) => return errno(libc::ENOTDIR),
+            other => Some(other?),
+        };
+        Ok(Target { found, path, last, has_slash: text.ends_with('/') })
+    }
+
+    /// Applies one component to a path.
+    fn descend(&mut self, path: &mut String, name: &str) -> Result<Last, Stop> {
+        match name {
+            "." | ".." if !self.stat_path(path)?.directory => errno(libc::ENOTDIR),
+            "." => Ok(Last::Dot),
+            ".." => {
+                path.truncate(parent(path).len());
+                Ok(Last::Dots)
+            }
+            REGISTER if path.is_empty() => errno(libc::EACCES),
+            _ if name.len() > NAME_MAX => errno(libc::ENAMETOOLONG),
+            _ => {
+                *path = join(path, name);
+                Ok(Last::Name)
+            }
+        }
+    }
+
+    /// `None` for an ordinary file or a directory.
+    pub(super) fn special(&self, inode: u64) -> Option<Special> {
+        match self.provided_inode(inode) {
+            Some(Provided::Link(target)) => Some(Special::Link(target)),
+            _ => self.files.specials.by_inode.get(&inode).cloned(),
+        }
+    }
+
+    /// Looks up a path that has no links, with the inode number that the program sees.
     pub(super) fn stat_path(&mut self, path: &str) -> Result<Stat, DiskError> {
+        match self.stat_stored(path) {
+            Err(DiskError::NotFound) => self.stat_provided(path).ok_or(DiskError::NotFound),
+            other => other,
+        }
+    }
+
+    /// The same, without the provided files.
+    pub(super) fn stat_stored(&mut self, path: &str) -> Result<Stat, DiskError> {
         if path == TEMPORARY {
             return Ok(Stat { len: 0, directory: true, inode: TEMPORARY_INODE });
         } else if device(path).is_some() {
@@ -105,14 +178,21 @@ impl Os {
         self.outside.stat(path).map(|stat| Stat { inode: stat.inode + FIRST_INODE, ..stat })
     }
 
-    /// Whether this is `/tmp`, and the disk does not have it yet.
+    /// Whether this is `/tmp` or a provided directory, and the disk does not have it yet.
     pub(super) fn is_unmade(&mut self, directory: &str) -> bool {
-        directory == TEMPORARY && self.outside.stat(TEMPORARY).is_err()
+        (directory == TEMPORARY || self.provided(directory).is_some()) && self.outside.stat(directory).is_err()
     }
 
-    /// Creates `/tmp` if `path` is about to become its first entry.
+    /// Creates such a directory if `path` is about to become its first entry on the disk.
     pub(super) fn prepare_parent(&mut self, path: &str) -> Result<(), DiskError> {
-        if self.is_unmade(parent(path)) { self.outside.mkdir(TEMPORARY) } else { Ok(()) }
+        let directory = parent(path);
+        if !self.is_unmade(directory) {
+            return Ok(());
+        }
+        self.prepare_parent(directory)?;
+        self.outside.mkdir(directory)?;
+        // The program would not sync a name that has always been there. That of `/tmp` is synced along with its entries.
+        if directory == TEMPORARY { Ok(()) } else { self.outside.sync_dir(parent(directory)) }
     }
 
     pub(super) fn directory_at(&self, descriptor: i32) -> Result<Location, Stop> {
@@ -143,6 +223,17 @@ impl Os {
         }
         into.write_at(0, text.as_bytes())?;
         Ok(text.len())
+    }
+}
+
+pub fn path_text(bytes: &[u8]) -> Result<&str, Stop> {
+    let Ok(text) = str::from_utf8(bytes) else {
+        return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
+    };
+    match text.len() {
+        0 => errno(libc::ENOENT),
+        PATH_MAX.. => errno(libc::ENAMETOOLONG),
+        _ => Ok(text),
     }
 }
 

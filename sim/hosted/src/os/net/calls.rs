@@ -3,22 +3,20 @@
 use super::Kind;
 use super::connection::State;
 use super::options::{Key, Options};
-use super::pair::Style;
+use super::pair::{End, Style};
 use super::udp::Udp;
 use crate::abi::memory::{In, Out, ValueResult};
 use crate::abi::syscall::{NewSocket, SocketCall};
 use crate::addresses;
+use crate::os::Os;
 use crate::os::call::{Call, Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
 use crate::os::ids::{Handle, SocketId};
-use crate::os::{Os, UNLISTED};
 use std::net::SocketAddr;
 
 /// The flags that may be added to the type of a socket.
 const TYPE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 const ADDRESS_BYTES_MAX: usize = size_of::<libc::sockaddr_storage>();
-const UNIX_PATHS: &str = "a Unix socket with a path";
-const USE_LOOPBACK: &str = "use TCP or UDP on 127.0.0.1, or `UnixStream::pair`";
 
 /// The socket that a call is about.
 #[derive(Clone, Copy)]
@@ -31,18 +29,25 @@ impl Os {
     #[inline]
     pub(in crate::os) fn socket_call(&mut self, call: &mut Call, descriptor: i32, operation: SocketCall<'_>) -> Reply {
         let target @ Target { handle, id } = self.socket_of(call, descriptor)?;
+        let is_unix = self.net[id].family == libc::AF_UNIX;
         match operation {
             SocketCall::Send(message) => return self.send_message(call, target, message),
             SocketCall::Receive(message) => return self.receive_message(call, target, message),
+            SocketCall::SendMany(batch) => return self.send_batch(call, target, batch),
+            SocketCall::ReceiveMany { batch, timeout } => return self.receive_batch(call, target, batch, timeout),
+            SocketCall::Bind { address } if is_unix => return self.bind_unix(id, address),
+            SocketCall::Connect { address } if is_unix => return self.connect_unix(call, handle, id, address),
+            SocketCall::Address { is_local, into } if is_unix => into.store(&self.unix_address(id, is_local)?)?,
             SocketCall::Accept { peer, flags } => return self.accept(call, target, peer, flags),
             SocketCall::Connect { address } => return self.connect(call, target, address),
             SocketCall::Shutdown { how } => return self.shutdown(target, how),
-            SocketCall::Bind { address } => self.net.bind(id, self.address(id, address)?, &mut self.outside.random)?,
+            SocketCall::Bind { address } => {
+                self.net.bind_explicitly(id, self.address(id, address)?, &mut self.outside)?
+            }
             SocketCall::Listen { backlog } => self.net.listen(id, backlog, &mut self.outside.random)?,
             SocketCall::Address { is_local, into } => {
                 let socket = &self.net[id];
-                let address =
-                    if is_local || socket.family == libc::AF_UNIX { Some(socket.local()) } else { socket.remote() };
+                let address = if is_local { Some(socket.local()) } else { socket.remote() };
                 into.store(&self.encoded(id, address.ok_or(Stop::Errno(libc::ENOTCONN))?))?;
             }
             SocketCall::GetOption { level, name, into } => {
@@ -93,9 +98,11 @@ impl Os {
                 (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return errno(libc::EPROTONOSUPPORT),
                 _ => return refuse(format!("a socket of type {style} and protocol {protocol}"), "use TCP or UDP"),
             },
-            (libc::AF_UNIX, ..) => return refuse(UNIX_PATHS, USE_LOOPBACK),
+            (libc::AF_UNIX, style, 0 | libc::PF_UNIX) => Kind::Pair(Box::new(End::new(unix_style(style)?))),
+            (libc::AF_UNIX, ..) => return errno(libc::EPROTONOSUPPORT),
             (libc::AF_PACKET, ..) => return refuse("a raw socket", "use TCP or UDP"),
-            (libc::AF_NETLINK, ..) => return refuse("a netlink socket", UNLISTED),
+            // As for a service whose address families are restricted. `getifaddrs` works all the same.
+            (libc::AF_NETLINK, ..) => return errno(libc::EAFNOSUPPORT),
             (family, ..) => return refuse(format!("a socket of the address family {family}"), "use TCP or UDP"),
         };
         self.descriptors.check_room(1)?;
@@ -104,14 +111,10 @@ impl Os {
     }
 
     fn socket_pair(&mut self, family: i32, type_and_flags: i32, into: Out<'_, i32>) -> Reply {
-        let style = match (family, type_and_flags & !TYPE_FLAGS) {
-            (libc::AF_UNIX, libc::SOCK_STREAM) => Style::Stream,
-            (libc::AF_UNIX, libc::SOCK_DGRAM) => Style::Datagram,
-            (libc::AF_UNIX, style) => {
-                return refuse(format!("a socket pair of type {style}"), "use `SOCK_STREAM` or `SOCK_DGRAM`");
-            }
-            _ => return errno(libc::EOPNOTSUPP),
-        };
+        if family != libc::AF_UNIX {
+            return errno(libc::EOPNOTSUPP);
+        }
+        let style = unix_style(type_and_flags & !TYPE_FLAGS)?;
         self.open_pair(into, [style; 2], type_and_flags & TYPE_FLAGS)
     }
 
@@ -142,9 +145,7 @@ impl Os {
     /// Reads an address that the program gives to a socket.
     pub(super) fn address(&self, id: SocketId, address: In<'_, u8>) -> Result<SocketAddr, Stop> {
         let socket = &self.net[id];
-        if socket.family == libc::AF_UNIX {
-            return refuse(UNIX_PATHS, USE_LOOPBACK);
-        } else if !(size_of::<libc::sockaddr_in>()..=ADDRESS_BYTES_MAX).contains(&address.len()) {
+        if !(size_of::<libc::sockaddr_in>()..=ADDRESS_BYTES_MAX).contains(&address.len()) {
             return errno(libc::EINVAL);
         }
         match (addresses::decode(&address.to_vec()?), socket.family) {
@@ -154,12 +155,9 @@ impl Os {
         }
     }
 
-    /// An address as this socket reports it. A socket of a pair has only its family.
+    /// An address as this socket reports it.
     pub(super) fn encoded(&self, id: SocketId, address: SocketAddr) -> Vec<u8> {
-        match &self.net[id] {
-            socket if socket.family == libc::AF_UNIX => (libc::AF_UNIX as u16).to_ne_bytes().to_vec(),
-            socket => addresses::encode(socket.shown(address)),
-        }
+        addresses::encode(self.net[id].shown(address))
     }
 
     fn accept(
@@ -171,7 +169,12 @@ impl Os {
     ) -> Reply {
         match self.net[id].kind {
             Kind::Listener(_) if flags & !TYPE_FLAGS == 0 => self.descriptors.check_room(1)?,
-            Kind::Udp(_) => return errno(libc::EOPNOTSUPP),
+            Kind::Pair(ref end) if end.is_listening() && flags & !TYPE_FLAGS == 0 => {
+                self.descriptors.check_room(1)?;
+                let accepted = self.accept_unix(call, handle, id, peer)?;
+                return Ok(self.adopt(accepted, libc::O_RDWR | flags));
+            }
+            _ if self.net[id].is_datagram() => return errno(libc::EOPNOTSUPP),
             _ => return errno(libc::EINVAL),
         }
         let Some(&accepted) = self.net.listener(id).queue.front() else {
@@ -246,5 +249,13 @@ impl Os {
             Kind::Pair(_) => self.changed.extend(self.net.shut_end(id, reading, writing)),
         }
         Ok(0)
+    }
+}
+
+fn unix_style(socket_type: i32) -> Result<Style, Stop> {
+    match socket_type {
+        libc::SOCK_STREAM => Ok(Style::Stream),
+        libc::SOCK_DGRAM => Ok(Style::Datagram),
+        _ => refuse(format!("a Unix socket of type {socket_type}"), "use `SOCK_STREAM` or `SOCK_DGRAM`"),
     }
 }

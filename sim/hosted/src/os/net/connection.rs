@@ -8,6 +8,8 @@ use crate::os::descriptors::{READABLE, WRITABLE};
 use crate::outside::Outside;
 use crate::packet::{Body, Content, Flag, Hosts, NAMELESS, Names, Packet, Ports, Segment};
 use contract::{Duration, ProcessId, Time};
+use libc::tcp_info;
+use std::mem::offset_of;
 use std::net::SocketAddr;
 
 const ACK_DELAY: Duration = Duration::from_millis(40);
@@ -22,6 +24,8 @@ const SYN_ACK_TIMEOUT: Duration = Duration::from_secs(63);
 const DATA_TIMEOUT: Duration = Duration::from_secs(924);
 /// `tcp_fin_timeout`: how long a closed socket waits for the peer's FIN.
 const FIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// By this retry of a SYN, after about three seconds, Linux has given up on a neighbour that does not answer ARP.
+const UNREACHABLE_RETRY: u32 = 3;
 /// After so many reports of one gap its segment counts as lost.
 const GAP_REPORTS: u32 = 3;
 
@@ -277,6 +281,9 @@ impl Connection {
         match self.retry {
             Some(Retry { at, .. }) if at > now => {}
             Some(Retry { since, .. }) if now >= since + self.timeout() => self.end(Some(libc::ETIMEDOUT)),
+            Some(Retry { count: UNREACHABLE_RETRY, .. }) if self.is_unreachable(outside) => {
+                self.end(Some(libc::EHOSTUNREACH))
+            }
             Some(Retry { since, count, .. }) => {
                 let at = (now + self.retry_delay(count + 1)).min(since + self.timeout());
                 self.retry = Some(Retry { at, since, count: count + 1 });
@@ -295,6 +302,38 @@ impl Connection {
         if self.ack_at.is_some_and(|at| at <= now) {
             self.acknowledge(outside);
         }
+    }
+
+    /// Some partitions only drop packets, and others are reported.
+    fn is_unreachable(&self, outside: &mut Outside) -> bool {
+        self.state == State::SynSent
+            && outside.conditions.has_quirks
+            && outside.ask_machine(|machine| machine.is_cut_off(self.path.peer).into()) != 0
+            && outside.random.one_in(2)
+    }
+
+    /// A `tcp_info`, up to `tcpi_total_retrans`. Linux versions differ in how much follows.
+    pub fn info(&self) -> [u32; 26] {
+        let mut words = [0; 26];
+        // The states of netinet/tcp.h.
+        words[0] = match (self.state, self.sender.is_shut(), self.receiver.has_fin) {
+            (State::SynSent, ..) => 2,
+            (State::SynReceived, ..) => 3,
+            (State::Closed, ..) => 7,
+            (_, false, false) => 1,
+            (_, true, false) => 4 + u32::from(self.sender.is_finished()),
+            (_, false, true) => 8,
+            (_, true, true) => 9,
+        };
+        let mut set = |offset: usize, value: usize| words[offset / 4] = value as u32;
+        set(offset_of!(tcp_info, tcpi_rto), self.retry_delay(0).as_micros() as usize);
+        set(offset_of!(tcp_info, tcpi_snd_mss), self.tuning.segment_bytes);
+        set(offset_of!(tcp_info, tcpi_rcv_mss), self.tuning.segment_bytes);
+        set(offset_of!(tcp_info, tcpi_unacked), self.sender.flight.len());
+        set(offset_of!(tcp_info, tcpi_rtt), self.sender.round_trip.as_micros().max(1) as usize);
+        set(offset_of!(tcp_info, tcpi_snd_cwnd), self.tuning.send_bytes.div_ceil(self.tuning.segment_bytes));
+        set(offset_of!(tcp_info, tcpi_rcv_space), self.tuning.receive_bytes);
+        words
     }
 
     fn has_probed_enough(&self, now: Time) -> bool {

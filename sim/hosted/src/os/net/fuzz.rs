@@ -110,6 +110,7 @@ mod tests {
         let body = match random.below(32) {
             0 => Body::Reset(names),
             1 => Body::Unreachable(hosts),
+            2 if seq > 3 => Body::Classed { hosts: Hosts { to: [255; 4].into(), ..hosts }, data, class: ack as u8 },
             2 => Body::Datagram { hosts, data },
             3..6 => Body::Syn { hosts, name: names.from, limit },
             6..10 => Body::SynAck { names, limit },
@@ -152,7 +153,7 @@ mod tests {
         let segment = Segment { names, seq: most, ack: most, limit: most, flag: Flag::Gap, content };
         let len = |body| codec::encode(&Packet { ports: Ports { from: u16::MAX, to: u16::MAX }, body }).unwrap().len();
         assert!(len(Body::Segment(segment)) <= 65_535 + HEADER_BYTES);
-        assert!(len(Body::Datagram { hosts, data }) <= 65_535 + HEADER_BYTES);
+        assert!(len(Body::Classed { hosts, data, class: u8::MAX }) <= 65_535 + HEADER_BYTES);
         assert!(len(Body::Syn { hosts, name: most, limit: most }) <= HEADER_BYTES);
     }
 

@@ -3,10 +3,13 @@
 //! `calls`, `transfer` and `options` answer the system calls. `tcp`, `udp` and `pair` are the three kinds of socket,
 //! and `ports` gives the first two their addresses. TCP makes a reliable stream of the simulator's messages in
 //! `connection`, with a `sender` and a `receiver`.
+//! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages of UDP.
 
 mod calls;
 mod connection;
+mod control;
 pub mod fuzz;
+mod groups;
 mod options;
 mod pair;
 mod ports;
@@ -14,9 +17,11 @@ mod queue;
 mod receiver;
 mod sender;
 mod tcp;
+mod time_wait;
 mod transfer;
 mod tuning;
 mod udp;
+mod unix;
 
 use super::Os;
 use super::call::{Stop, errno};
@@ -68,7 +73,7 @@ enum Kind {
     Listener(tcp::Listener),
     Connection(Box<Connection>),
     Udp(udp::Udp),
-    Pair(pair::End),
+    Pair(Box<pair::End>),
 }
 
 pub struct Net {
@@ -82,6 +87,7 @@ pub struct Net {
     due: Option<Time>,
     /// The resets of the connections that were removed since the last packet arrived. A crash may yet undo them.
     resets: Vec<Addressed>,
+    time_wait: time_wait::TimeWait,
 }
 
 #[derive(Clone)]
@@ -106,6 +112,7 @@ impl Net {
             bindings: BTreeSet::new(),
             due: None,
             resets: vec![],
+            time_wait: time_wait::TimeWait::default(),
         }
     }
 
@@ -171,7 +178,9 @@ impl Net {
     fn receive(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside, changed: &mut Changed) {
         self.resets.clear();
         match packet.body {
-            Body::Datagram { .. } | Body::Unreachable(_) => self.receive_udp(from, packet, outside, changed),
+            Body::Datagram { .. } | Body::Classed { .. } | Body::Unreachable(_) => {
+                self.receive_udp(from, packet, outside, changed)
+            }
             _ => self.receive_tcp(from, packet, outside, changed),
         }
     }
@@ -201,7 +210,7 @@ impl Net {
                 return self.settle(id);
             }
             Kind::Listener(_) => self.stop_listening(id, outside),
-            Kind::Pair(_) => changed.extend(self.close_end(id)),
+            Kind::Pair(_) => self.close_end(id, false, changed),
             Kind::Unconnected | Kind::Udp(_) => {}
         }
         self.remove(id);
@@ -278,7 +287,7 @@ impl fmt::Debug for Socket {
             Kind::Connection(it) => write!(f, "TCP {local} with {} {}", it.path.remote, it.condition()),
             Kind::Udp(udp::Udp { path: Some(path), .. }) => write!(f, "UDP {local} with {}", path.remote),
             Kind::Udp(_) => write!(f, "UDP {local}"),
-            Kind::Pair(end) => f.write_str(end.name()),
+            Kind::Pair(end) => f.write_str(&end.describe()),
         }
     }
 }

@@ -1,15 +1,16 @@
 //! Socket options.
 
 use super::pair::Style;
-use super::ports::UNICAST;
 use super::tuning::{Keepalive, LARGE, Tuning};
 use super::{Kind, Net, Socket};
-use crate::os::UNLISTED;
+use crate::addresses::{self, ETHERNET_INDEX, LOOPBACK_INDEX};
 use crate::os::call::{Stop, errno, refuse};
 use crate::os::ids::SocketId;
+use crate::os::threads::ThreadId;
 use contract::{Duration, ProcessId};
-use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
+use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET, SOL_UDP};
 use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// `rmem_default` and `rmem_max`, and the same for writing.
 pub const BUFFER_BYTES: usize = 212_992;
@@ -31,6 +32,14 @@ const KEEP_IDLE: Key = key(IPPROTO_TCP, libc::TCP_KEEPIDLE);
 const KEEP_INTERVAL: Key = key(IPPROTO_TCP, libc::TCP_KEEPINTVL);
 const KEEP_PROBES: Key = key(IPPROTO_TCP, libc::TCP_KEEPCNT);
 const USER_TIMEOUT: Key = key(IPPROTO_TCP, libc::TCP_USER_TIMEOUT);
+/// Kept as the index of the interface.
+const MULTICAST_INTERFACE: Key = key(IPPROTO_IP, libc::IP_MULTICAST_IF);
+/// Kept as an index into `CONGESTION_NAMES`.
+const CONGESTION: Key = key(IPPROTO_TCP, libc::TCP_CONGESTION);
+const CONGESTION_NAMES: [&str; 3] = ["cubic", "reno", "bbr"];
+/// From netinet/tcp.h.
+const TCP_CLOSE: u32 = 7;
+const TCP_LISTEN: u32 = 10;
 
 /// The values that an option with an integer takes.
 #[derive(Clone, Copy)]
@@ -39,7 +48,7 @@ enum Rule {
     Number { default: i32, least: i32, most: i32 },
 }
 
-/// The options that are kept as numbers. Those without a constant above have no effect.
+/// The options that are kept as numbers. Those that only tune Linux have no effect.
 fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
     let number = |default, least, most| Rule::Number { default, least, most };
     Ok(match (level, name) {
@@ -53,8 +62,45 @@ fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
         (IPPROTO_TCP, libc::TCP_USER_TIMEOUT) => number(0, 0, i32::MAX),
         (IPPROTO_IP, libc::IP_TTL) | (IPPROTO_IPV6, libc::IPV6_UNICAST_HOPS) => number(64, 1, 255),
         (IPPROTO_IP, libc::IP_TOS) | (IPPROTO_IPV6, libc::IPV6_TCLASS) => number(0, 0, 255),
-        (IPPROTO_IP, libc::IP_MULTICAST_IF..=libc::IP_MULTICAST_ALL)
-        | (IPPROTO_IPV6, libc::IPV6_MULTICAST_IF..=libc::IPV6_DROP_MEMBERSHIP) => return refuse("multicast", UNICAST),
+        (
+            SOL_SOCKET,
+            libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS | libc::SO_RXQ_OVFL | libc::SO_OOBINLINE | libc::SO_DONTROUTE,
+        )
+        | (IPPROTO_TCP, libc::TCP_FASTOPEN_CONNECT | libc::TCP_THIN_LINEAR_TIMEOUTS)
+        | (SOL_UDP, libc::UDP_GRO)
+        | (IPPROTO_IP, libc::IP_PKTINFO | libc::IP_RECVTOS | libc::IP_RECVTTL | libc::IP_RECVERR)
+        | (IPPROTO_IP, libc::IP_FREEBIND | libc::IP_BIND_ADDRESS_NO_PORT)
+        | (IPPROTO_IPV6, libc::IPV6_RECVPKTINFO | libc::IPV6_RECVTCLASS | libc::IPV6_RECVHOPLIMIT)
+        | (IPPROTO_IPV6, libc::IPV6_RECVERR | libc::IPV6_DONTFRAG | libc::IPV6_FREEBIND) => {
+            Rule::Flag { default: false }
+        }
+        (SOL_SOCKET, libc::SO_MARK | libc::SO_BUSY_POLL)
+        | (
+            IPPROTO_TCP,
+            libc::TCP_FASTOPEN | libc::TCP_DEFER_ACCEPT | libc::TCP_NOTSENT_LOWAT | libc::TCP_WINDOW_CLAMP,
+        ) => number(0, 0, i32::MAX),
+        (SOL_SOCKET, libc::SO_INCOMING_CPU | libc::SO_MAX_PACING_RATE) => number(-1, i32::MIN, i32::MAX),
+        (IPPROTO_TCP, libc::TCP_MAXSEG) => number(536, 88, 32_767),
+        (IPPROTO_TCP, libc::TCP_CONGESTION) => number(0, 0, CONGESTION_NAMES.len() as i32 - 1),
+        (IPPROTO_TCP, libc::TCP_SYNCNT) => number(6, 1, 127),
+        (IPPROTO_TCP, libc::TCP_LINGER2) => number(60, -1, i32::MAX),
+        (SOL_UDP, libc::UDP_SEGMENT) => number(0, 0, 65_535),
+        (IPPROTO_IP, libc::IP_MTU_DISCOVER) | (IPPROTO_IPV6, libc::IPV6_MTU_DISCOVER) => number(1, 0, 5),
+        (IPPROTO_IP, libc::IP_MULTICAST_TTL) | (IPPROTO_IPV6, libc::IPV6_MULTICAST_HOPS) => number(1, 0, 255),
+        (IPPROTO_IP, libc::IP_MULTICAST_IF) | (IPPROTO_IPV6, libc::IPV6_MULTICAST_IF) => {
+            number(0, 0, ETHERNET_INDEX as i32)
+        }
+        (IPPROTO_IP, libc::IP_MULTICAST_LOOP | libc::IP_MULTICAST_ALL)
+        | (IPPROTO_IPV6, libc::IPV6_MULTICAST_LOOP | libc::IPV6_MULTICAST_ALL) => Rule::Flag { default: true },
+        // What an older Linux answers. Programs try these, and can do without.
+        (SOL_SOCKET, libc::SO_ZEROCOPY | libc::SO_TXTIME | libc::SO_TIMESTAMPING | libc::SO_PEERSEC)
+        | (IPPROTO_TCP, libc::TCP_ULP)
+        | (IPPROTO_IP, libc::SO_ORIGINAL_DST) => return errno(libc::ENOPROTOOPT),
+        (SOL_SOCKET, libc::SO_BINDTODEVICE) => return refuse("binding to a device", "bind to its address"),
+        (SOL_SOCKET, libc::SO_PASSCRED) => return refuse("passing credentials", "use `SO_PEERCRED`"),
+        (IPPROTO_IP, libc::IP_UNBLOCK_SOURCE..=libc::MCAST_MSFILTER) => {
+            return refuse("multicast with source filters", "use `join_multicast_v4`, and check each sender");
+        }
         _ => {
             let level = match level {
                 SOL_SOCKET => "SOL_SOCKET".to_owned(),
@@ -64,7 +110,10 @@ fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
                 libc::IPPROTO_UDP => "IPPROTO_UDP".to_owned(),
                 level => format!("level {level}"),
             };
-            return refuse(format!("the socket option {name} of {level}"), UNLISTED);
+            return refuse(
+                format!("the socket option {name} of {level}"),
+                "use it only if `hosted::node()` is empty, as it is outside the simulator",
+            );
         }
     })
 }
@@ -85,6 +134,35 @@ impl Options {
     /// Whether closing resets the connection.
     pub fn is_abortive(&self) -> bool {
         self.linger_seconds == Some(0)
+    }
+
+    pub fn is_on(&self, level: i32, name: i32) -> bool {
+        self.value(level, name) != 0
+    }
+
+    pub fn binds_freely(&self) -> bool {
+        self.is_on(IPPROTO_IP, libc::IP_FREEBIND) || self.is_on(IPPROTO_IPV6, libc::IPV6_FREEBIND)
+    }
+
+    pub fn multicasts_on_loopback(&self) -> bool {
+        let chosen = [self.value(IPPROTO_IP, libc::IP_MULTICAST_IF), self.value(IPPROTO_IPV6, libc::IPV6_MULTICAST_IF)];
+        chosen.contains(&(LOOPBACK_INDEX as i32))
+    }
+
+    /// The traffic class of datagrams to this address.
+    pub fn class(&self, to: IpAddr) -> u8 {
+        match to {
+            IpAddr::V4(_) => self.value(IPPROTO_IP, libc::IP_TOS) as u8,
+            IpAddr::V6(_) => self.value(IPPROTO_IPV6, libc::IPV6_TCLASS) as u8,
+        }
+    }
+
+    pub fn segment_bytes(&self) -> u16 {
+        self.value(SOL_UDP, libc::UDP_SEGMENT) as u16
+    }
+
+    fn value(&self, level: i32, name: i32) -> i32 {
+        self.number(key(level, name)).expect("it has a rule")
     }
 
     pub fn datagram_bytes(&self) -> usize {
@@ -110,9 +188,31 @@ impl Socket {
             (SOL_SOCKET, _) => Ok(()),
             (_, Kind::Pair(_)) => errno(libc::EOPNOTSUPP),
             (IPPROTO_TCP, Kind::Udp(_)) => errno(error),
+            (SOL_UDP, _) if !self.is_datagram() => errno(error),
             (IPPROTO_IPV6, _) if self.family != libc::AF_INET6 => errno(error),
             _ => Ok(()),
         }
+    }
+
+    fn is_listening(&self) -> bool {
+        matches!(&self.kind, Kind::Listener(_)) || matches!(&self.kind, Kind::Pair(end) if end.is_listening())
+    }
+
+    /// A `ucred`. The peer of a Unix socket is this process.
+    fn peer_credentials(&self) -> [u32; 3] {
+        match &self.kind {
+            Kind::Pair(end) if end.is_connected() || end.is_listening() => [ThreadId::default().number(), 1000, 1000],
+            _ => [0, u32::MAX, u32::MAX],
+        }
+    }
+
+    fn tcp_info(&self) -> [u32; 26] {
+        if let Kind::Connection(connection) = &self.kind {
+            return connection.info();
+        }
+        let mut words = [0; _];
+        words[0] = if self.is_listening() { TCP_LISTEN } else { TCP_CLOSE };
+        words
     }
 
     pub(super) fn take_error(&mut self) -> Option<i32> {
@@ -170,9 +270,29 @@ impl Net {
 
     pub(super) fn set_option(&mut self, id: SocketId, key: Key, value: &[u8]) -> Result<(), Stop> {
         self[id].check_level(key.level, libc::ENOPROTOOPT)?;
+        let number = match (key.level, key.name) {
+            (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP) | (IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP) => {
+                return self.set_membership(id, key.level, true, value);
+            }
+            (IPPROTO_IP, libc::IP_DROP_MEMBERSHIP) | (IPPROTO_IPV6, libc::IPV6_DROP_MEMBERSHIP) => {
+                return self.set_membership(id, key.level, false, value);
+            }
+            _ if key == MULTICAST_INTERFACE => self.selected_interface(value).or(errno(libc::EADDRNOTAVAIL))? as i32,
+            _ if key == CONGESTION => {
+                let name = value.split(|byte| *byte == 0).next();
+                CONGESTION_NAMES
+                    .iter()
+                    .position(|known| Some(known.as_bytes()) == name)
+                    .map_or(errno(libc::ENOENT), Ok)? as i32
+            }
+            (IPPROTO_IP, _) if (1..4).contains(&value.len()) => value[0].into(),
+            _ => i32::from_ne_bytes(field(value, 0)?),
+        };
         let Socket { options, bound, .. } = &mut self[id];
-        let number = i32::from_ne_bytes(field(value, 0)?);
         match (key.level, key.name) {
+            // The process has no privileges.
+            (SOL_SOCKET, libc::SO_MARK | libc::SO_RCVBUFFORCE | libc::SO_SNDBUFFORCE)
+            | (IPPROTO_IP, libc::IP_TRANSPARENT) => return errno(libc::EPERM),
             (SOL_SOCKET, libc::SO_REUSEADDR) => options.reuses_address = number != 0,
             (SOL_SOCKET, libc::SO_REUSEPORT) => options.reuses_port = number != 0,
             (SOL_SOCKET, libc::SO_RCVTIMEO) => options.read_timeout = timeout(value)?,
@@ -205,6 +325,8 @@ impl Net {
 
     pub(super) fn option(&mut self, id: SocketId, key: Key) -> Result<Vec<u8>, Stop> {
         let sizes = self.profile.sizes;
+        let own = addresses::v4(self.me);
+        let mtu = self.profile.payload_bytes.min(65_535) as i32;
         let socket = &mut self[id];
         socket.check_level(key.level, libc::EOPNOTSUPP)?;
         let options = &socket.options;
@@ -228,7 +350,18 @@ impl Net {
             (SOL_SOCKET, libc::SO_PROTOCOL) if is_tcp => IPPROTO_TCP,
             (SOL_SOCKET, libc::SO_PROTOCOL) if socket.family == libc::AF_UNIX => 0,
             (SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_UDP,
-            (SOL_SOCKET, libc::SO_ACCEPTCONN) => matches!(socket.kind, Kind::Listener(_)).into(),
+            (SOL_SOCKET, libc::SO_ACCEPTCONN) => socket.is_listening().into(),
+            (SOL_SOCKET, libc::SO_PEERCRED) => return Ok(socket.peer_credentials().map(u32::to_ne_bytes).concat()),
+            (IPPROTO_TCP, libc::TCP_INFO) => return Ok(socket.tcp_info().map(u32::to_ne_bytes).concat()),
+            _ if key == CONGESTION => {
+                return Ok(format!("{:\0<16}", CONGESTION_NAMES[options.number(key)? as usize]).into_bytes());
+            }
+            _ if key == MULTICAST_INTERFACE => i32::from_ne_bytes(
+                [Ipv4Addr::UNSPECIFIED, Ipv4Addr::LOCALHOST, own][options.number(key)? as usize].octets(),
+            ),
+            (IPPROTO_IP, libc::IP_MTU) | (IPPROTO_IPV6, libc::IPV6_MTU) => {
+                socket.remote().map_or(errno(libc::ENOTCONN), |_| Ok(mtu))?
+            }
             (IPPROTO_TCP, libc::TCP_MAXSEG) => sizes.segment_bytes as i32,
             (IPPROTO_IPV6, libc::IPV6_V6ONLY) => options.is_v6_only.into(),
             _ => options.number(key)?,

@@ -4,15 +4,14 @@ use super::connection::{Path, State};
 use super::udp::Udp;
 use super::{Kind, Net, Socket};
 use crate::addresses;
-use crate::os::call::{Stop, errno, refuse};
+use crate::os::call::{Stop, errno};
 use crate::os::ids::SocketId;
-use crate::outside::Random;
+use crate::outside::{Outside, Random};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
 /// `ip_local_port_range`.
 const EPHEMERAL: Range<u16> = 32_768..61_000;
-pub const UNICAST: &str = "send to each node by its name; `hosted::nodes` lists them";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Transport {
@@ -61,14 +60,14 @@ impl Socket {
     }
 
     /// Whether it gets the packets for `ip` if it is bound to `bound`.
-    fn covers(&self, bound: IpAddr, ip: IpAddr) -> bool {
+    pub(super) fn covers(&self, bound: IpAddr, ip: IpAddr) -> bool {
         let is_dual = bound.is_ipv6() && !self.options.is_v6_only;
         bound == ip || bound.is_unspecified() && (bound.is_ipv4() == ip.is_ipv4() || is_dual)
     }
 }
 
 impl Net {
-    fn holders(&self, transport: Transport, port: u16) -> impl Iterator<Item = SocketId> + Clone {
+    pub(super) fn holders(&self, transport: Transport, port: u16) -> impl Iterator<Item = SocketId> + Clone {
         let binding = |socket| Binding { transport, port, socket: SocketId(socket) };
         self.bindings.range(binding(0)..=binding(usize::MAX)).map(|binding| binding.socket)
     }
@@ -93,13 +92,37 @@ impl Net {
         })
     }
 
+    pub(super) fn is_mine(&self, ip: IpAddr) -> bool {
+        ip.is_loopback() || addresses::owner(ip, self.processes) == Some(self.me)
+    }
+
+    /// `bind` as the program calls it, which also minds `TIME_WAIT`.
+    pub(super) fn bind_explicitly(
+        &mut self,
+        id: SocketId,
+        address: SocketAddr,
+        outside: &mut Outside,
+    ) -> Result<(), Stop> {
+        self.bind(id, address, &mut outside.random)?;
+        let socket = self.sockets[id.0].as_ref().expect("the socket exists");
+        let is_exempt = socket.is_datagram() || socket.options.reuses_address || socket.options.reuses_port;
+        let is_wanted =
+            |held: SocketAddr| held.port() == address.port() && socket.covers(socket.local().ip(), held.ip());
+        if outside.conditions.has_quirks
+            && !is_exempt
+            && address.port() != 0
+            && self.time_wait.holds(is_wanted, outside)
+        {
+            self.unbind(id);
+            return errno(libc::EADDRINUSE);
+        }
+        Ok(())
+    }
+
     pub(super) fn bind(&mut self, id: SocketId, address: SocketAddr, random: &mut Random) -> Result<(), Stop> {
         let socket = &self[id];
         let ip = address.ip().to_canonical();
-        let is_mine = ip.is_unspecified() || ip.is_loopback() || addresses::owner(ip, self.processes) == Some(self.me);
-        if ip.is_multicast() {
-            return refuse("multicast", UNICAST);
-        } else if !is_mine {
+        if !ip.is_unspecified() && !self.is_mine(ip) && !addresses::is_group(ip) && !socket.options.binds_freely() {
             return errno(libc::EADDRNOTAVAIL);
         } else if socket.local().port() != 0 || ip.is_ipv4() && socket.options.is_v6_only {
             return errno(libc::EINVAL);
@@ -161,15 +184,16 @@ impl Net {
             IpAddr::V6(_) => (Ipv6Addr::LOCALHOST.into(), addresses::v6(self.me).into()),
         };
         let ip = if ip.is_unspecified() { loopback } else { ip };
-        if self[id].transport() == Transport::Udp && (ip.is_multicast() || ip == Ipv4Addr::BROADCAST) {
-            return refuse(if ip.is_multicast() { "multicast" } else { "broadcast" }, UNICAST);
+        let is_group = self[id].transport() == Transport::Udp && addresses::is_group(ip);
+        if is_group && !ip.is_multicast() && !self[id].options.is_on(libc::SOL_SOCKET, libc::SO_BROADCAST) {
+            return errno(libc::EACCES);
         }
-        let peer = if ip.is_loopback() { Some(self.me) } else { addresses::owner(ip, self.processes) };
+        let peer = if ip.is_loopback() || is_group { Some(self.me) } else { addresses::owner(ip, self.processes) };
         let Some(peer) = peer else { return errno(libc::ENETUNREACH) };
         let bound = self.ensure_bound(id, random)?;
         let source = match bound.ip() {
-            bound if !bound.is_unspecified() => bound,
-            _ if ip.is_loopback() => loopback,
+            bound if !bound.is_unspecified() && !addresses::is_group(bound) => bound,
+            _ if ip.is_loopback() || ip.is_multicast() && self[id].options.multicasts_on_loopback() => loopback,
             _ => own,
         };
         if source.is_ipv4() != ip.is_ipv4() || ip.is_ipv4() && self[id].options.is_v6_only {

@@ -2,9 +2,9 @@
 
 use crate::abi::memory::Sink;
 use crate::os::call::Reply;
-use contract::Blob;
+use contract::{Blob, Time};
 use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// About what Linux charges to a buffer for each datagram, beyond its data.
 const DATAGRAM_OVERHEAD: usize = 768;
@@ -65,9 +65,24 @@ impl Queue {
 
 #[derive(Clone)]
 pub struct Datagram {
-    /// Absent in a socket pair.
-    pub from: Option<SocketAddr>,
+    pub origin: Origin,
     pub data: Blob,
+}
+
+#[derive(Clone)]
+pub enum Origin {
+    /// The name of the sender, which may be empty.
+    Unix(Vec<u8>),
+    Udp(Envelope),
+}
+
+#[derive(Clone, Copy)]
+pub struct Envelope {
+    pub from: SocketAddr,
+    pub to: IpAddr,
+    /// The traffic class, with the bits of ECN.
+    pub class: u8,
+    pub arrived: Time,
 }
 
 #[derive(Default)]

@@ -40,7 +40,8 @@ impl Net {
                 self[id].kind = Kind::Listener(Listener::default());
             }
             Kind::Udp(_) => return errno(libc::EOPNOTSUPP),
-            Kind::Connection(_) | Kind::Pair(_) => return errno(libc::EINVAL),
+            Kind::Pair(ref mut end) => return end.listen(BACKLOG_MAX.min(backlog as usize)),
+            Kind::Connection(_) => return errno(libc::EINVAL),
         }
         self.listener(id).backlog = BACKLOG_MAX.min(backlog as usize);
         Ok(())
@@ -84,15 +85,20 @@ impl Net {
             return self.receive_syn(from, packet, outside);
         };
         let id = SocketId(names.to as usize % SOCKETS_MAX);
-        let Some(Some(Socket { kind: Kind::Connection(connection), handle, .. })) = self.sockets.get_mut(id.0) else {
+        let Some(Some(Socket { kind: Kind::Connection(connection), handle, bound, .. })) = self.sockets.get_mut(id.0)
+        else {
             return reject(from, packet, outside);
         };
         let is_addressed = connection.names.from == names.to && connection.path.peer == from;
         let is_known = is_addressed && connection.names.to == names.from;
         match (packet.body, connection.state) {
             (Body::Segment(segment), State::Established) if is_known => {
+                let has_closed_first = connection.sender.is_shut() && !connection.receiver.has_fin;
                 if connection.on_segment(segment, outside) {
                     changed.extend(*handle);
+                }
+                if has_closed_first && connection.receiver.has_fin && bound.is_none() {
+                    self.time_wait.enter(connection.path.local, outside.now);
                 }
             }
             (Body::Segment(segment), State::SynReceived) if is_known => {

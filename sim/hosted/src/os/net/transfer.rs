@@ -3,16 +3,18 @@
 use super::Kind;
 use super::calls::Target;
 use super::connection::State;
+use super::control::{Control, Report};
 use super::pair::Style;
-use super::queue::Datagram;
-use crate::abi::memory::{Sink, Source};
+use super::queue::{Datagram, Origin};
+use super::unix;
+use crate::abi::memory::{In, Sink, Source};
+use crate::abi::messages::Batch;
 use crate::abi::syscall::{Incoming, Outgoing};
-use crate::os::call::{Call, Reply, Stop, Wait, errno, refuse};
+use crate::os::Os;
+use crate::os::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
 use crate::os::ids::{Handle, SocketId};
-use crate::os::{Os, UNLISTED};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
-use std::net::SocketAddr;
 
 /// No signal is ever delivered and no process starts another, so some of these change nothing.
 const READ_FLAGS: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | libc::MSG_NOSIGNAL | libc::MSG_CMSG_CLOEXEC;
@@ -22,7 +24,7 @@ const WRITE_FLAGS: i32 = MSG_DONTWAIT | libc::MSG_NOSIGNAL | libc::MSG_MORE | li
 #[derive(Default)]
 struct Received {
     count: usize,
-    from: Option<SocketAddr>,
+    origin: Option<Origin>,
     is_truncated: bool,
 }
 
@@ -44,33 +46,84 @@ impl Os {
         id: SocketId,
         from: Source<'_>,
     ) -> Reply {
-        self.write_socket(call, Target { handle, id }, from, 0, None)
+        self.write_socket(call, Target { handle, id }, from, 0, None, Control::default())
     }
 
     #[inline]
     pub(super) fn receive_message(&mut self, call: &mut Call, target: Target, message: Incoming<'_>) -> Reply {
-        let Incoming { into, flags, sender, control_len, result_flags } = message;
-        let Received { count, from, is_truncated } = self.read_socket(call, target, into?, flags)?;
-        control_len.write_optional(0);
-        result_flags.write_optional(if is_truncated { MSG_TRUNC } else { 0 });
+        let Incoming { into, flags, sender, control, control_len, result_flags } = message;
+        let Received { count, origin, is_truncated } = self.read_socket(call, target, into?, flags)?;
+        let mut report = Report::default();
+        if let Some(Origin::Udp(envelope)) = origin.as_ref().filter(|_| !result_flags.is_null()) {
+            report = self.control_report(target.id, *envelope, control.len());
+            control.write_at(0, &report.bytes)?;
+        }
+        control_len.write_optional(report.bytes.len());
+        let control_flags = if report.is_truncated { libc::MSG_CTRUNC } else { 0 };
+        result_flags.write_optional(control_flags | if is_truncated { MSG_TRUNC } else { 0 });
         if let Some(sender) = sender {
-            sender.store(&from.map_or(Vec::new(), |from| self.encoded(target.id, from)))?;
+            sender.store(&match origin {
+                Some(Origin::Udp(envelope)) => self.encoded(target.id, envelope.from),
+                Some(Origin::Unix(name)) if !name.is_empty() => unix::encode(&name),
+                _ => Vec::new(),
+            })?;
         }
         Ok(count)
     }
 
     #[inline]
     pub(super) fn send_message(&mut self, call: &mut Call, target: Target, message: Outgoing<'_>) -> Reply {
-        let Outgoing { from, flags, to, has_control } = message;
-        if has_control {
-            return refuse("a control message in `sendmsg`", UNLISTED);
+        let Outgoing { from, flags, to, control } = message;
+        let control = if control.len() == 0 { Control::default() } else { Control::decode(control)? };
+        // A stream ignores the address.
+        let to = to.filter(|_| self.net[target.id].is_datagram());
+        self.write_socket(call, target, from?, flags, to, control)
+    }
+
+    /// The progress of the call counts messages.
+    pub(super) fn send_batch(&mut self, call: &mut Call, target: Target, batch: Batch<Outgoing<'_>>) -> Reply {
+        self.check_batch(target)?;
+        while call.progress < batch.len() {
+            let sent = self.send_message(&mut Call { progress: 0, ..*call }, target, batch.message(call.progress));
+            let Ok(count) = sent else { return so_far(call, sent) };
+            batch.set_count(call.progress, count)?;
+            call.progress += 1;
         }
-        let to = match to {
-            Some(address) if self.net[target.id].is_datagram() => Some(self.address(target.id, address)?),
-            // A stream ignores the address.
-            _ => None,
-        };
-        self.write_socket(call, target, from?, flags, to)
+        Ok(call.progress)
+    }
+
+    /// Like Linux, it looks at the timeout only after each message.
+    pub(super) fn receive_batch(
+        &mut self,
+        call: &mut Call,
+        target: Target,
+        batch: Batch<Incoming<'_>>,
+        timeout: In<'_, libc::timespec>,
+    ) -> Reply {
+        self.check_batch(target)?;
+        let until = timeout.read_optional().map(duration).transpose()?.map(|span| call.began + span);
+        while call.progress < batch.len() {
+            let mut message = batch.message(call.progress);
+            if call.progress > 0 && message.flags & libc::MSG_WAITFORONE != 0 {
+                message.flags |= MSG_DONTWAIT;
+            }
+            message.flags &= !libc::MSG_WAITFORONE;
+            let received = self.receive_message(&mut Call { progress: 0, ..*call }, target, message);
+            let Ok(count) = received else { return so_far(call, received) };
+            batch.set_count(call.progress, count)?;
+            call.progress += 1;
+            if until.is_some_and(|until| until <= self.outside.now) {
+                break;
+            }
+        }
+        Ok(call.progress)
+    }
+
+    fn check_batch(&self, target: Target) -> Result<(), Stop> {
+        if self.net[target.id].is_datagram() {
+            return Ok(());
+        }
+        refuse("`sendmmsg` or `recvmmsg` on a stream", "use `writev` or `readv`")
     }
 
     #[inline]
@@ -92,8 +145,11 @@ impl Os {
     fn read_socket(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let is_datagram = self.net[target.id].is_datagram();
         let unknown = flags & !READ_FLAGS | if is_datagram { 0 } else { flags & MSG_TRUNC };
-        if unknown != 0 {
-            return refuse(format!("receiving with the flags {unknown:#x}"), UNLISTED);
+        if flags & libc::MSG_ERRQUEUE != 0 {
+            // As behind a firewall that drops ICMP, the queue of errors stays empty.
+            return errno(libc::EAGAIN);
+        } else if unknown != 0 {
+            return refuse(format!("receiving with the flags {unknown:#x}"), "use ordinary reads and writes");
         } else if is_datagram {
             return self.read_datagram(call, target, into, flags);
         }
@@ -129,6 +185,7 @@ impl Os {
                 (connection.is_read_closed(), connection.receiver.has_fin)
             }
             Kind::Pair(end) if end.style == Style::PipeWriter => return errno(libc::EBADF),
+            Kind::Pair(end) if !end.is_connected() => return errno(libc::EINVAL),
             Kind::Pair(end) => {
                 end.bytes.copy(into, call.progress, count)?;
                 let is_at_end = end.is_read_shut;
@@ -161,13 +218,9 @@ impl Os {
         let (datagram, is_shut) = if let Kind::Udp(udp) = &mut self.net[id].kind {
             (udp.input.take(is_peek), udp.is_read_shut)
         } else {
-            let end = self.net.end(id);
-            let datagram = end.datagrams.take(is_peek);
-            let is_shut = end.is_read_shut;
-            self.changed.extend(self.net.other_handle(id).filter(|_| datagram.is_some()));
-            (datagram, is_shut)
+            (self.net.take_datagram(id, is_peek, &mut self.changed), self.net.end(id).is_read_shut)
         };
-        let Some(Datagram { from, data }) = datagram else {
+        let Some(Datagram { origin, data }) = datagram else {
             return match self.wait(call, handle, flags, self.net[id].options.read_timeout) {
                 Stop::Wait { .. } if is_shut => Ok(Received::default()),
                 stop => Err(stop),
@@ -175,7 +228,7 @@ impl Os {
         };
         let stored = into.scatter(0, &data)?;
         let count = if flags & MSG_TRUNC == 0 { stored } else { data.len() };
-        Ok(Received { count, from, is_truncated: stored < data.len() })
+        Ok(Received { count, origin: Some(origin), is_truncated: stored < data.len() })
     }
 
     #[inline]
@@ -185,17 +238,27 @@ impl Os {
         target: Target,
         from: Source<'_>,
         flags: i32,
-        to: Option<SocketAddr>,
+        to: Option<In<'_, u8>>,
+        control: Control,
     ) -> Reply {
         let Target { handle, id } = target;
         if flags & !WRITE_FLAGS != 0 {
-            return refuse(format!("sending with the flags {:#x}", flags & !WRITE_FLAGS), UNLISTED);
+            return refuse(
+                format!("sending with the flags {:#x}", flags & !WRITE_FLAGS),
+                "use ordinary reads and writes",
+            );
         }
         let is_blocking = self.is_blocking(handle, flags);
         let outcome = match self.net[id].kind {
             Kind::Connection(_) => self.write_tcp(target, from, call.progress, is_blocking),
-            Kind::Udp(_) => return self.net.send_udp(id, from, to, &mut self.outside),
-            Kind::Pair(_) => self.net.send_pair(id, from, call.progress, &mut self.changed),
+            Kind::Udp(_) => {
+                let to = to.map(|address| self.address(id, address)).transpose()?;
+                return self.net.send_udp(id, from, to, control, &mut self.outside);
+            }
+            Kind::Pair(_) => {
+                let to = to.map(|address| self.find_unix(id, address)).transpose()?;
+                self.net.send_pair(id, from, call.progress, to, &mut self.changed)
+            }
             Kind::Unconnected | Kind::Listener(_) => errno(libc::EPIPE),
         };
         call.progress += outcome.as_ref().unwrap_or(&0);

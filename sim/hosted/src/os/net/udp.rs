@@ -1,10 +1,13 @@
 //! UDP sockets. A datagram is one message of the simulator, and shares its fate.
 
 use super::connection::Path;
+use super::control::Control;
+use super::groups::Membership;
 use super::ports::Transport;
-use super::queue::{Datagram, Datagrams};
+use super::queue::{Datagram, Datagrams, Envelope, Origin};
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, reject, when};
 use crate::abi::memory::Source;
+use crate::addresses::is_group;
 use crate::os::call::{Reply, errno};
 use crate::os::descriptors::{READABLE, WRITABLE};
 use crate::os::ids::SocketId;
@@ -16,6 +19,8 @@ use std::net::SocketAddr;
 /// What an IP packet holds after the headers.
 const V4_BYTES_MAX: usize = 65_507;
 const V6_BYTES_MAX: usize = 65_527;
+/// `UDP_MAX_SEGMENTS`.
+const SEGMENTS_MAX: usize = 64;
 
 #[derive(Default)]
 pub struct Udp {
@@ -26,6 +31,7 @@ pub struct Udp {
     pub error: Option<i32>,
     pub is_read_shut: bool,
     pub is_write_shut: bool,
+    pub memberships: Vec<Membership>,
 }
 
 impl Udp {
@@ -49,6 +55,7 @@ impl Net {
         id: SocketId,
         from: Source<'_>,
         to: Option<SocketAddr>,
+        control: Control,
         outside: &mut Outside,
     ) -> Reply {
         let Path { peer, local, remote } = match to {
@@ -58,17 +65,37 @@ impl Net {
         };
         let len = from.len();
         let most = if remote.is_ipv4() { V4_BYTES_MAX } else { V6_BYTES_MAX };
-        if len > most.min(self.profile.payload_bytes) {
+        let options = &self[id].options;
+        let class = control.class.unwrap_or_else(|| options.class(remote.ip()));
+        let segment_bytes = match control.segment_bytes.unwrap_or_else(|| options.segment_bytes()) {
+            0 => len.max(1),
+            bytes => bytes.into(),
+        };
+        let is_foreign = |source: std::net::IpAddr| {
+            !self.is_mine(source) || source.is_ipv4() != remote.is_ipv4() || source.is_loopback() && peer != self.me
+        };
+        if len > most || len.min(segment_bytes) > self.profile.payload_bytes {
             return errno(libc::EMSGSIZE);
+        } else if len > segment_bytes * SEGMENTS_MAX || control.source.is_some_and(is_foreign) {
+            return errno(libc::EINVAL);
         } else if let Some(error) = self.udp(id).error.take() {
             return errno(error);
         } else if self.udp(id).is_write_shut {
             return errno(libc::EPIPE);
         }
-        let hosts = Hosts { from: local.ip(), to: remote.ip() };
-        let data = from.gather(0, len)?[..].into();
+        let hosts = Hosts { from: control.source.unwrap_or(local.ip()), to: remote.ip() };
         let ports = Ports { from: local.port(), to: remote.port() };
-        outside.send(peer, Packet { ports, body: Body::Datagram { hosts, data } });
+        for start in (0..len.max(1)).step_by(segment_bytes) {
+            let data = from.gather(start, segment_bytes)?[..].into();
+            let body = if class == 0 { Body::Datagram { hosts, data } } else { Body::Classed { hosts, data, class } };
+            if is_group(hosts.to) {
+                for peer in self.audience(id, hosts) {
+                    outside.send(peer, Packet { ports, body: body.clone() });
+                }
+            } else {
+                outside.send(peer, Packet { ports, body });
+            }
+        }
         Ok(len)
     }
 
@@ -79,15 +106,31 @@ impl Net {
         outside: &mut Outside,
         changed: &mut Changed,
     ) {
-        let (Body::Datagram { hosts, .. } | Body::Unreachable(hosts)) = packet.body else { return };
+        let (Body::Datagram { hosts, .. } | Body::Classed { hosts, .. } | Body::Unreachable(hosts)) = packet.body
+        else {
+            return;
+        };
         let local = (hosts.to, packet.ports.to).into();
         let remote = (hosts.from, packet.ports.from).into();
-        let Some(id) = self.addressee(Transport::Udp, local, remote) else { return reject(from, packet, outside) };
+        let class = if let Body::Classed { class, .. } = packet.body { class } else { 0 };
+        let envelope = Envelope { from: remote, to: hosts.to, class, arrived: outside.now };
+        if is_group(hosts.to) {
+            for id in self.members(local, remote) {
+                self.deliver(id, envelope, packet.body.clone(), changed);
+            }
+        } else if let Some(id) = self.addressee(Transport::Udp, local, remote) {
+            self.deliver(id, envelope, packet.body, changed);
+        } else {
+            reject(from, packet, outside);
+        }
+    }
+
+    fn deliver(&mut self, id: SocketId, envelope: Envelope, body: Body, changed: &mut Changed) {
         let capacity = self[id].options.datagram_bytes();
         let udp = self.udp(id);
-        match packet.body {
-            Body::Datagram { data, .. } if udp.input.charged() < capacity => {
-                udp.input.push(Datagram { from: Some(remote), data });
+        match body {
+            Body::Datagram { data, .. } | Body::Classed { data, .. } if udp.input.charged() < capacity => {
+                udp.input.push(Datagram { origin: Origin::Udp(envelope), data });
             }
             // Only a connected socket learns of errors.
             Body::Unreachable(_) if udp.path.is_some() => udp.error = Some(libc::ECONNREFUSED),

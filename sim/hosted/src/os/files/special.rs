@@ -1,0 +1,101 @@
+//! Symbolic links and the files of Unix sockets, on a disk that has only ordinary files.
+//!
+//! Each is an empty file that has further names in a hidden directory, and those spell out what it is. They are durable
+//! before the program's name exists. So a power loss treats that name like any other, and no damage to data can change
+//! a link. They also keep the inode from being reused, and are never removed: a power loss may undo an `unlink`.
+
+use crate::os::Os;
+use crate::os::call::{Stop, refuse};
+use contract::Open;
+use contract::disk::Storage;
+use std::collections::BTreeMap;
+
+/// Its entries are named `serial.part.text`. The parts of a link's target are in order; a socket has one empty part.
+pub const REGISTER: &str = ".stormproof-links";
+/// Leaves room for the numbers in a name of 255 bytes.
+const PART_BYTES: usize = 240;
+const SERIALS_MAX: u32 = 100_000;
+
+#[derive(Clone)]
+pub enum Special {
+    Link(String),
+    Socket,
+}
+
+/// The contents of the hidden directory.
+#[derive(Default)]
+pub struct Specials {
+    pub by_inode: BTreeMap<u64, Special>,
+    is_loaded: bool,
+    next_serial: u32,
+}
+
+impl Os {
+    /// Takes time only on a disk that has had a special file, and only once.
+    pub(super) fn load_specials(&mut self) -> Result<(), Stop> {
+        if !self.files.specials.is_loaded && self.outside.stat(REGISTER).is_ok() {
+            let mut texts: BTreeMap<u64, String> = BTreeMap::new();
+            let mut names = self.outside.list(REGISTER)?;
+            names.sort();
+            for name in names {
+                let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else { continue };
+                let Ok(serial @ ..SERIALS_MAX) = serial.parse::<u32>() else { continue };
+                self.files.specials.next_serial = self.files.specials.next_serial.max(serial + 1);
+                texts.entry(self.stat_stored(&format!("{REGISTER}/{name}"))?.inode).or_default().push_str(part);
+            }
+            for (inode, text) in texts {
+                let target = text.replace("%s", "/").replace("%p", "%");
+                let special = if target.is_empty() { Special::Socket } else { Special::Link(target) };
+                self.files.specials.by_inode.insert(inode, special);
+            }
+        }
+        self.files.specials.is_loaded = true;
+        Ok(())
+    }
+
+    /// Creates a special file at a path that is free, and returns its inode.
+    pub(super) fn create_special(&mut self, path: &str, special: Special) -> Result<u64, Stop> {
+        let serial = self.take_serial()?;
+        let text = match &special {
+            Special::Link(target) => target.replace('%', "%p").replace('/', "%s"),
+            Special::Socket => String::new(),
+        };
+        let mut names = vec![format!("{REGISTER}/{serial}.00.")];
+        let mut used = 0;
+        for letter in text.chars() {
+            if used >= PART_BYTES {
+                names.push(format!("{REGISTER}/{serial}.{:02}.", names.len()));
+                used = 0;
+            }
+            names.last_mut().expect("there is a first name").push(letter);
+            used += letter.len_utf8();
+        }
+        let file = self.outside.open(&names[0], Open::Create)?;
+        self.outside.close(file);
+        for name in &names[1..] {
+            self.outside.link(&names[0], name)?;
+        }
+        self.outside.sync_dir(REGISTER)?;
+        let inode = self.stat_stored(&names[0])?.inode;
+        self.files.specials.by_inode.insert(inode, special);
+        self.prepare_parent(path)?;
+        let linked = self.outside.link(&names[0], path);
+        self.note_created(path, 0o777);
+        Ok(linked.map(|()| inode)?)
+    }
+
+    fn take_serial(&mut self) -> Result<u32, Stop> {
+        let serial = self.files.specials.next_serial;
+        if serial == SERIALS_MAX {
+            let what = format!("creating more than {SERIALS_MAX} symbolic links and socket files on one disk");
+            return refuse(what, "shorten the workload: removed ones count too");
+        } else if serial == 0 {
+            if self.outside.stat(REGISTER).is_err() {
+                self.outside.mkdir(REGISTER)?;
+            }
+            self.outside.sync_dir("")?;
+        }
+        self.files.specials.next_serial += 1;
+        Ok(serial)
+    }
+}
