@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::host::Host;
 use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
+use crate::program::InitialFiles;
 use crate::timer::{Alarm, Timers};
 use std::sync::Arc;
 
@@ -108,6 +109,11 @@ pub trait Blueprint: Send + Sync {
     /// Whether the node is ready, given such marks of its running processes, oldest first.
     fn is_ready(&self, _marks: &mut dyn Iterator<Item = &crate::Mark>) -> bool {
         true
+    }
+    /// The files that a hosted program finds on a new disk; `None` for an actor.
+    #[doc(hidden)]
+    fn initial_files(&self) -> Option<&InitialFiles> {
+        None
     }
     /// What its machine answers while the process is down, as an operating system refuses a connection.
     fn answer_while_down(&self, _message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {

@@ -37,6 +37,8 @@ pub mod mark;
 pub mod message;
 pub mod plan;
 #[doc(hidden)]
+pub mod program;
+#[doc(hidden)]
 pub mod step;
 pub mod time;
 pub mod timer;

@@ -1,7 +1,12 @@
 //! What a hosted program needs from a simulated host, beyond what an actor does.
 
 use crate::address::ProcessId;
+use crate::disk::{DiskError, File};
 use crate::time::Duration;
+use std::ops::Range;
+
+/// How the sentence about a preemption begins. Stories show it with the line from which it was narrated.
+pub const PREEMPTED: &str = "preempted: ";
 
 /// The simulated machine of a hosted program.
 pub trait Machine {
@@ -11,6 +16,8 @@ pub trait Machine {
     fn set_disk_timing(&mut self, timing: DiskTiming) -> Duration;
     /// Draws how long a write or a sync that began now would take, with the faults that slow the disk.
     fn draw_disk_time(&mut self, is_sync: bool) -> Duration;
+    /// Makes only the pages with these bytes durable, and the length that they need, as `O_DSYNC` does.
+    fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError>;
     /// Whether a fault makes a name lookup fail now.
     fn fails_lookup(&mut self) -> bool;
     /// Whether a partition separates this node from that of `peer`.
@@ -59,4 +66,6 @@ pub enum Notice {
     Continued,
     /// The wall clock has jumped.
     ClockSet,
+    /// Healing has repaired a hung disk, so the threads that wait for their disk calls go on now.
+    DiskRecovered,
 }

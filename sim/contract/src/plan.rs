@@ -4,6 +4,7 @@ use crate::address::{Addr, NodeId, ProcessId};
 use crate::cell::Blueprint;
 use crate::knobs::{Knob, Knobs};
 use crate::message::Message;
+use crate::program::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -99,6 +100,7 @@ impl std::error::Error for PlanError {}
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
     entries: Vec<Entry>,
+    programs: BTreeMap<&'static str, Arc<ProgramSpec>>,
     uses: std::cell::RefCell<Vec<(ProcessId, crate::Protocol, &'static str)>>,
 }
 
@@ -145,6 +147,12 @@ impl Directory {
     /// All processes, in the order of their ids.
     pub fn entries(&self) -> &[Entry] {
         &self.entries
+    }
+
+    /// How the scenario starts the programs of `role`, if it says so.
+    #[doc(hidden)]
+    pub fn program(&self, role: &str) -> Option<&ProgramSpec> {
+        self.programs.get(role).map(Arc::as_ref)
     }
 
     /// How many nodes `role` has.
@@ -200,8 +208,19 @@ pub struct Population<'a> {
 impl Plan {
     /// Builds every process. Nodes and processes are numbered in the order of `populations`.
     pub fn build(populations: &[Population<'_>], defects: &BTreeSet<String>, requests: u64) -> Result<Plan, PlanError> {
+        Plan::with_programs(populations, defects, requests, BTreeMap::new())
+    }
+
+    /// Like [`Plan::build`], with what [`Directory::program`] tells each role.
+    #[doc(hidden)]
+    pub fn with_programs(
+        populations: &[Population<'_>],
+        defects: &BTreeSet<String>,
+        requests: u64,
+        programs: BTreeMap<&'static str, Arc<ProgramSpec>>,
+    ) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let mut directory = Directory::default();
+        let mut directory = Directory { programs, ..Directory::default() };
         let mut sites = Vec::new();
         for population in populations {
             for index in 0..population.count {

@@ -16,6 +16,9 @@ pub struct Alarm {
 impl Alarm {
     /// Slots from here on are no timers: they tell a process with children to do its next job.
     pub const NEXT_JOB: u32 = 1 << 30;
+    /// The slot under which a trace shows a notice to a hosted program.
+    #[doc(hidden)]
+    pub const NOTICE: u32 = u32::MAX - 1;
     /// The slot with which the simulator makes a child fail. The generation is a random number that chooses which.
     pub const CHILD_CRASH: u32 = u32::MAX;
 }

@@ -234,6 +234,13 @@ pub fn index(events: &[Event], number: u64) -> Option<usize> {
     (index < events.len()).then_some(index)
 }
 
+impl Event {
+    /// Whether a machine tells its program something. The first sentence of the text says what.
+    pub(crate) fn is_notice(&self) -> bool {
+        self.what == What::Timer && self.tag == Alarm::NOTICE
+    }
+}
+
 impl Effect {
     /// Whether it made something durable.
     pub fn is_durable_point(&self) -> bool {

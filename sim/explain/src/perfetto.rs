@@ -95,6 +95,7 @@ fn slice_name(run: &Run, event: &Event) -> String {
     match (&event.message, event.what) {
         (Some(message), _) => run.kinds[message.kind].to_owned(),
         (None, What::Timer) if event.tag == WAKE_UP => "wake-up".to_owned(),
+        (None, What::Timer) if event.is_notice() => "signal".to_owned(),
         (None, What::Timer) => format!("timer {}", event.tag),
         _ => event.what.word().to_owned(),
     }

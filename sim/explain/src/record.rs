@@ -4,6 +4,7 @@ use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
 use crate::{changes, nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
+use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
 use scenario::draw::Drawn;
@@ -45,7 +46,9 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     }
     let mut run = taken.run;
     for event in run.events.iter_mut().filter(|event| event.what == What::Timer && is_hosted(plan, event)) {
-        event.tag = WAKE_UP;
+        if event.tag != Alarm::NOTICE {
+            event.tag = WAKE_UP;
+        }
     }
     run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);

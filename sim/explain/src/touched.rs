@@ -85,8 +85,8 @@ fn tie_actions(run: &mut Run) {
             continue;
         }
         for event in run.events[window.event..].iter_mut().take_while(|event| event.at <= window.to) {
-            if matches!(event.what, What::Halt | What::Boot) && event.node.is_some_and(|it| window.nodes.contains(&it))
-            {
+            let is_part = matches!(event.what, What::Halt | What::Boot) || event.is_notice();
+            if is_part && event.node.is_some_and(|it| window.nodes.contains(&it)) {
                 event.met.push(index);
             }
         }

@@ -10,7 +10,7 @@ use contract::time::nanos;
 use contract::{Time, Wall};
 use rand_core::Rng;
 
-/// The wall-clock date at true time zero: 2026-01-01T00:00:00Z, in nanoseconds since the epoch.
+/// The default date at true time zero: 2026-01-01T00:00:00Z, in nanoseconds since the epoch.
 const WALL_EPOCH: i64 = 1_767_225_600_000_000_000;
 /// A second in nanoseconds.
 const SECOND: i64 = 1_000_000_000;
@@ -22,6 +22,8 @@ const LEAD: u64 = 500_000_000;
 /// Offsets and rate of one node's clocks.
 #[derive(Clone, Debug, Default)]
 pub struct Clock {
+    /// How many nanoseconds after [`WALL_EPOCH`] the run begins.
+    epoch_shift: i64,
     /// When the node booted.
     booted: u64,
     /// Error of the monotonic clock from drift up to `since`, in nanoseconds.
@@ -77,12 +79,17 @@ impl Error {
     }
 }
 
-/// The correct date.
-pub(crate) fn truth(now: u64) -> i64 {
-    WALL_EPOCH.saturating_add_unsigned(now)
-}
-
 impl Clock {
+    /// The correct date.
+    pub(crate) fn truth(&self, now: u64) -> i64 {
+        WALL_EPOCH.saturating_add(self.epoch_shift).saturating_add_unsigned(now)
+    }
+
+    /// Sets the correct date at true time zero.
+    pub(crate) fn begin_at(&mut self, date: Wall) {
+        self.epoch_shift = date.0.saturating_sub(WALL_EPOCH);
+    }
+
     /// The monotonic clock: from zero at each boot of the node.
     #[inline]
     pub fn monotonic(&self, truth: u64) -> Time {
@@ -114,7 +121,7 @@ impl Clock {
 
     /// What the wall clock would show if it were not frozen.
     fn going(&self, now: u64) -> Wall {
-        let right = truth(now).saturating_add(self.error(now)).saturating_add(self.carried);
+        let right = self.truth(now).saturating_add(self.error(now)).saturating_add(self.carried);
         Wall(self.errors.iter().fold(right, |date, SlotError { error, .. }| date.saturating_add(error.ahead(now))))
     }
 
@@ -129,7 +136,7 @@ impl Clock {
             FaultKind::LeapSecond => Error::Repeated(now.next_multiple_of(SECOND as u64)),
             FaultKind::ClockJump if draw(0, 1) == 0 => {
                 let overflow = OVERFLOWS[draw(0, 1) as usize] * SECOND;
-                Error::Offset(overflow - draw(1, (lasts / 2).clamp(1, LEAD)) as i64 - truth(now))
+                Error::Offset(overflow - draw(1, (lasts / 2).clamp(1, LEAD)) as i64 - self.truth(now))
             }
             _ => {
                 let offset = draw(nanos(fault.amount.least), nanos(fault.amount.most));

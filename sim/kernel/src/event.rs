@@ -2,6 +2,7 @@
 
 use crate::draw::Identity;
 use crate::queue::Touch;
+use contract::machine::Notice;
 use contract::timer::Alarm;
 use contract::{Payload, ProcessId};
 
@@ -68,6 +69,10 @@ pub(crate) enum Event {
     BeginOccurrence(u32),
     /// A fault slot's occurrence ends.
     EndOccurrence(u32),
+    /// A program is told something, if it wants that.
+    Notice { process: ProcessId, notice: Notice },
+    /// An incarnation that was asked to stop is killed, if it still runs.
+    GraceOver { process: ProcessId, incarnation: u32 },
     /// The operator looks at the cluster.
     Poll,
     /// A deferred crash happens, between two effects of the current span.

@@ -6,6 +6,7 @@ use crate::queue::Revision;
 use crate::span::FOREVER;
 use crate::world::World;
 use contract::NodeId;
+use contract::machine::Notice;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -95,8 +96,9 @@ impl World {
         node.disk_faults.end_all();
         node.users = None;
         node.absent = false;
-        node.clock.heal(self.now);
         node.off_until = self.now;
+        let now = self.now;
+        self.change_clock(target, |clock| clock.heal(now));
         for &process in processes.iter() {
             let state = &self.processes[process];
             if !state.is_up() {
@@ -107,6 +109,9 @@ impl World {
         self.resume(target);
         for &process in processes.iter() {
             self.end_hung_call(process);
+            if std::mem::take(&mut self.lifecycles[process].thread_hung_until) > now {
+                self.notify(process, Notice::DiskRecovered);
+            }
         }
     }
 }

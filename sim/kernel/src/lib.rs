@@ -7,6 +7,7 @@
 //! |---|---|
 //! | the event loop | `world.rs`, `event.rs` |
 //! | what a handler can call | `syscall.rs`, `disk_calls.rs` |
+//! | what only hosted programs use | `machine.rs`, `lifecycle.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
@@ -25,8 +26,10 @@ pub mod fault;
 mod fault_state;
 mod heal;
 mod inject;
+mod lifecycle;
 mod limits;
 mod lowered;
+mod machine;
 mod manual;
 mod marks;
 mod narrator;

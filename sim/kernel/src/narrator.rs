@@ -5,9 +5,11 @@ use crate::note::{DiskNote, Note};
 use crate::syscall::ProcessHost;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
+use contract::machine::{Conditions, DiskTiming, Machine, PREEMPTED};
 use contract::step::Steps;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use std::ops::Range;
 
 impl ProcessHost<'_> {
     /// Runs a handler on this host, through a narrator if the run is narrated.
@@ -103,7 +105,18 @@ impl Host for Narrator<'_, '_> {
         Some(self.host)
     }
     fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
-        self.host.world.trace.note(self.host.event, Note::Text(sentence.to_string()));
+        let text = sentence.to_string();
+        let is_preemption = text.starts_with(PREEMPTED);
+        let trace = &mut self.host.world.trace;
+        trace.note(self.host.event, Note::Text(text));
+        if is_preemption {
+            // A text has no origin, so a mark that exists only in the notes carries it.
+            let mark = Mark::new("system.preempted");
+            trace.note(self.host.event, Note::Mark { at: Time(self.host.local), mark, origin: trace.origin() });
+        }
+    }
+    fn machine(&mut self) -> Option<&mut dyn Machine> {
+        Some(self)
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
         self.host.send(to, payload);
@@ -135,6 +148,35 @@ impl Host for Narrator<'_, '_> {
             self.host.world.trace.note(self.host.event, Note::Text(format!("chose {site}")));
         }
         yes
+    }
+}
+
+impl Machine for Narrator<'_, '_> {
+    fn conditions(&self) -> Conditions {
+        self.host.conditions()
+    }
+    fn set_disk_timing(&mut self, timing: DiskTiming) -> Duration {
+        self.host.set_disk_timing(timing)
+    }
+    fn draw_disk_time(&mut self, is_sync: bool) -> Duration {
+        self.host.draw_disk_time(is_sync)
+    }
+    fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
+        let path = self.path(file);
+        self.noted("sync", &path, format!("only bytes {bytes:?}"), |host| host.sync_range(file, bytes))
+    }
+    fn fails_lookup(&mut self) -> bool {
+        let fails = self.host.fails_lookup();
+        if fails {
+            self.narrate(format_args!("a name lookup fails"));
+        }
+        fails
+    }
+    fn is_cut_off(&self, peer: ProcessId) -> bool {
+        self.host.is_cut_off(peer)
+    }
+    fn since_last_exit(&self) -> Option<Duration> {
+        self.host.since_last_exit()
     }
 }
 

@@ -3,8 +3,10 @@
 use crate::disk::quota::Quota;
 use crate::disk::{Doer, FileSystem};
 use crate::event::Event;
+use crate::process::PlannedStop;
 use crate::queue::Revision;
 use crate::slot::SlotKind;
+use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
 use contract::disk::Open;
@@ -47,6 +49,8 @@ pub struct Task {
     pub nodes: Vec<NodeId>,
     /// For how many nanoseconds they stay stopped.
     pub lasts: u64,
+    /// For how many nanoseconds a program may run on after it was asked to stop.
+    pub grace: u64,
     /// The stream for its further draws.
     pub rng: ChaCha8Rng,
 }
@@ -78,7 +82,7 @@ impl World {
 
     /// Whether a process has started and is not about to end.
     pub fn is_up(&self, process: ProcessId) -> bool {
-        self.processes[process].is_up()
+        self.processes[process].is_up() && self.lifecycles[process].stop.is_none()
     }
 
     /// Keeps a node's processes from starting until [`World::start_node`].
@@ -86,21 +90,26 @@ impl World {
         self.nodes[node].held = true;
     }
 
-    /// Ends a node's processes after their current handlers, and holds it. Returns whether those have finished.
+    /// Holds a node, asks its programs to stop, and ends its actors after their current handlers. Returns whether all
+    /// have ended.
     pub fn stop_node(&mut self, task: &Task, node: NodeId) -> bool {
         self.hold_node(node);
         let processes = Arc::clone(self.topology.on(node));
+        let stop = PlannedStop { reason: "stop", grace: task.grace.min(FOREVER), down_for: None };
         for &process in processes.iter() {
+            if self.ask_to_stop(process, task.slot, stop) {
+                continue;
+            }
             let state = &self.processes[process];
             if state.is_up() {
                 let at = state.busy_until.max(self.now);
                 let event = self.trace.push(self.now, Record::of_process(What::Halt, process, state.incarnation));
-                self.add_mark(process, at, event, Mark::new("system.exit").with("reason", "stop"));
+                self.mark_exit(process, at, event, Mark::new("system.exit").with("reason", "stop"));
                 self.release(process);
                 self.faults.fired(task.slot);
             }
         }
-        processes.iter().all(|process| self.processes[*process].busy_until <= self.now)
+        processes.iter().map(|process| &self.processes[*process]).all(|it| !it.is_up() && it.busy_until <= self.now)
     }
 
     /// Starts a held node, with its processes as `plan` builds them.

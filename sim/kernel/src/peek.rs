@@ -82,7 +82,7 @@ impl World {
     pub fn clocks(&self, node: NodeId) -> Option<Clocks> {
         let node = self.nodes.get(node.0 as usize)?;
         let wall = node.clock.wall(self.now);
-        let wall_ahead = wall.0.saturating_sub(crate::clock::truth(self.now));
+        let wall_ahead = wall.0.saturating_sub(node.clock.truth(self.now));
         let monotonic = node.clock.monotonic(self.now);
         let drift_ppm = node.clock.drift_ppm();
         Some(Clocks { monotonic, wall, wall_ahead, drift_ppm, boot: node.boot })

@@ -11,6 +11,11 @@ use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 use std::sync::Arc;
 
+/// The `reason` in the exit mark of a killed process.
+pub(crate) const KILLED: &str = "crash";
+/// The nanoseconds from the beginning of a planned stop to the kill, as with `docker stop`.
+pub(crate) const GRACE: u64 = 10_000_000_000;
+
 /// An open file of one incarnation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Handle {
@@ -80,6 +85,38 @@ impl Process {
     pub fn is_up(&self) -> bool {
         self.cell.is_some()
     }
+}
+
+/// The rarely used state of a process, kept apart from what every event reads.
+#[derive(Clone, Default)]
+pub(crate) struct Lifecycle {
+    /// The stop that the running incarnation was asked for.
+    pub stop: Option<PlannedStop>,
+    /// The end of the latest incarnation that has ended.
+    pub exit: Option<Exit>,
+    /// Why that incarnation halted, if it did.
+    pub halt: Option<Arc<str>>,
+    /// The notices that the running incarnation has handled.
+    pub notices: u32,
+    /// When the last hung disk call of a single thread returns.
+    pub thread_hung_until: u64,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Exit {
+    pub at: u64,
+    /// The boot of its node.
+    pub boot: u64,
+}
+
+/// Times are in nanoseconds.
+#[derive(Clone, Copy)]
+pub(crate) struct PlannedStop {
+    /// The `reason` in the exit mark.
+    pub reason: &'static str,
+    pub grace: u64,
+    /// `None` if the supervisor or the operator decides.
+    pub down_for: Option<u64>,
 }
 
 /// A machine.
@@ -183,4 +220,5 @@ macro_rules! index_by {
     };
 }
 index_by!(ProcessId => Process);
+index_by!(ProcessId => Lifecycle);
 index_by!(NodeId => Node);

@@ -10,6 +10,7 @@ use crate::process::Process;
 use crate::world::World;
 use contract::disk::Storage;
 use contract::host::{Identity as SystemIdentity, Liveness};
+use contract::machine::{DiskTiming, Machine};
 use contract::step;
 use contract::time::nanos;
 use contract::timer::Alarm;
@@ -34,6 +35,9 @@ pub struct ProcessHost<'w> {
     sends: u32,
     pub(crate) calls: u32,
     choices: u32,
+    pub(crate) disk_timing: DiskTiming,
+    /// The nanoseconds of disk calls for which the running thread has yet to wait.
+    pub(crate) deferred: u64,
     /// Changes of files that other processes use too. A handler may make only one.
     pub(crate) shared_changes: u32,
     /// The last monotonic reading. Readings never go back, even when a drift ends.
@@ -74,6 +78,8 @@ impl<'w> ProcessHost<'w> {
             sends: 0,
             calls: 0,
             choices: 0,
+            disk_timing: DiskTiming::Blocking,
+            deferred: 0,
             shared_changes: 0,
             last_now: Cell::new(last_now),
             read_drifting: Cell::new(false),
@@ -283,6 +289,10 @@ impl Host for ProcessHost<'_> {
 
     fn message_bytes_max(&self) -> usize {
         self.world.limits.message_bytes
+    }
+
+    fn machine(&mut self) -> Option<&mut dyn Machine> {
+        Some(self)
     }
 
     fn varies_threads(&self) -> bool {

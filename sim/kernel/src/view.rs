@@ -75,15 +75,19 @@ impl World {
     /// The processes that are down, busy or paused, and the nodes that are cut off, for a liveness report.
     pub fn waiting(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for (process, plan) in self.processes.iter().zip(&self.plan.processes) {
+        for ((process, plan), lifecycle) in self.processes.iter().zip(&self.plan.processes).zip(self.lifecycles.iter())
+        {
             let name = &plan.name;
             if !process.is_up() {
-                lines.push(format!("{name} is down after incarnation {}", process.incarnation));
+                let why = lifecycle.halt.as_ref().map_or(String::new(), |why| format!(", which halted: {why}"));
+                lines.push(format!("{name} is down after incarnation {}{why}", process.incarnation));
             } else if process.busy_until > self.now {
                 let until = Time(process.busy_until);
                 let count = process.mailbox.len();
                 let wait = if count == 1 { "event waits" } else { "events wait" };
                 lines.push(format!("{name} is busy or paused until {until}, {count} {wait}"));
+            } else if let Some(why) = &lifecycle.halt {
+                lines.push(format!("{name} runs again after incarnation {} halted: {why}", process.incarnation - 1));
             }
         }
         for cut in self.net.cuts() {

@@ -16,7 +16,7 @@ use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
-use crate::process::{Node, Process, Table};
+use crate::process::{Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
 use crate::settings::Settings;
 use crate::slot::Slot;
@@ -27,8 +27,9 @@ use crate::trace::{Record, Trace, What};
 use crate::work::Work;
 use contract::cell::{Cell, Stop};
 use contract::codec::CodecError;
+use contract::machine::Conditions;
 use contract::plan::Plan;
-use contract::{Halt, Mark, NodeId, Observed, Payload, ProcessId, Time};
+use contract::{Mark, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
@@ -67,6 +68,8 @@ pub struct World {
     /// `None` if every limit of the actors has its production value.
     pub(crate) lowered: Option<Lowered>,
     pub(crate) varies_threads: bool,
+    pub(crate) conditions: Conditions,
+    pub(crate) lifecycles: Table<Lifecycle>,
     pub(crate) work: Work,
     pub(crate) steps: StepState,
     pub(crate) marks: Marks,
@@ -100,6 +103,8 @@ impl World {
             limits: HostLimits::default(),
             lowered: None,
             varies_threads: true,
+            conditions: Conditions::default(),
+            lifecycles: Table(vec![Lifecycle::default(); plan.processes.len()]),
             work: Work::default(),
             steps: StepState::default(),
             marks: Marks::default(),
@@ -120,6 +125,7 @@ impl World {
             slots: Arc::new(settings.faults.iter().enumerate().map(|(index, spec)| spec.to_slot(index)).collect()),
             plan,
         };
+        world.conditions.seed = seed;
         for process in 0..world.processes.len() as u32 {
             // Real machines never boot in the same nanosecond.
             let at = within(world.draw.bits(Identity::boot(process, 0), Purpose::Restart), 0, 1_000_000);
@@ -223,6 +229,8 @@ impl World {
             Event::Wake(process) => self.wake(process),
             Event::BeginOccurrence(slot) => self.begin_if_due(slot as usize),
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
+            Event::Notice { process, notice } => self.notify(process, notice),
+            Event::GraceOver { process, incarnation } => self.end_grace(process, incarnation),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
                 self.run_deferred_crash(process, incarnation, crash);
@@ -312,7 +320,7 @@ impl World {
         self.schedule_wake(process);
     }
 
-    /// Runs the handler of a message or an alarm for a process that is up and free.
+    /// Runs the handler of a message, an alarm or a notice for a process that is up and free.
     fn handle(&mut self, event: Event) {
         match event {
             Event::Message(message) => self.deliver(message),
@@ -331,7 +339,8 @@ impl World {
                 let local = host.end();
                 self.finish(process, cell, local, result);
             }
-            _ => unreachable!("only messages and alarms have handlers"),
+            Event::Notice { process, notice } => self.handle_notice(process, notice),
+            _ => unreachable!("only messages, alarms and notices have handlers"),
         }
     }
 
@@ -375,7 +384,7 @@ impl World {
 
     /// Puts the actor back after its handler, whose span ends at `local`.
     #[inline(always)]
-    fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
+    pub(crate) fn finish(&mut self, process: ProcessId, cell: Box<dyn Cell>, local: u64, result: Result<(), Stop>) {
         let state = &mut self.processes[process];
         state.busy_until = local;
         state.cell = Some(cell);
@@ -401,21 +410,6 @@ impl World {
         }
     }
 
-    /// Ends a process that halted. Its supervisor will start it again.
-    fn halt(&mut self, process: ProcessId, local: u64, halt: &Halt) {
-        let incarnation = self.processes[process].incarnation;
-        let record = Record::of_process(What::Halt, process, incarnation);
-        let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
-        if self.trace.narrates() {
-            self.trace.narrate(halt.reason.clone());
-        }
-        let mark = Mark::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
-        self.add_mark(process, local, event, mark);
-        self.release(process);
-        let wait = self.restart_wait(process);
-        self.queue.push(local + wait, Event::Boot { process, after: incarnation });
-    }
-
     /// How long a supervisor takes to restart a process.
     pub(crate) fn restart_wait(&self, process: ProcessId) -> u64 {
         let incarnation = self.processes[process].incarnation;
@@ -426,6 +420,7 @@ impl World {
     /// Drops everything that an incarnation holds, but not its effects.
     pub(crate) fn release(&mut self, process: ProcessId) {
         self.steps.end(process);
+        self.lifecycles[process].stop = None;
         let state = &mut self.processes[process];
         state.cell = None;
         state.mailbox.clear();
@@ -476,7 +471,7 @@ impl World {
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
         self.add_mark(process, self.now, event, Mark::new("system.boot"));
         let mut host = ProcessHost::new(self, process, event, identity);
-        let result = host.run(|host| blueprint.boot(host));
+        let result = host.prepare_disk(&*blueprint).and_then(|()| host.run(|host| blueprint.boot(host)));
         let local = host.end();
         match result {
             Ok(cell) => self.finish(process, cell, local, Ok(())),

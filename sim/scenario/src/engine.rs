@@ -150,6 +150,7 @@ impl Engine {
         if scenario.switches().threads == Some(false) {
             world.simplify_threads();
         }
+        world.set_conditions(scenario.conditions());
         if scenario.protects_bootstrap() {
             world.protect_bootstrap(scenario.bootstrap_clients());
         }

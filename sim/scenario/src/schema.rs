@@ -65,6 +65,10 @@ fn property(key: &Key, registry: &Registry) -> Value {
             json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, { "type": "string", "pattern": SIZES }] })
         }
         Form::Numbers(least, most) => whole_or_span(least, most),
+        Form::Switch if key.name == "preempt" => {
+            let number = json!({ "type": "integer", "minimum": 0, "maximum": u32::BITS - 1 });
+            json!({ "anyOf": [{ "type": "boolean" }, { "type": "array", "items": number }] })
+        }
         Form::Switch => json!({ "type": "boolean" }),
         Form::Seeds => json!({ "type": "string", "pattern": r"^\d+\s*\.\.\s*\d+$" }),
         Form::Name(vocabulary) => name(vocabulary, registry),

@@ -11,7 +11,7 @@ const GAP_MAX: u64 = 5_000_000;
 /// A program that never rests begins a new episode after this time.
 const LENGTH_MAX: u64 = 100_000_000;
 
-/// An episode begins with a start, a packet or a step of the workload, and lasts while the program stays busy.
+/// An episode begins with a start, a packet, a signal or a step of the workload, and lasts while the program stays busy.
 #[derive(Default)]
 pub(super) struct Episodes {
     /// For each event, the first one of its episode.
@@ -31,7 +31,8 @@ impl Episodes {
                 if let Some(before) = before.filter(|_| watched[index].is_program && event.what == What::Timer) {
                     let began = episodes.firsts[before];
                     let is_busy = event.at <= run.events[before].until + GAP_MAX;
-                    if is_busy && event.at <= run.events[began].at + LENGTH_MAX && !watched[index].begins_step() {
+                    let is_new = watched[index].begins_step() || event.is_notice();
+                    if is_busy && event.at <= run.events[began].at + LENGTH_MAX && !is_new {
                         first = began;
                     }
                 }

@@ -5,6 +5,7 @@ use super::unsynced;
 use super::watch::{PRINTS, Sentence, is_warning};
 use super::words::{self, Action, Weight};
 use crate::model::{Deed, Effect, Event, matters};
+use contract::machine::PREEMPTED;
 use kernel::DiskNote;
 use std::collections::BTreeSet;
 
@@ -51,14 +52,14 @@ pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&str>) 
         let mut sentences = case.watched[index].sentences.iter().peekable();
         for (nth, effect) in case.run.events[index].effects.iter().enumerate() {
             while let Some(sentence) = sentences.next_if(|sentence| sentence.effects_before <= nth) {
-                all.add_sentence(sentence);
+                all.add_sentence(sentence, Some(effect));
             }
             if let Some(weight) = weight(case, index, effect, suspects) {
                 all.add_effect(effect, Action { weight, ..words::action(case.run, &in_own_terms(effect)) });
             }
         }
         for sentence in sentences {
-            all.add_sentence(sentence);
+            all.add_sentence(sentence, None);
         }
     }
     all.list
@@ -83,11 +84,19 @@ struct Sending {
 }
 
 impl<'r> Actions<'r> {
-    fn add_sentence(&mut self, sentence: &Sentence) {
+    fn add_sentence(&mut self, sentence: &Sentence, next: Option<&Effect>) {
         self.repeated = None;
         self.sending = None;
         let Some(output) = sentence.text.strip_prefix(PRINTS) else {
-            return self.list.push(Action { weight: Weight::Essential, ..Action::plain(sentence.text.clone()) });
+            // A mark follows each preemption, and has its origin.
+            let is_trouble = sentence.text.starts_with(PREEMPTED);
+            let origin = next.filter(|_| is_trouble).map(|mark| mark.origin.clone()).unwrap_or_default();
+            return self.list.push(Action {
+                text: sentence.text.clone(),
+                is_trouble,
+                origin,
+                weight: Weight::Essential,
+            });
         };
         for line in output.lines() {
             let weight = if is_warning(line) { Weight::Essential } else { Weight::Routine };

@@ -31,7 +31,7 @@ const TROUBLE: f64 = 0.6;
 const LAST_IN_STALL: f64 = 0.6;
 const IN_CONE: f64 = 0.3;
 
-// What is added for the evidence, and for an event at which the work of a stall came to rest.
+// What is added for the evidence, and for a preemption or an event at which the work of a stall came to rest.
 const EVIDENCE: f64 = 1.0;
 const LOOSE_END: f64 = 0.5;
 
@@ -76,7 +76,7 @@ pub(super) fn ranked(case: &Case<'_>) -> Vec<usize> {
         for (index, score) in own {
             let bonus = if case.is_evidence(index) {
                 EVIDENCE
-            } else if loose_ends.contains(&index) {
+            } else if loose_ends.contains(&index) || case.has_preemption(index) {
                 LOOSE_END
             } else {
                 0.0
@@ -94,6 +94,10 @@ impl Case<'_> {
     fn by_episode(&self, values: &[f64]) -> Vec<f64> {
         let highest = |first| self.episodes.events(first).iter().map(|event| values[*event]).fold(0.0, f64::max);
         (0..values.len()).map(highest).collect()
+    }
+
+    fn has_preemption(&self, first: usize) -> bool {
+        self.episodes.events(first).iter().any(|event| self.watched[*event].is_preempted())
     }
 
     /// How much an event can tell a reader, from 0 for one that is no step.
@@ -114,6 +118,7 @@ impl Case<'_> {
             What::Strike => f64::from(u8::from(self.is_fault_to_tell(event))),
             What::Drop | What::Relief => 0.0,
             _ if watched.begins_step() || watched.warnings().next().is_some() => 1.0,
+            _ if watched.is_preempted() || event.is_notice() => 1.0,
             What::Boot if watched.is_program && event.tag > 1 => 1.0,
             _ if watched.is_program => self.interest_in_program(index),
             // What a client sends is told where it arrives.
@@ -249,6 +254,10 @@ impl Case<'_> {
             }
             // Programs warn of many things, and none of those may hide why one of them ended.
             if self.watched[index].is_program && matches!(event.what, What::Crash | What::Halt) {
+                roots[index] = 1.0;
+            }
+            // Shrinking leaves only the preemptions that the failure needs.
+            if self.watched[index].is_preempted() {
                 roots[index] = 1.0;
             }
         }

@@ -38,6 +38,12 @@ fn apply<'r>(pending: &mut Vec<Pending<'r>>, event: usize, call: &'r DiskNote) {
     let path = call.path.trim_matches('/');
     let folder = |path: &'r str| path.rsplit_once('/').map_or("", |(folder, _)| folder);
     match call.call {
+        // A sync of some bytes follows the write that it is for.
+        "sync" if call.missing == 0 && !call.detail.is_empty() => {
+            if let Some(last) = pending.iter().rposition(|it| it.path == path) {
+                pending.remove(last);
+            }
+        }
         "sync" | "sync_dir" if call.missing == 0 => pending.retain(|it| it.path != path.trim_start_matches('.')),
         "append" | "write" | "truncate" => pending.push(Pending { event, call, path }),
         "rename" | "link" => {

@@ -7,6 +7,7 @@ use crate::course::Course;
 use crate::model::{Event, Run, is_hosted, is_program};
 use contract::ProcessId;
 use contract::actor::Handlers;
+use contract::machine::PREEMPTED;
 use contract::timer::Alarm;
 use kernel::{Note, What, World};
 use scenario::draw::Drawn;
@@ -53,6 +54,10 @@ pub(super) struct Sentence {
 impl Watched {
     pub fn begins_step(&self) -> bool {
         self.sentences.iter().any(|sentence| sentence.text.starts_with(STEP))
+    }
+
+    pub fn is_preempted(&self) -> bool {
+        self.sentences.iter().any(|sentence| sentence.text.starts_with(PREEMPTED))
     }
 
     /// The lines of a program's output that report a problem.
@@ -119,7 +124,9 @@ pub(super) fn watch(
         }
         engine.follow(course.check(), event.number);
         if is_program {
-            watched.sentences = sentences(engine.world(), event.number);
+            // The first sentence of a notice is the heading of its step.
+            watched.sentences =
+                sentences(engine.world(), event.number).into_iter().skip(event.is_notice().into()).collect();
         } else {
             *watched = pasts[process].advance(event, view(engine.world(), process));
         }

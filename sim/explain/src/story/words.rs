@@ -81,8 +81,10 @@ fn timer_name(timer: &str, run: &Run) -> String {
 
 /// The message that an event carries, without its envelope.
 pub(super) fn content(run: &Run, event: &Event) -> String {
-    let text = event.text.split("; chose ").next().unwrap_or_default();
-    let text = text.split("; prints: ").next().unwrap_or_default().split("; step ").next().unwrap_or_default();
+    let mut text = &*event.text;
+    for sentence in ["; chose ", "; prints: ", "; step ", "; preempted: ", "; a name lookup "] {
+        text = text.split(sentence).next().unwrap_or_default();
+    }
     // A text that was cut cannot be taken apart.
     let inside = [", question: ", ", answer: "].iter().find_map(|key| text.split_once(key));
     let text = match inside {
@@ -142,7 +144,7 @@ pub(super) fn not_synced(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&str
 /// Whether it is one of the host's own marks, or a look for a file that is not there.
 pub(super) fn is_routine(effect: &Effect) -> bool {
     match &effect.deed {
-        Deed::Mark { kind, .. } => matches!(&**kind, "system.boot" | "system.exit"),
+        Deed::Mark { kind, .. } => matches!(&**kind, "system.boot" | "system.exit" | "system.preempted"),
         Deed::Disk(call) => {
             matches!(call.outcome, Err(contract::DiskError::NotFound | contract::DiskError::Exists))
                 && !matches!(call.call, "rename" | "link")

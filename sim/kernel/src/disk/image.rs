@@ -43,6 +43,12 @@ impl Image {
         PAGE * (bytes.start / PAGE..bytes.end.div_ceil(PAGE)).filter(is_new).count()
     }
 
+    /// About how many pages it keeps in memory. Neighbours that were never written share one.
+    pub(super) fn distinct_pages(&self) -> usize {
+        let address = |page: &Option<Arc<[u8; PAGE]>>| page.as_ref().map(Arc::as_ptr);
+        self.pages.chunk_by(|one, next| address(one) == address(next)).filter(|run| run[0].is_some()).count()
+    }
+
     pub(super) fn is_sparse(&self) -> bool {
         self.is_sparse
     }

@@ -8,6 +8,7 @@
 pub mod change;
 pub mod damage;
 pub mod fates;
+pub(crate) mod footprint;
 pub mod image;
 pub mod loss;
 pub(crate) mod quota;
@@ -16,9 +17,10 @@ mod tree;
 
 use crate::settings::{DiskSettings, Profile};
 use change::{Change, Pending, Writeback};
-use contract::{DiskError, ProcessId};
+use contract::program::{InitialFiles, directories_above};
+use contract::{DiskError, Open, ProcessId};
 use damage::Blemish;
-use image::Image;
+use image::{Image, PAGE};
 use quota::Quota;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -55,6 +57,8 @@ pub struct FileSystem {
     /// Number of changes so far.
     changes: u64,
     profile: Profile,
+    /// At least the memory that it has taken since that was last measured. `None` until a program starts on it.
+    unmeasured: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -113,6 +117,7 @@ impl FileSystem {
             unlinks: 0,
             changes: 0,
             profile: Profile::PosixMin,
+            unmeasured: None,
         }
     }
 
@@ -246,6 +251,33 @@ impl FileSystem {
         Ok(if profile == Profile::PosixMin { lied } else { lied | self.sync_with(ino, last, sync) })
     }
 
+    /// Like [`FileSystem::sync`], for the changes that touch the pages with these bytes.
+    pub(crate) fn sync_range(&mut self, ino: Ino, bytes: Range<u64>, sync: Doer) -> Result<bool, DiskError> {
+        let inode = self.inode_mut(ino)?;
+        inode.settle(sync.event);
+        if bytes.is_empty() {
+            return Ok(false);
+        }
+        let page = |offset: usize| (offset / PAGE) as u64;
+        let pages = bytes.start / PAGE as u64..bytes.end.div_ceil(PAGE as u64);
+        let mut lied = false;
+        let mut last = None;
+        for pending in &mut inode.pending {
+            let is_touched = match pending.change {
+                Change::Write { offset, len, .. } => {
+                    len > 0 && page(offset) < pages.end && page(offset + len - 1) >= pages.start
+                }
+                Change::Resize { len, old_len, .. } => page(len.min(old_len)) < pages.end,
+                Change::Entries(_) => false,
+            };
+            if is_touched {
+                lied |= pending.cover(sync);
+                last = Some(pending.order);
+            }
+        }
+        Ok(lied | last.is_some_and(|last| self.sync_with(ino, last, sync)))
+    }
+
     /// Also syncs what the profile makes durable together with `ino`, up to its change `last`.
     fn sync_with(&mut self, ino: Ino, last: u64, sync: Doer) -> bool {
         let directory = self.directory(ino).is_ok();
@@ -367,6 +399,29 @@ impl FileSystem {
             inode.pending.clear();
             inode.owner = None;
         }
+    }
+
+    /// At the first start of a program on this disk, adds those of its files that are missing, all durable.
+    pub(crate) fn install(&mut self, files: &InitialFiles) -> Result<(), DiskError> {
+        if self.is_metered() {
+            return Ok(());
+        }
+        let has_held_data = self.has_held_data;
+        let doer = Doer { process: ProcessId(u32::MAX), stamp: 0, event: 0 };
+        for (path, bytes) in files {
+            for directory in directories_above(path) {
+                if self.resolve(directory).is_err() {
+                    self.mkdir(directory, doer)?;
+                }
+            }
+            if let (ino, true) = self.open(path, Open::Create, doer)? {
+                self.write(ino, 0, bytes, doer)?;
+            }
+        }
+        self.hand_over();
+        self.has_held_data = has_held_data;
+        self.unmeasured = Some(0);
+        Ok(())
     }
 
     /// The position of the next change among all changes.

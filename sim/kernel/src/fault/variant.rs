@@ -37,6 +37,8 @@ macro_rules! variants {
 variants! {
     Inbound(OneWayPartition, "inbound"): "a node can send, but receives nothing",
     Outbound(OneWayPartition, "outbound"): "a node can receive, but what it sends is lost",
+    DnsFailure(Partition, "dns_failure"): "a node's name lookups fail, while its links work",
+    Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within 10 s",
 }
 
 impl FaultKind {

@@ -12,6 +12,7 @@ mod pace;
 mod process;
 mod version_skew;
 
+use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
@@ -19,7 +20,7 @@ use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
-use crate::process::Users;
+use crate::process::{GRACE, Users};
 use crate::slot::{Fault, SlotKind};
 use crate::trace::{Record, What};
 use crate::world::World;
@@ -154,7 +155,7 @@ impl World {
         let nodes = self.victims(&occurrence);
         self.record_begin(&occurrence, &nodes);
         let Occurrence { slot, lasts, rng, .. } = occurrence;
-        self.assign(Task { slot, nodes, lasts, rng });
+        self.assign(Task { slot, nodes, lasts, grace: GRACE, rng });
     }
 
     fn record_begin(&mut self, occurrence: &Occurrence, victims: &[NodeId]) {
@@ -218,8 +219,13 @@ impl World {
             F::BitRot | F::LatentError => self.corrupt_at_rest(fault, occurrence),
 
             F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
-                let clock = &mut self.nodes[target].clock;
-                clock.falsify(slot, clock.error_of(fault, self.now, lasts, &mut occurrence.rng));
+                let error = self.nodes[target].clock.error_of(fault, self.now, lasts, &mut occurrence.rng);
+                self.change_clock(target, |clock| clock.falsify(slot, error));
+                if let clock::Error::Repeated(at) = error
+                    && (self.now + 1..self.now + lasts).contains(&at)
+                {
+                    self.announce_jump(target, at);
+                }
             }
             F::ClockDrift => {
                 let most = i64::from(fault.chance_ppm);
@@ -233,6 +239,8 @@ impl World {
     fn apply_variant(&mut self, variant: FaultVariant, fault: &Fault, occurrence: &mut Occurrence) {
         match variant {
             FaultVariant::Inbound | FaultVariant::Outbound => self.partition(fault, occurrence),
+            FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
+            FaultVariant::Sigterm => self.terminate(occurrence),
         }
     }
 
@@ -248,9 +256,9 @@ impl World {
         for victim in victims {
             self.roll_back(Some(slot), victim);
             self.lift_quotas(Some(slot), victim);
+            self.change_clock(victim, |clock| clock.relieve(slot));
             let node = &mut self.nodes[victim];
             node.disk_faults.end(slot);
-            node.clock.relieve(slot);
             node.users.take_if(|users| users.slot == slot);
             if self.slots[slot].injects(FaultKind::ClockDrift) {
                 node.clock.set_drift(self.now, 0);

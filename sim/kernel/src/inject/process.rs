@@ -5,12 +5,14 @@ use crate::disk::FileSystem;
 use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::{FaultKind, Scope};
+use crate::process::{GRACE, KILLED, PlannedStop};
 use crate::queue::Revision;
 use crate::slot::Fault;
 use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
 use contract::cell::Farewell;
+use contract::machine::Notice;
 use contract::time::nanos;
 use contract::timer::Alarm;
 use contract::{Mark, NodeId, Payload, ProcessId};
@@ -20,8 +22,6 @@ use std::sync::Arc;
 
 /// A deferred crash happens before one of this many next effects.
 const DEFERRED_EFFECTS_MAX: u64 = 12;
-/// The `reason` in the exit mark of a killed process.
-const KILLED: &str = "crash";
 /// Marks the random stream that decides what a power loss leaves.
 const LOSS_STREAM: u32 = 1 << 31;
 
@@ -56,6 +56,19 @@ impl World {
             self.processes[victim].deferred_crash = Some(crash);
         } else if power {
             self.lose_power(slot, target, lasts);
+        } else {
+            self.kill(slot, victim, lasts);
+        }
+    }
+
+    /// Asks one of the target's processes to stop. One that does not listen dies at once, as it does of `SIGTERM`.
+    pub(super) fn terminate(&mut self, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        let on_node = self.topology.on(target);
+        let Some(drawn) = occurrence.pick(on_node) else { return };
+        let victim = self.faults.triggered_by(slot).filter(|process| on_node.contains(process)).unwrap_or(drawn);
+        if self.ask_to_stop(victim, slot, PlannedStop { reason: "stop", grace: GRACE, down_for: Some(lasts) }) {
+            self.note_crash(slot, victim);
         } else {
             self.kill(slot, victim, lasts);
         }
@@ -169,7 +182,7 @@ impl World {
         self.release(victim);
         if was_up {
             let event = self.trace.push(self.now, Record::of_process(What::Crash, victim, incarnation));
-            self.add_mark(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
+            self.mark_exit(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
             for (nth, Farewell { to, payload }) in (0..).zip(farewells) {
                 let identity = Identity::boot(victim.0, incarnation).then(Step::Copy, to.0, nth);
                 self.send_as(victim, to, event, identity, payload);
@@ -279,6 +292,8 @@ impl World {
             if inside_a_span {
                 self.shift_effects(process, lasts as i64);
             }
+            // It waits in the mailbox, however long the pause turns out to be.
+            self.notify(process, Notice::Continued);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Version skew: a node whose processes run their other build for a while.
 
+use crate::process::{GRACE, PlannedStop};
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::{NodeId, ProcessId};
@@ -31,8 +32,8 @@ impl World {
 
     fn restart_changed(&mut self, slot: usize, target: NodeId, reason: &'static str) {
         for &process in Arc::clone(self.topology.on(target)).iter() {
-            let state = &self.processes[process];
-            if state.is_up() && self.plan.other_builds.contains_key(&process) {
+            let is_changed = self.processes[process].is_up() && self.plan.other_builds.contains_key(&process);
+            if is_changed && !self.ask_to_stop(process, slot, PlannedStop { reason, grace: GRACE, down_for: None }) {
                 self.faults.fired(slot);
                 let wait = self.restart_wait(process);
                 self.end(process, reason, wait);

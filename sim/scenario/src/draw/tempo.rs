@@ -117,7 +117,8 @@ pub(super) fn follows_tempo(fault: &FaultAsk) -> bool {
 /// Whether a seed with a tempo may choose the other ends of this fault's links.
 pub fn has_open_peers(fault: &FaultAsk) -> bool {
     let is_drawn = follows_tempo(fault) && fault.messages.is_none();
-    is_drawn && takes_peers(fault.kind) && fault.peers.is_empty() && fault.scope == Scope::Node
+    let is_open = is_drawn && takes_peers(fault.kind) && fault.peers.is_empty() && fault.scope == Scope::Node;
+    is_open && fault.variant() != Some(kernel::FaultVariant::DnsFailure)
 }
 
 /// In some seeds, restricts a network fault to the links to one role. A node then still reaches the others, which a

@@ -50,6 +50,7 @@ fn read_options(section: &Section<'_>) -> ActionOptions {
         is_permanent: section.read("permanent") == Some(true),
         is_from_peer: source == "peer",
         skips_admission: section.read("admission") == Some(false),
+        grace: section.read("grace"),
     }
 }
 

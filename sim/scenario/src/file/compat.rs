@@ -5,7 +5,7 @@
 //! | [`ActionSpec`] | a [`FaultAsk`] of the kind `ProcessCrash`, with its checks in `peers` and the rest as text in `after` |
 //! | [`FaultVariant`], `operations` | text in `after`, as in the kernel's [`FaultSpec`] |
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
-//! | `swarm.tempo`, `swarm.limits`, `budget.after_bootstrap`, the least of `limits.requests` | the same |
+//! | [`Switches`], `budget.after_bootstrap`, the least of `limits.requests` | the same |
 //! | `on_demand`, `ends_bootstrap`, the least number of nodes | such an entry of its own group |
 //! | `steps` | numbers after the groups' entries in `budget.damage`; see `steps.rs` |
 //!
@@ -17,6 +17,7 @@ use super::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use super::{FaultAsk, Group, HostSettings, Scenario};
 use crate::units::Bounds;
 use contract::NodeId;
+use contract::machine::Conditions;
 use kernel::{FaultKind, FaultSpec, FaultVariant};
 use std::sync::Arc;
 
@@ -29,6 +30,9 @@ pub mod reserved {
     pub(super) const LIMITS: &str = ":limits";
     pub(super) const STEPS: &str = ":steps";
     pub(super) const THREADS: &str = ":threads";
+    pub(super) const PREEMPT: &str = ":preempt";
+    pub(super) const QUIRKS: &str = ":quirks";
+    pub(super) const OVERLAP: &str = ":overlap";
     pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
     pub(super) const ENDS_BOOTSTRAP: &str = ":ends_bootstrap";
     pub const MESSAGE_BYTES: &str = ":message_bytes";
@@ -144,7 +148,7 @@ impl FaultAsk {
 
     #[doc(hidden)]
     pub fn set_action(&mut self, action: Action, settings: &[Setting]) {
-        self.after = Some(encode(action.into(), settings, &ActionOptions::default()));
+        self.after = Some(encode(action.into(), settings, &self.options()));
     }
 }
 
@@ -213,6 +217,10 @@ pub struct Switches {
     pub limits: Option<bool>,
     pub steps: Option<bool>,
     pub threads: Option<bool>,
+    /// One bit for each number of the list.
+    pub preempt: Option<u32>,
+    pub quirks: Option<bool>,
+    pub overlap: Option<bool>,
 }
 
 impl Scenario {
@@ -237,6 +245,9 @@ impl Scenario {
             limits: switch(reserved::LIMITS),
             steps: switch(reserved::STEPS),
             threads: switch(reserved::THREADS),
+            preempt: self.entry(reserved::PREEMPT).map(|bits| bits as u32),
+            quirks: switch(reserved::QUIRKS),
+            overlap: switch(reserved::OVERLAP),
         }
     }
 
@@ -246,6 +257,9 @@ impl Scenario {
         self.set_entry(reserved::LIMITS, switches.limits.map(u64::from));
         self.set_entry(reserved::STEPS, switches.steps.map(u64::from));
         self.set_entry(reserved::THREADS, switches.threads.map(u64::from));
+        self.set_entry(reserved::PREEMPT, switches.preempt.map(u64::from));
+        self.set_entry(reserved::QUIRKS, switches.quirks.map(u64::from));
+        self.set_entry(reserved::OVERLAP, switches.overlap.map(u64::from));
     }
 
     /// `swarm.tempo`. It follows `swarm.faults` by default, so that a shrunk file of any release keeps its run.
@@ -264,6 +278,48 @@ impl Scenario {
     #[doc(hidden)]
     pub fn reseeds_steps(&self) -> bool {
         self.switches().steps.unwrap_or(self.swarm.faults)
+    }
+
+    /// `swarm.preempt`, `swarm.quirks` and `swarm.overlap`, without a seed.
+    #[doc(hidden)]
+    pub fn conditions(&self) -> Conditions {
+        let Switches { threads, preempt, quirks, overlap, .. } = self.switches();
+        let mut conditions = self.usual_conditions();
+        conditions.preemptions = if threads == Some(false) { 0 } else { preempt.unwrap_or(conditions.preemptions) };
+        conditions.has_quirks = quirks.unwrap_or(conditions.has_quirks);
+        conditions.overlaps_disk_calls = overlap.unwrap_or(conditions.overlaps_disk_calls);
+        conditions
+    }
+
+    /// Sets those of the three keys that differ from their defaults, and removes the others.
+    #[doc(hidden)]
+    pub fn set_conditions(&mut self, conditions: Conditions) {
+        let usual = self.usual_conditions();
+        self.set_switches(Switches {
+            preempt: Some(conditions.preemptions).filter(|it| *it != usual.preemptions),
+            quirks: Some(conditions.has_quirks).filter(|it| *it != usual.has_quirks),
+            overlap: Some(conditions.overlaps_disk_calls).filter(|it| *it != usual.overlaps_disk_calls),
+            ..self.switches()
+        });
+    }
+
+    /// Replaces a list of preemptions, which suits only the seed that it was shrunk for.
+    #[doc(hidden)]
+    pub fn widen_preemptions(&mut self, preemptions: u32) {
+        if self.switches().preempt.is_some_and(|listed| listed != 0) {
+            self.set_entry(reserved::PREEMPT, Some(preemptions.into()));
+        }
+    }
+
+    /// All are off in a shrunk file of any release.
+    fn usual_conditions(&self) -> Conditions {
+        let mut conditions = Conditions::default();
+        if self.swarm.faults || self.swarm.knobs {
+            conditions.preemptions = u32::MAX;
+            conditions.has_quirks = true;
+            conditions.overlaps_disk_calls = true;
+        }
+        conditions
     }
 
     /// `budget.after_bootstrap`

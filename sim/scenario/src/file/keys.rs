@@ -204,6 +204,12 @@ table! {
         "Each step of a hosted program has its own latencies and thread schedule; as `faults` if left out.";
     + threads: Form::Switch,
         "The seed picks when the threads of hosted programs switch; if false, each runs until it waits. True if left out.";
+    + preempt: Form::Switch,
+        "Threads of hosted programs also switch between system calls; a list of numbers below 32 keeps some of those switches. On if `faults` or `knobs` is.";
+    + quirks: Form::Switch,
+        "Hosted programs meet spurious wake-ups, late timers, EINTR and ports in TIME_WAIT. On if `faults` or `knobs` is.";
+    + overlap: Form::Switch,
+        "Other threads of a hosted program run while one waits for the disk. On if `faults` or `knobs` is.";
 }
 
 /// `[[fault]]`
@@ -241,6 +247,7 @@ pub const OPERATOR: &[Key] = keys! {
     every: Form::Span, "Time from one occurrence to the next.";
     at: Form::Span, "Time of a single occurrence; such an action is never left out by the swarm.";
     lasts: Form::Span, "How long nodes stay stopped, full or on the wrong volume.";
+    grace: Form::Time, "How long a hosted program may run on after SIGTERM before it is killed; 10s if left out.";
     free: Form::Sizes, "The bytes that `fill_disk` leaves free; none if left out.";
     permanent: Form::Switch, "Whether `fill_disk` lasts for the rest of the run, even after healing.";
     from: Form::Text, "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";

@@ -37,7 +37,7 @@ use contract::NodeId;
 use contract::knobs::{Knob, Knobs};
 use contract::plan::{Plan, PlanError, Population, Role, RoleKind};
 use contract::time::Duration;
-use kernel::{DiskSettings, FaultKind, FaultSpec, NetworkSettings, Scope, Settings, Span};
+use kernel::{DiskSettings, FaultKind, FaultSpec, FaultVariant, NetworkSettings, Scope, Settings, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -351,6 +351,7 @@ impl Scenario {
         for span in [&mut network.latency, &mut network.local, &mut disk.read, &mut disk.write, &mut disk.sync] {
             span.loosen();
         }
+        loose.widen_preemptions(u32::MAX);
         loose
     }
 
@@ -396,6 +397,11 @@ impl Scenario {
     /// The nodes of every system role.
     pub fn system_nodes(&self) -> Vec<NodeId> {
         self.nodes_where(|group, _| group.role.kind == RoleKind::System)
+    }
+
+    /// The targets of a fault or an action that names none. Clients look names up too.
+    pub(crate) fn usual_targets(&self, variant: Option<FaultVariant>) -> Vec<NodeId> {
+        if variant == Some(FaultVariant::DnsFailure) { self.nodes_where(|_, _| true) } else { self.system_nodes() }
     }
 
     /// The nodes that start only when the operator runs them.

@@ -4,6 +4,7 @@ use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
+use crate::file::value::Preemptions;
 use crate::file::{Budget, Expect, FaultAsk, Group, HostSettings, Limits, Scenario, Switches};
 use crate::file::{action, knob, like, parse_fault};
 use crate::registry::Registry;
@@ -90,6 +91,9 @@ fn read_settings(top: &Section<'_>, scenario: &mut Scenario) {
             limits: swarm.read("limits"),
             steps: swarm.read("steps"),
             threads: swarm.read("threads"),
+            preempt: swarm.read("preempt").map(|Preemptions(bits)| bits),
+            quirks: swarm.read("quirks"),
+            overlap: swarm.read("overlap"),
         });
     }
     if let Some(budget) = top.section("budget") {

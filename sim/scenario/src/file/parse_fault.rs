@@ -20,13 +20,14 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     check_alternatives(section);
     refuse(section, kind, "messages", meets_messages, "leave it out", "faults that affect single messages:");
     refuse(section, kind, "peers", takes_peers, "not a link fault", "leave it out; faults of links have peers:");
-    let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes());
+    let variant = read_variant(section, kind);
+    let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.usual_targets(variant));
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
     let mut fault = FaultAsk {
         peers,
         scope: section.read("scope").unwrap_or_default(),
-        after: FaultSpec::encode_after(read_variant(section, kind), read_after(section).as_deref()),
+        after: FaultSpec::encode_after(variant, read_after(section).as_deref()),
         chance_ppm: section.read("chance"),
         amount: section.read("amount"),
         messages: section.read("messages"),
@@ -44,6 +45,10 @@ fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> 
     if variant.is_none() {
         let known: Vec<&str> = kind.variants().map(FaultVariant::name).collect();
         section.sink.push(unknown("variant", name, place, &known));
+    }
+    if let Some(place) = section.key_place("peers").filter(|_| variant == Some(FaultVariant::DnsFailure)) {
+        let help = Some("all lookups of the `target` fail".to_owned());
+        section.push("variant `dns_failure` has no `peers`".to_owned(), place, "leave it out", help);
     }
     variant
 }

@@ -51,7 +51,7 @@ impl Procedure {
         match key {
             "scope" => !matches!(self, P::RollingRestart | P::Reconfigure | P::Backup | P::Restore | P::MixedRestore),
             "set" => self == P::Reconfigure,
-            "check" => self != P::FillDisk,
+            "check" | "grace" => self != P::FillDisk,
             "free" | "permanent" => self == P::FillDisk,
             "from" => self == P::ForeignVolume,
             "admission" => matches!(self, P::MissingVolume | P::ForeignVolume | P::MixedRestore),

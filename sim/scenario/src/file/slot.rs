@@ -5,8 +5,8 @@
 use super::Scenario;
 use super::procedure::Procedure;
 use crate::units::Bounds;
-use contract::NodeId;
 use contract::knobs::Knob;
+use contract::{Duration, NodeId};
 use kernel::FaultKind;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +40,8 @@ pub struct ActionOptions {
     pub(crate) is_from_peer: bool,
     /// Whether nodes start on wrong disks without the identity check.
     pub(crate) skips_admission: bool,
+    /// How long a program may run on after it was asked to stop, if the file says so.
+    pub(crate) grace: Option<Duration>,
 }
 
 /// A knob that `reconfigure` may change.

@@ -189,6 +189,31 @@ impl Value for BTreeSet<u32> {
     }
 }
 
+/// `swarm.preempt`, with one bit for each number of its list.
+pub struct Preemptions(pub u32);
+
+impl Value for Preemptions {
+    fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        if let Some(is_on) = value.as_bool() {
+            return Ok(Preemptions(if is_on { u32::MAX } else { 0 }));
+        }
+        let bad = || Bad::Content(format!("`{}` must be true, false or a list of whole numbers below 32", key.name));
+        let mut bits = 0;
+        for item in value.as_array().ok_or_else(bad)? {
+            let number = integer(item.get_ref()).and_then(Result::ok);
+            bits |= 1 << number.filter(|number| *number < u64::from(u32::BITS)).ok_or_else(bad)?;
+        }
+        Ok(Preemptions(bits))
+    }
+    fn write(&self, _: &Key) -> String {
+        match self.0 {
+            0 => false.to_string(),
+            u32::MAX => true.to_string(),
+            bits => format!("{:?}", Vec::from_iter((0..u32::BITS).filter(|number| bits >> number & 1 == 1))),
+        }
+    }
+}
+
 /// The draws of a step.
 impl Value for Vec<u64> {
     fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {

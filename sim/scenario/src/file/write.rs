@@ -5,7 +5,7 @@
 use crate::file::keys::{self, Key};
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
-use crate::file::value::{Value, names, quoted};
+use crate::file::value::{Preemptions, Value, names, quoted};
 use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob, steps};
 use crate::units::Bounds;
 use contract::NodeId;
@@ -120,11 +120,14 @@ fn budget_rows(scenario: &Scenario) -> Vec<Row> {
 
 fn swarm_rows(scenario: &Scenario) -> Vec<Row> {
     let mut rows = fields(scenario, keys::SWARM, |_| scenario.swarm != Swarm::default());
-    let Switches { tempo, limits, steps, threads } = scenario.switches();
+    let Switches { tempo, limits, steps, threads, preempt, quirks, overlap } = scenario.switches();
     rows.push(("tempo", tempo.map(|is_on| is_on.to_string())));
     rows.push(("limits", limits.map(|is_on| is_on.to_string())));
     rows.push(("steps", steps.map(|is_on| is_on.to_string())));
     rows.push(("threads", threads.map(|is_on| is_on.to_string())));
+    rows.push(("preempt", shown(keys::SWARM, "preempt", preempt.map(Preemptions).as_ref())));
+    rows.push(("quirks", quirks.map(|is_on| is_on.to_string())));
+    rows.push(("overlap", overlap.map(|is_on| is_on.to_string())));
     rows
 }
 
@@ -156,6 +159,7 @@ pub fn slot_rows(scenario: &Scenario, fault: &FaultAsk) -> Vec<Row> {
     let after_every = rows.iter().position(|(key, _)| *key == "every").map_or(rows.len(), |index| index + 1);
     rows.insert(after_every, ("operations", fault.operations().map(numbers)));
     rows.insert(1, ("variant", fault.variant().map(|variant| quoted(variant.name()))));
+    rows.push(("grace", shown(keys::OPERATOR, "grace", fault.options().grace.as_ref())));
     rows
 }
 
@@ -167,7 +171,7 @@ pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
     }
     let nodes = |nodes: &[NodeId]| names(&node_names(scenario, nodes));
     let (at, every) = if fault.scripted { (fault.every, None) } else { (None, fault.every) };
-    let target = ("target", (fault.targets != scenario.system_nodes()).then(|| nodes(&fault.targets)));
+    let target = ("target", (fault.targets != scenario.usual_targets(fault.variant())).then(|| nodes(&fault.targets)));
     let others = |others: &[NodeId]| (!others.is_empty()).then(|| nodes(others));
     let mut has_scope = fault.scope != Scope::default();
     let [name, peers, detail, first_option, second_option] = match fault.slot() {
@@ -204,7 +208,7 @@ pub fn fault_rows(scenario: &Scenario, fault: &FaultAsk) -> [Row; 14] {
 }
 
 fn option_rows(action: &ActionSpec) -> [Row; 2] {
-    let ActionOptions { free, is_permanent, is_from_peer, skips_admission } = action.options;
+    let ActionOptions { free, is_permanent, is_from_peer, skips_admission, .. } = action.options;
     if action.procedure == Procedure::FillDisk {
         let free = shown(keys::OPERATOR, "free", (free != Bounds::default()).then_some(&free));
         return [("free", free), ("permanent", is_permanent.then(|| true.to_string()))];

@@ -14,6 +14,7 @@ use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Slot};
 use backup::Backup;
 use contract::plan::Plan;
+use contract::time::nanos;
 use contract::{Mark, NodeId, ProcessId, Wall, mark};
 use identities::Identities;
 use kernel::World;
@@ -115,10 +116,11 @@ impl Operator {
 }
 
 impl kernel::operator::Operator for Operator {
-    fn assign(&mut self, task: Task, world: &mut World) {
+    fn assign(&mut self, mut task: Task, world: &mut World) {
         let ask = &self.scenario.faults[task.slot];
         let Slot::Action(action) = ask.slot() else { unreachable!("the kernel assigns only actions") };
         let procedure = action.procedure;
+        task.grace = action.options.grace.map_or(task.grace, nanos);
         let steps = step::procedure(procedure, &task.nodes, &action.checks);
         let mut job = Job {
             task,

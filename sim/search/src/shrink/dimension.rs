@@ -1,12 +1,13 @@
 //! The dimensions along which a scenario can be reduced, and how to remove items from each.
 
 use contract::NodeId;
+use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
 use scenario::file::action::Action;
 use scenario::file::reserved::is_knob;
-use scenario::file::{FaultAsk, Group, Hardware, Scenario, Switches};
+use scenario::file::{FaultAsk, Group, Hardware, Scenario};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -91,6 +92,33 @@ pub const STEPS: Dimension = list(
     },
 );
 
+/// Those of `swarm.quirks`, `swarm.overlap` and `swarm.preempt` that are on.
+pub(super) const CONDITIONS: Dimension = list(
+    "conditions",
+    |scenario| switch_offs(scenario.conditions()).len(),
+    |scenario, gone| {
+        let mut conditions = scenario.conditions();
+        for switch_off in &switch_offs(conditions)[gone.clone()] {
+            switch_off(&mut conditions);
+        }
+        scenario.set_conditions(conditions);
+    },
+);
+
+/// The numbers that `swarm.preempt` lists.
+pub(super) const PREEMPTIONS: Dimension = list(
+    "preemptions",
+    |scenario| scenario.conditions().preemptions.count_ones() as usize,
+    |scenario, gone| {
+        let mut conditions = scenario.conditions();
+        let listed = conditions.preemptions;
+        for number in (0..u32::BITS).filter(|number| listed >> number & 1 == 1).take(gone.end).skip(gone.start) {
+            conditions.preemptions &= !(1 << number);
+        }
+        scenario.set_conditions(conditions);
+    },
+);
+
 /// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
 pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 
@@ -149,6 +177,18 @@ pub const MESSAGES: Dimension = list(
     |scenario| named(scenario, |fault| fault.messages.as_ref().map_or(0, BTreeSet::len)),
     |scenario, gone| remove_named(scenario, gone, |fault| fault.messages.as_mut()),
 );
+
+/// For each condition that is on, a function that switches it off.
+fn switch_offs(conditions: Conditions) -> Vec<fn(&mut Conditions)> {
+    let all: [fn(&mut Conditions); 3] =
+        [|it| it.has_quirks = false, |it| it.overlaps_disk_calls = false, |it| it.preemptions = 0];
+    let has_effect = |switch_off: &fn(&mut Conditions)| {
+        let mut without = conditions;
+        switch_off(&mut without);
+        without != conditions
+    };
+    all.into_iter().filter(has_effect).collect()
+}
 
 fn named(scenario: &Scenario, count: impl Fn(&FaultAsk) -> usize) -> usize {
     scenario.faults.iter().map(count).sum()
@@ -227,11 +267,11 @@ const RESETS: [fn(&mut Scenario); 16] = [
     reset_switches,
 ];
 
-/// `swarm.steps` and `swarm.threads` are simplest when they are set.
+/// `swarm.steps` and `swarm.threads` are simplest when they are set, and [`CONDITIONS`] has the other keys of programs.
 fn reset_switches(scenario: &mut Scenario) {
-    let mut switches = Switches::default();
-    switches.steps = scenario.switches().steps;
-    switches.threads = scenario.switches().threads;
+    let mut switches = scenario.switches();
+    switches.tempo = None;
+    switches.limits = None;
     scenario.set_switches(switches);
 }
 

@@ -31,6 +31,9 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     switches.steps = (has_programs && scenario.reseeds_steps()).then_some(true);
     switches.threads = scenario.switches().threads;
     explicit.set_switches(switches);
+    if has_programs {
+        explicit.set_conditions(scenario.conditions());
+    }
     explicit.update_host(draw::host(scenario, drawn.seed));
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {

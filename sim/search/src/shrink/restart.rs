@@ -55,6 +55,7 @@ pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
 fn random_candidate(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
     let mut candidate = variant.clone();
     candidate.seed = Some(seed);
+    candidate.widen_preemptions(envelope.0.conditions().preemptions);
     let mut rng = Draws { seed }.stream("shrink");
     candidate.limits.requests = 1 + (below(&mut rng, variant.limits.requests.max(1)) >> below(&mut rng, 8));
     for (index, group) in candidate.groups.iter_mut().enumerate() {

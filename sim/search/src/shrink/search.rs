@@ -208,7 +208,7 @@ impl<'a> Search<'a> {
         let count = |dimensions: &[Dimension]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
         // A workload need not take its number of steps from the requests.
         let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
-        let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING]);
+        let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING, dimension::CONDITIONS]);
         (injections.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
     }
 
@@ -218,6 +218,7 @@ impl<'a> Search<'a> {
     fn minimise(&mut self) -> bool {
         self.list_steps();
         self.simplify_threads();
+        self.reduce(&dimension::CONDITIONS);
         self.reported_step("timeline", Search::timeline_len, Search::reduce_timeline);
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
@@ -238,6 +239,10 @@ impl<'a> Search<'a> {
             self.reported_step("times", events, script::simplify);
             self.reduce_all();
         }
+        // This comes last, because with few preemptions hardly any other run has the race.
+        while self.reduce(&dimension::PREEMPTIONS) {
+            self.reduce_all();
+        }
         !self.trials.is_stopped
     }
 
@@ -245,6 +250,7 @@ impl<'a> Search<'a> {
     fn simplify_threads(&mut self) {
         let mut switches = self.current.switches();
         if self.trials.failure.has_programs && switches.threads.replace(false) != Some(false) {
+            switches.preempt = None;
             let mut simple = self.current.clone();
             simple.set_switches(switches);
             self.adopt_first(self.failing.events, [simple]);
@@ -253,10 +259,11 @@ impl<'a> Search<'a> {
 
     /// Repeats the dimensions until none makes progress. Then no single removal still fails.
     fn reduce_all(&mut self) {
+        let last = [&dimension::SETTINGS, &dimension::CONDITIONS];
         let mut progressed = true;
         while progressed && !self.trials.is_stopped {
             progressed = false;
-            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain([&dimension::SETTINGS]) {
+            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain(last) {
                 progressed |= self.reduce(dimension);
             }
         }

@@ -79,9 +79,11 @@ fn loaded(scenario: &Scenario, Load { seed, percent }: Load) -> Scenario {
     limits.events = limits.events.saturating_mul(u64::from(times));
     loaded.faults.clear();
     loaded.forks.clear();
+    let conditions = loaded.conditions();
     loaded.swarm.knobs = false;
     loaded.swarm.choices = false;
     loaded.set_switches(Switches::default());
+    loaded.set_conditions(conditions);
     loaded
 }
 

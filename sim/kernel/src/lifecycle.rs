@@ -1,0 +1,137 @@
+//! Notices to running programs, planned stops, and the end of a process that halts.
+
+use crate::clock::Clock;
+use crate::draw::{Identity, Step};
+use crate::event::Event;
+use crate::process::{Exit, KILLED, PlannedStop};
+use crate::syscall::ProcessHost;
+use crate::trace::{Record, What};
+use crate::world::World;
+use contract::machine::Notice;
+use contract::timer::Alarm;
+use contract::{Halt, Mark, NodeId, ProcessId};
+use std::sync::Arc;
+
+impl World {
+    pub(crate) fn wants(&self, process: ProcessId, notice: Notice) -> bool {
+        self.processes[process].cell.as_ref().is_some_and(|cell| cell.wants(notice))
+    }
+
+    /// Makes a notice the next event of a process that wants it. Like a signal, it is pending at most once.
+    #[cold]
+    pub(crate) fn notify(&mut self, process: ProcessId, notice: Notice) {
+        let is_same = |event: &Event| matches!(event, Event::Notice { notice: other, .. } if *other == notice);
+        if self.wants(process, notice) && !self.processes[process].mailbox.iter().any(is_same) {
+            self.processes[process].mailbox.push_front(Event::Notice { process, notice });
+            self.schedule_wake(process);
+        }
+    }
+
+    /// Runs the handler of a notice, for a process that is free.
+    #[cold]
+    pub(crate) fn handle_notice(&mut self, process: ProcessId, notice: Notice) {
+        let Some(mut cell) = self.processes[process].cell.take_if(|cell| cell.wants(notice)) else { return };
+        let start = Identity::boot(process.0, self.processes[process].incarnation);
+        self.lifecycles[process].notices += 1;
+        let identity = start.then(Step::Timer, Alarm::NOTICE, self.lifecycles[process].notices);
+        let record = Record::of_process(What::Timer, process, Alarm::NOTICE);
+        let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
+        if self.trace.narrates() {
+            self.trace.narrate(describe(notice).to_owned());
+        }
+        let mut host = ProcessHost::new(self, process, event, identity);
+        let result = host.run(|host| cell.notify(notice, host));
+        let local = host.end();
+        self.finish(process, cell, local, result);
+    }
+
+    /// Changes a node's clock, and tells its programs if the date jumps.
+    pub(crate) fn change_clock(&mut self, node: NodeId, change: impl FnOnce(&mut Clock)) {
+        let clock = &mut self.nodes[node].clock;
+        let before = clock.wall(self.now);
+        change(clock);
+        if clock.wall(self.now) != before {
+            self.announce_jump(node, self.now);
+        }
+    }
+
+    /// Tells a node's programs at the time `at` that the date has jumped.
+    pub(crate) fn announce_jump(&mut self, node: NodeId, at: u64) {
+        for &process in self.topology.on(node).iter() {
+            if self.wants(process, Notice::ClockSet) {
+                self.queue.push(at, Event::Notice { process, notice: Notice::ClockSet });
+            }
+        }
+    }
+
+    /// Asks a process to stop, unless it is stopping already. `false` if it cannot be asked, and the caller must end it.
+    pub(crate) fn ask_to_stop(&mut self, process: ProcessId, slot: usize, stop: PlannedStop) -> bool {
+        if self.lifecycles[process].stop.is_some() {
+            return true;
+        }
+        if !self.wants(process, Notice::Terminate) {
+            return false;
+        }
+        self.faults.fired(slot);
+        self.lifecycles[process].stop = Some(stop);
+        self.notify(process, Notice::Terminate);
+        let incarnation = self.processes[process].incarnation;
+        self.queue.push(self.now + stop.grace, Event::GraceOver { process, incarnation });
+        true
+    }
+
+    /// Kills a process that has not stopped in time.
+    #[cold]
+    pub(crate) fn end_grace(&mut self, process: ProcessId, incarnation: u32) {
+        let is_same = self.processes[process].incarnation == incarnation;
+        let Some(stop) = self.lifecycles[process].stop.filter(|_| is_same) else { return };
+        // The mark belongs to the event that `end` records, and must come before the exit.
+        let mark = Mark::new("system.grace_expired").with("after_ms", stop.grace / 1_000_000);
+        self.add_mark(process, self.now, self.trace.events() + 1, mark);
+        self.end(process, KILLED, self.downtime(process));
+    }
+
+    /// Ends a process that halted. Its supervisor will start it again.
+    pub(crate) fn halt(&mut self, process: ProcessId, local: u64, halt: &Halt) {
+        let incarnation = self.processes[process].incarnation;
+        let record = Record::of_process(What::Halt, process, incarnation);
+        let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
+        if let Some(stop) = self.lifecycles[process].stop {
+            self.mark_exit(process, local, event, Mark::new("system.exit").with("reason", stop.reason));
+        } else {
+            if self.trace.narrates() {
+                self.trace.narrate(halt.reason.clone());
+            }
+            let mark = Mark::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
+            self.mark_exit(process, local, event, mark);
+        }
+        let wait = self.downtime(process);
+        self.release(process);
+        self.queue.push(local + wait, Event::Boot { process, after: incarnation });
+    }
+
+    /// Records the mark `system.exit`, and keeps what the next incarnation and a report need of it.
+    pub(crate) fn mark_exit(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
+        let boot = self.nodes[self.topology.node_of(process)].boot;
+        let lifecycle = &mut self.lifecycles[process];
+        lifecycle.exit = Some(Exit { at, boot });
+        lifecycle.halt = mark.text("why").map(Arc::from);
+        lifecycle.notices = 0;
+        self.add_mark(process, at, event, mark);
+    }
+
+    fn downtime(&self, process: ProcessId) -> u64 {
+        let planned = self.lifecycles[process].stop.and_then(|stop| stop.down_for);
+        planned.filter(|_| self.faults.is_active()).unwrap_or_else(|| self.restart_wait(process))
+    }
+}
+
+fn describe(notice: Notice) -> &'static str {
+    match notice {
+        Notice::Terminate => "is asked to stop (SIGTERM)",
+        Notice::Continued => "continues after a pause",
+        Notice::ClockSet => "sees the date jump",
+        Notice::DiskRecovered => "sees its disk recover",
+        _ => "gets a notice",
+    }
+}

@@ -1,0 +1,127 @@
+//! The kernel's implementation of [`Machine`], and what else only hosted programs need from a world.
+
+use crate::disk::footprint::FOOTPRINT_MAX;
+use crate::draw::{Identity, Purpose, Step};
+use crate::fault::FaultVariant;
+use crate::span::FOREVER;
+use crate::syscall::ProcessHost;
+use crate::world::World;
+use contract::cell::Blueprint;
+use contract::machine::{Conditions, DiskTiming, Machine};
+use contract::{DiskError, Duration, File, Halt, ProcessId, Wall};
+use std::ops::Range;
+
+/// The nanoseconds of a call for which only a thread waits. Its effect lies in the middle, apart from all others.
+const INSTANT: u64 = 2;
+
+impl World {
+    /// Sets what the seed may vary in hosted programs. Call it before the first event.
+    #[doc(hidden)]
+    pub fn set_conditions(&mut self, conditions: Conditions) {
+        let seed = self.conditions.seed;
+        self.conditions = conditions;
+        self.conditions.seed = seed;
+    }
+
+    /// Sets the date at which the run begins. Call it before the first event.
+    pub fn set_date(&mut self, date: Wall) {
+        for node in self.nodes.iter_mut() {
+            node.clock.begin_at(date);
+        }
+    }
+}
+
+impl ProcessHost<'_> {
+    /// Gives a program its initial files, if it has not yet started on this disk.
+    pub(crate) fn prepare_disk(&mut self, blueprint: &dyn Blueprint) -> Result<(), Halt> {
+        let Some(files) = blueprint.initial_files() else { return Ok(()) };
+        self.disk().install(files).map_err(|error| Halt::new(format!("cannot put its files on the disk: {error}")))
+    }
+
+    /// Ends the run before a change of about this many bytes lets a program's files fill the simulator's memory.
+    #[inline]
+    pub(crate) fn reserve_memory(&mut self, bytes: usize) {
+        assert!(
+            self.disk().has_memory_for(bytes),
+            "the files of a node take more than {} MiB of the simulator's memory, with their unsynced changes and \
+             removals: write less, or set `disk.capacity` so that the program meets a full disk",
+            FOOTPRINT_MAX >> 20
+        );
+    }
+
+    /// How long the process waits for a call that does not block it.
+    #[inline(never)]
+    pub(crate) fn unblocked_time(&mut self, about: Identity, usual: u64) -> u64 {
+        if self.disk_timing == DiskTiming::Deferred {
+            self.deferred = (self.deferred + self.thread_time(about, usual)).min(FOREVER);
+        }
+        if self.disk_timing == DiskTiming::Cached { 0 } else { INSTANT }
+    }
+
+    /// How long a thread waits for a call, after those that it has deferred. A hung call hangs only that thread.
+    fn thread_time(&mut self, about: Identity, usual: u64) -> u64 {
+        if self.world.nodes[self.node].disk_faults.is_empty() {
+            return usual.min(FOREVER);
+        }
+        let before = std::mem::take(&mut self.world.processes[self.process].hung_until);
+        self.local += self.deferred;
+        let time = self.prolonged(about, usual);
+        self.local -= self.deferred;
+        let hung_until = std::mem::replace(&mut self.world.processes[self.process].hung_until, before);
+        let lifecycle = &mut self.world.lifecycles[self.process];
+        lifecycle.thread_hung_until = lifecycle.thread_hung_until.max(hung_until);
+        time.min(FOREVER)
+    }
+}
+
+impl Machine for ProcessHost<'_> {
+    fn conditions(&self) -> Conditions {
+        let mut conditions = self.world.conditions;
+        if !self.world.varies_threads {
+            conditions.preemptions = 0;
+        }
+        conditions
+    }
+
+    fn set_disk_timing(&mut self, timing: DiskTiming) -> Duration {
+        self.disk_timing = timing;
+        Duration::from_nanos(std::mem::take(&mut self.deferred))
+    }
+
+    fn draw_disk_time(&mut self, is_sync: bool) -> Duration {
+        self.calls += 1;
+        let about = self.identity.then(Step::Disk, 0, self.calls);
+        let disk = &self.world.settings.disk;
+        let span = if is_sync { disk.sync } else { disk.write };
+        let usual = span.draw(self.world.draw.bits(about, Purpose::DiskTime));
+        Duration::from_nanos(self.thread_time(about, usual))
+    }
+
+    fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
+        self.sync_bytes(file, bytes)
+    }
+
+    fn fails_lookup(&mut self) -> bool {
+        let World { slots, faults, .. } = &mut *self.world;
+        for (slot, spec) in slots.iter().enumerate() {
+            let variant = spec.fault().and_then(|fault| fault.variant);
+            if variant == Some(FaultVariant::DnsFailure) && faults.victims(slot).contains(&self.node) {
+                faults.fired(slot);
+                return true;
+            }
+        }
+        false
+    }
+
+    fn is_cut_off(&self, peer: ProcessId) -> bool {
+        let Some(other) = self.world.topology.find(peer).filter(|node| *node != self.node) else { return false };
+        let net = &self.world.net;
+        net.cut_between(self.node, other).or(net.cut_between(other, self.node)).is_some()
+    }
+
+    fn since_last_exit(&self) -> Option<Duration> {
+        let exit = self.world.lifecycles[self.process].exit?;
+        let is_same_boot = exit.boot == self.world.nodes[self.node].boot;
+        is_same_boot.then(|| Duration::from_nanos(self.local.saturating_sub(exit.at)))
+    }
+}
