@@ -2,6 +2,14 @@
 
 use contract::{Time, Wall};
 use rustix::time::{ClockId, Timespec, clock_gettime};
+use std::sync::atomic::{AtomicI64, Ordering};
+
+static DATE_SHIFT: AtomicI64 = AtomicI64::new(0);
+
+/// Moves the date that this process sees by so many nanoseconds, for a scenario that sets `date`.
+pub fn shift_date(nanos: i64) {
+    DATE_SHIFT.store(nanos, Ordering::Relaxed);
+}
 
 /// `CLOCK_BOOTTIME`: one reading for all processes of the machine, so marks of several can be merged. Unlike
 /// `CLOCK_MONOTONIC` it counts while the machine is suspended: a lease that ended meanwhile has ended for its holder, too.
@@ -11,7 +19,7 @@ pub(crate) fn monotonic() -> Time {
 
 /// `CLOCK_REALTIME`: the machine's idea of the date.
 pub(crate) fn wall() -> Wall {
-    Wall(nanos(clock_gettime(ClockId::Realtime)))
+    Wall(nanos(clock_gettime(ClockId::Realtime)).saturating_add(DATE_SHIFT.load(Ordering::Relaxed)))
 }
 
 fn nanos(reading: Timespec) -> i64 {

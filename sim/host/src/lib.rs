@@ -65,6 +65,8 @@ pub mod storage;
 mod vitals;
 
 #[cfg(feature = "cluster")]
+#[doc(hidden)]
+pub use clock::shift_date;
 pub use cluster::{Cluster, ClusterConfig, ClusterError, RunLog, Seat};
 pub use disk_fill::Skipped;
 #[cfg(feature = "cluster")]

@@ -22,6 +22,7 @@ pub struct Program(pub Arc<Setup>);
 
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
+        self.0.install_files(host)?;
         let boot = Boot {
             setup: Arc::clone(&self.0),
             seed: host.random(),
@@ -40,6 +41,10 @@ impl Blueprint for Program {
 
     fn accepts(&self, protocol: Protocol) -> bool {
         Inbox::accepts(protocol)
+    }
+
+    fn initial_files(&self) -> Option<&contract::program::InitialFiles> {
+        Some(&self.0.files)
     }
 
     fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {

@@ -1,11 +1,12 @@
 //! Roles whose nodes run a function.
 
 use crate::cell::Program;
-use crate::setup::Setup;
+use crate::setup::{Setup, c_string};
 use component::Settings;
 use component::config::Place;
 use contract::cell::Blueprint;
 use contract::plan::{Core, Directory, PlanError, Role, RoleKind, Site};
+use contract::program::InitialFiles;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -123,18 +124,26 @@ fn build<F: Main<K>, K>(site: &Site<'_>, kind: RoleKind) -> Result<Arc<dyn Bluep
     crate::machine::check().map_err(|why| PlanError(format!("cannot host a program: {}", why.0)))?;
     let role = site.directory.entries()[site.me.0 as usize].role;
     F::Config::read(&Place { site, role, number: 0, each: 1 })?;
-    Ok(Arc::new(Program(Arc::new(Setup {
+    let name = format!("{role}-{}", site.index);
+    let mut setup = Setup {
         main: enter::<F, K>,
         kind,
         me: site.me,
         role,
-        name: format!("{role}-{}", site.index),
+        args: vec![c_string(&name).map_err(PlanError)?],
+        env: Vec::new(),
+        files: InitialFiles::new(),
+        name,
         processes: site.directory.entries().to_vec(),
         index: site.index,
         knobs: site.knobs.clone(),
         defects: site.defects.clone(),
         requests: site.requests,
-    }))))
+    };
+    if let Some(program) = site.directory.program(role) {
+        setup.add_program(program).map_err(PlanError)?;
+    }
+    Ok(Arc::new(Program(Arc::new(setup))))
 }
 
 /// Runs in the copy. It reads the configuration again, so that the process owns all of it.

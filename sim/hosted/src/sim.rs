@@ -5,9 +5,12 @@ use crate::store::{self, Store};
 use component::oracle::OracleKind;
 use component::{Judge, judge};
 use contract::plan::{Role, RoleKind};
-use kernel::FaultKind;
+use contract::program::ProgramSpec;
+use kernel::{FaultKind, FaultVariant};
 use runner::Registry;
 use runner::test::Test;
+use scenario::file::program;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The time between two occurrences of a fault. A test is over much sooner than most scenarios.
@@ -22,6 +25,9 @@ pub struct Sim {
     groups: Vec<Group>,
     oracles: Vec<OracleKind>,
     faults: Vec<FaultKind>,
+    variants: Vec<FaultVariant>,
+    programs: BTreeMap<String, ProgramSpec>,
+    date: Option<String>,
     more: String,
     /// The keys of `[expect]`, apart from the oracles.
     expect: String,
@@ -41,6 +47,8 @@ impl Sim {
     }
 
     /// Adds a node that runs `main`, also after each crash. Others reach it as `name`.
+    ///
+    /// Its result is [`Result`](crate::Result), so that `?` works in an `async` block. For any other, use [`Sim::servers`].
     pub fn server<F, R>(self, name: &'static str, main: F) -> Sim
     where
         F: Fn() -> R + Copy + 'static,
@@ -50,6 +58,8 @@ impl Sim {
     }
 
     /// Adds a node that runs `main` once. Crashes and disk faults spare it.
+    ///
+    /// For a function with another result than [`Result`](crate::Result), use [`Sim::clients`].
     pub fn client<F, R>(self, name: &'static str, main: F) -> Sim
     where
         F: Fn() -> R + Copy + 'static,
@@ -61,6 +71,43 @@ impl Sim {
     /// Adds `count` nodes that run `main`, named `name-0`, `name-1` and so on. It may be any [`Main`].
     pub fn servers<F: Main<K>, K>(self, name: &'static str, count: usize, main: F) -> Sim {
         self.nodes(count, system(name, "a server", main))
+    }
+
+    /// Adds `count` nodes that each run `main` once. It may be any [`Main`].
+    pub fn clients<F: Main<K>, K>(self, name: &'static str, count: usize, main: F) -> Sim {
+        self.nodes(count, client(name, "a client", main))
+    }
+
+    /// Adds arguments for the nodes of `role`.
+    ///
+    /// Arguments, variables and text files may have the placeholders `{{node.name}}`, `{{node.index}}`, `{{node.number}}`
+    /// and `{{node.address}}`, and lists such as `{{each ROLE}}{{peer.name}}:80{{end}}`.
+    pub fn args(mut self, role: &str, args: impl IntoIterator<Item: Into<String>>) -> Sim {
+        self.program(role).args.extend(args.into_iter().map(Into::into));
+        self
+    }
+
+    /// Sets an environment variable for the nodes of `role`.
+    pub fn env(mut self, role: &str, name: &str, value: &str) -> Sim {
+        self.program(role).env.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Puts a file on the disk of each node of `role`, before its first start. Use `include_bytes!` for a fixture.
+    pub fn file(mut self, role: &str, path: &str, contents: impl AsRef<[u8]>) -> Sim {
+        let contents = program::contents_of(contents.as_ref());
+        self.program(role).files.insert(path.trim_start_matches('/').to_owned(), contents);
+        self
+    }
+
+    /// Lets each run begin at this date, such as `2027-03-01` or `2027-03-01T12:00:00Z`; by default on 2026-01-01.
+    pub fn date(mut self, date: &str) -> Sim {
+        self.date = Some(date.to_owned());
+        self
+    }
+
+    fn program(&mut self, role: &str) -> &mut ProgramSpec {
+        self.programs.entry(role.to_owned()).or_default()
     }
 
     /// Adds `count` nodes of a role: one from [`system`] or [`client`], or one of ordinary actors.
@@ -77,6 +124,18 @@ impl Sim {
     /// Lets the seed inject these faults, each at intervals of up to two seconds or 30 messages of the clients.
     pub fn faults(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Sim {
         self.faults.extend(kinds);
+        self
+    }
+
+    /// Lets the seed restart servers as often as it injects [faults](Sim::faults): with `SIGTERM`, and `SIGKILL` 10 s later.
+    pub fn restarts(mut self) -> Sim {
+        self.variants.push(FaultVariant::Sigterm);
+        self
+    }
+
+    /// Lets the seed fail the name lookups of a server or a client for a while.
+    pub fn dns_failures(mut self) -> Sim {
+        self.variants.push(FaultVariant::DnsFailure);
         self
     }
 
@@ -133,12 +192,19 @@ impl Sim {
         let groups = self.groups();
         let of = |kind| groups.iter().filter(move |group| group.role.kind == kind);
         let nodes: Vec<String> = of(RoleKind::System).map(|it| format!("{:?} = {}", it.role.name, it.count)).collect();
-        let mut text = format!("title = \"a test\"\nnodes = {{ {} }}\n{}", nodes.join(", "), self.more);
+        let date = self.date.as_ref().map_or(String::new(), |date| format!("date = {date:?}\n"));
+        let mut text = format!("title = \"a test\"\nnodes = {{ {} }}\n{date}{}", nodes.join(", "), self.more);
         for Group { role, count } in of(RoleKind::Workload) {
             text += &format!("[[workload]]\nname = {:?}\ncount = {count}\n", role.name);
         }
         for kind in &self.faults {
-            text += &format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\noperations = {OPERATIONS:?}\n", kind.name());
+            text += &fault_table(*kind);
+        }
+        for variant in &self.variants {
+            text += &format!("{}variant = {:?}\n", fault_table(variant.kind()), variant.name());
+        }
+        for (role, spec) in &self.programs {
+            text += &program::write(role, spec);
         }
         let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
         text + &format!("[expect]\noracles = {oracles:?}\n{}", self.expect)
@@ -153,4 +219,8 @@ impl Sim {
         let registry = self.registry();
         Test::text(&registry, &self.scenario()).seeds(self.seeds.unwrap_or(0..1_000)).run();
     }
+}
+
+fn fault_table(kind: FaultKind) -> String {
+    format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\noperations = {OPERATIONS:?}\n", kind.name())
 }

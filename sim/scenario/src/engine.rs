@@ -151,6 +151,9 @@ impl Engine {
             world.simplify_threads();
         }
         world.set_conditions(scenario.conditions());
+        if let Some(date) = scenario.date() {
+            world.set_date(date);
+        }
         if scenario.protects_bootstrap() {
             world.protect_bootstrap(scenario.bootstrap_clients());
         }

@@ -21,6 +21,22 @@ pub fn named(text: &str, plan: &Plan) -> String {
     short(&out)
 }
 
+/// Replaces the numbers in `client 1, 2` with the names of the nodes, where those run hosted programs.
+pub(crate) fn with_named_clients(text: &str, plan: &Plan) -> String {
+    let mut words = Vec::new();
+    let mut is_client = false;
+    for word in text.split(' ') {
+        let digits = word.trim_end_matches(',');
+        let process = digits.parse().ok().filter(|_| is_client).and_then(|number: usize| plan.processes.get(number));
+        words.push(match process.filter(|process| process.blueprint.initial_files().is_some()) {
+            Some(process) => word.replacen(digits, &plan.nodes[process.node.0 as usize].name, 1),
+            None => word.to_owned(),
+        });
+        is_client = word == "client" || process.is_some() && word.ends_with(',');
+    }
+    words.join(" ")
+}
+
 /// Shortens each digest to eight hex digits. Combines its halves, because consecutive ids differ only in the lower one.
 pub fn short(text: &str) -> String {
     let is_part = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.' | '-');

@@ -39,6 +39,8 @@ pub mod schema;
 #[doc(hidden)]
 pub mod stalls;
 #[doc(hidden)]
+pub mod template;
+#[doc(hidden)]
 pub mod token;
 pub mod units;
 pub mod verdict;

@@ -6,6 +6,7 @@ use crate::file::Scenario;
 use crate::judge::Judge;
 use crate::liveness;
 use crate::registry::Registry;
+use crate::units::show_nanos;
 use crate::verdict::Verdict;
 use contract::Time;
 use contract::history::INVOKE;
@@ -102,8 +103,20 @@ pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
         verdict.facts.extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
     }
     verdict.facts.extend(setting.into_iter().chain(waits));
+    if end == End::NotConverged {
+        verdict.facts.extend(time_limit(scenario, &world));
+    }
     verdict.warnings.splice(0..0, warnings);
     Finished { verdict, world, judge }
+}
+
+/// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.
+fn time_limit(scenario: &Scenario, world: &World) -> Option<String> {
+    let has_programs = world.plan().processes.iter().any(|process| process.blueprint.initial_files().is_some());
+    let limit = show_nanos(nanos(scenario.limits.liveness));
+    let sentence =
+        format!("the run ended {limit} after healing; if the programs only need longer, raise `limits.liveness`");
+    (has_programs && !world.is_idle()).then_some(sentence)
 }
 
 /// For how many nanoseconds at least one fault was active. Healing ends them all.

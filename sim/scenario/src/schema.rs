@@ -83,6 +83,7 @@ fn property(key: &Key, registry: &Registry) -> Value {
             let count = json!({ "type": "integer", "minimum": 0, "maximum": NODES_MAX });
             counts(registry, &count, &[RoleKind::System, RoleKind::Workload])
         }
+        Form::Settings if key.name == "program" => programs(registry),
         Form::Settings => json!({ "type": "object" }),
         Form::Knobs => knobs(registry),
         Form::Workloads => json!({ "type": "array", "items": { "oneOf": workloads(registry) } }),
@@ -118,6 +119,17 @@ fn counts(registry: &Registry, count: &Value, kinds: &[RoleKind]) -> Value {
 fn knobs(registry: &Registry) -> Value {
     let systems = registry.roles.iter().filter(|role| role.kind == RoleKind::System);
     object(systems.map(|role| (role.name, object(role.knobs.iter().map(|knob| (knob.name, knob_schema(knob)))))))
+}
+
+fn programs(registry: &Registry) -> Value {
+    let text = json!({ "type": "string" });
+    let mut program = table(keys::PROGRAM, &[], registry);
+    let properties = &mut program["properties"];
+    properties["args"]["type"] = json!("array");
+    properties["args"]["items"] = text.clone();
+    properties["files"]["additionalProperties"] = json!({ "anyOf": [text, table(keys::PROGRAM_FILE, &[], registry)] });
+    properties["env"]["additionalProperties"] = text;
+    json!({ "type": "object", "additionalProperties": program })
 }
 
 fn workloads(registry: &Registry) -> Vec<Value> {

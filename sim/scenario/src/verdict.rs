@@ -143,6 +143,9 @@ impl Verdict {
     pub fn named(mut self, plan: &Plan) -> Verdict {
         if matches!(self.exit, Exit::Violated | Exit::NotConverged) {
             for fact in &mut self.facts {
+                if fact.starts_with("convergence waits: ") {
+                    *fact = legible::with_named_clients(fact, plan);
+                }
                 *fact = legible::named(fact, plan);
             }
         }

@@ -177,10 +177,11 @@ impl Checkout {
         lock.try_lock().map_err(|_| {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
-        // Older commits understand the file best as it is written, but a `like` would lead nowhere.
-        let text = match scenario.like {
-            Some(_) => write(scenario, &Comments::default()),
-            None => input::source(&scenario.path)?,
+        // Older commits understand the file best as it is written, but a path in it would lead nowhere.
+        let text = if scenario.needs_other_files() {
+            write(scenario, &Comments::default())
+        } else {
+            input::source(&scenario.path)?
         };
         fs::write(folder.join("scenario.toml"), text).map_err(broken)?;
         let root = folder.join("clone");

@@ -33,7 +33,7 @@ use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Instant, UNIX_EPOCH};
 use tempfile::TempDir;
 
 /// The size of a disk that will be filled: large enough for a scenario's records, small enough to fill quickly.
@@ -44,6 +44,8 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 const SAY_EVERY: Duration = Duration::from_secs(60);
 /// How much of a panicked process's error output is shown, in bytes.
 const LOG_TAIL_BYTES: usize = 400;
+/// The variable that tells each process how many nanoseconds lie between the real date and that of the scenario.
+const DATE_SHIFT: &str = "STORMPROOF_DATE_SHIFT";
 
 const NO_ENGINES: &str = "this program supports no engines: remove --engine";
 
@@ -73,6 +75,7 @@ impl RealWorld for Host {
         if assignment.process != process {
             return Err(format!("assigned process {}, but started as {}", assignment.process.0, process.0));
         }
+        host::shift_date(std::env::var(DATE_SHIFT).ok().and_then(|text| text.parse().ok()).unwrap_or(0));
         let stand_in = self.stand_in(job, process).map_err(to_text)?;
         let (blueprint, handle) = match stand_in {
             Some(stand_in) => (stand_in.blueprint, Some(stand_in.door)),
@@ -228,10 +231,12 @@ impl Host {
         let file = job.path.to_owned();
         let seed = job.drawn.seed.to_string();
         let engines: Vec<String> = job.engines.iter().map(|engine| format!("--engine={engine}")).collect();
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos() as i64;
+        let date_shift = job.scenario.date().map_or(0, |date| date.0 - now).to_string();
         let spawn = move |process: ProcessId| {
             let mut command = Command::new(&program);
             command.arg("real-process").arg(&file).args(["--seed", &seed, "--process", &names[process.0 as usize]]);
-            command.args(&engines);
+            command.args(&engines).env(DATE_SHIFT, &date_shift);
             command
         };
         Ok(Cluster::start(config, spawn)?)

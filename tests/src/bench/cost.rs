@@ -63,6 +63,9 @@ fn cases() -> Vec<Case> {
     };
     let mut cases: Vec<Case> = steady::kinds().into_iter().map(alone).collect();
     for &variant in FaultVariant::ALL.iter().filter(|variant| steady::kinds().contains(&variant.kind())) {
+        if variant == FaultVariant::DnsFailure {
+            continue; // Actors look no names up.
+        }
         let mut case = Case { name: variant.name(), ..alone(variant.kind()) };
         case.faults[0].set_variant(variant);
         cases.push(case);

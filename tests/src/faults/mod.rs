@@ -14,7 +14,10 @@ pub mod parent;
 #[path = "../../../sim/kernel/tests/all/probe/mod.rs"]
 mod probe;
 mod process;
+mod programs;
 mod run;
+#[path = "../../../sim/hosted/tests/all/scripted.rs"]
+mod scripted;
 mod storage;
 
 pub use run::Run;
@@ -41,7 +44,7 @@ pub struct Shown {
 
 /// Every experiment, in the order of the book's table.
 pub fn all() -> impl Iterator<Item = &'static Experiment> {
-    [process::ALL, storage::ALL, damage::ALL, network::ALL, links::ALL, clock::ALL, correlated::ALL]
+    [process::ALL, storage::ALL, damage::ALL, network::ALL, links::ALL, clock::ALL, programs::ALL, correlated::ALL]
         .into_iter()
         .flatten()
 }

@@ -1,13 +1,36 @@
-//! Environment variables. A process starts with none, so that a run is the same on every machine.
+//! Arguments and environment variables. A process has only those of its scenario, so that a run is the same on every machine.
 
 use super::heap;
+use crate::setup::Setup;
 use libc::c_char;
-use std::ffi::CStr;
+use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
 
 static mut NONE: [*mut c_char; 1] = [null_mut()];
 /// `environ`. Its arrays and texts are never freed, because the program may still point to them.
 static mut ENVIRON: *mut *mut c_char = (&raw mut NONE).cast();
+
+/// Sets the variables of a process that has a heap and no other thread yet. Returns its `argv`.
+pub(super) unsafe fn begin(setup: &Setup) -> *const *const c_char {
+    // SAFETY: the heap is ready, and no other thread runs during the assignment.
+    unsafe {
+        ENVIRON = copy(&setup.env);
+        copy(&setup.args).cast()
+    }
+}
+
+/// An array of copies that ends with a null pointer. It is no `Vec`, because the program's own allocator may need its
+/// constructor first.
+unsafe fn copy(texts: &[CString]) -> *mut *mut c_char {
+    // SAFETY: the array is zeroed, and has room for each text and the null pointer.
+    unsafe {
+        let array: *mut *mut c_char = heap::calloc(texts.len() + 1, size_of::<*mut c_char>()).cast();
+        for (nth, text) in texts.iter().enumerate() {
+            array.add(nth).write(heap::strdup(text.as_ptr().cast()).cast());
+        }
+        array
+    }
+}
 
 pub(super) fn environ() -> usize {
     &raw const ENVIRON as usize

@@ -35,15 +35,9 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
         threads::begin();
         launch.probes.adopt();
         RAISE.get_or_init(|| launch.raise);
-        let mut name = [0; 256];
-        let given = launch.setup.name.as_bytes();
-        for (to, byte) in name.iter_mut().zip(given).take(255) {
-            *to = *byte as c_char;
-        }
-        // This frame lasts as long as the process. A program's own allocator may need its constructor first.
-        let arguments = [name.as_ptr(), std::ptr::null()];
+        let arguments = environment::begin(&launch.setup);
         for at in launch.constructors.clone().step_by(size_of::<Constructor>()) {
-            (*(at as *const Constructor))(1, arguments.as_ptr(), environment::variables());
+            (*(at as *const Constructor))(launch.setup.args.len() as i32, arguments, environment::variables());
         }
         handle::begin(&launch.setup);
         std::panic::set_hook(Box::new(on_panic));

@@ -33,7 +33,7 @@ pub fn failure(
     }
     let &Verdict { seed, fingerprint, strategy, ref aim, ref forks, .. } = verdict;
     let expected = Expected { seed, signature: verdict.signature.as_deref(), fingerprint };
-    if strategy == Strategy::Uniform && aim.is_none() && forks.is_empty() && scenario.like.is_none() {
+    if strategy == Strategy::Uniform && aim.is_none() && forks.is_empty() && !scenario.needs_other_files() {
         return write(session, file, scenario, &text_of(scenario)?, expected);
     }
     // The file alone does not describe this run, so the recording holds the scenario as the strategy changed it.

@@ -75,7 +75,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
 fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Error> {
     session.destinations.retain(|path| Some(path) != args.out.as_ref());
     let (scenario, seed) = session.chosen(&args.run)?;
-    if scenario.saved_seed().is_none() || scenario.like.is_some() {
+    if scenario.saved_seed().is_none() || scenario.needs_other_files() {
         session.destinations.extend(args.out.clone());
         session.protect(&scenario)?;
     }

@@ -7,6 +7,8 @@
 //! | [`HostSettings`] | entries of the first group's `set`, under [`reserved`] names |
 //! | [`Switches`], `budget.after_bootstrap`, the least of `limits.requests` | the same |
 //! | `on_demand`, `ends_bootstrap`, the least number of nodes | such an entry of its own group |
+//! | `date` | an entry of the first group |
+//! | `[program.ROLE]` | an entry of its group, with its index in [`PROGRAMS`] |
 //! | `steps` | numbers after the groups' entries in `budget.damage`; see `steps.rs` |
 //!
 //! The text is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as JSON unless they are
@@ -16,10 +18,14 @@ use super::procedure::Procedure;
 use super::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use super::{FaultAsk, Group, HostSettings, Scenario};
 use crate::units::Bounds;
-use contract::NodeId;
 use contract::machine::Conditions;
+use contract::program::ProgramSpec;
+use contract::{NodeId, Wall};
 use kernel::{FaultKind, FaultSpec, FaultVariant};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Each distinct `[program.ROLE]` that this process has read. Entries never change, and no run depends on their order.
+static PROGRAMS: Mutex<Vec<Arc<ProgramSpec>>> = Mutex::new(Vec::new());
 
 /// Entries of [`Group::set`] that are not knobs.
 pub mod reserved {
@@ -33,6 +39,9 @@ pub mod reserved {
     pub(super) const PREEMPT: &str = ":preempt";
     pub(super) const QUIRKS: &str = ":quirks";
     pub(super) const OVERLAP: &str = ":overlap";
+    pub(super) const PROGRAM: &str = ":program";
+    pub(super) const OTHER_FILES: &str = ":other_files";
+    pub(super) const DATE: &str = ":date";
     pub(super) const AFTER_BOOTSTRAP: &str = ":after_bootstrap";
     pub(super) const ENDS_BOOTSTRAP: &str = ":ends_bootstrap";
     pub const MESSAGE_BYTES: &str = ":message_bytes";
@@ -170,6 +179,21 @@ fn decode_setting(word: &str) -> Option<Setting> {
 }
 
 impl Group {
+    /// Its `[program.ROLE]`.
+    pub(crate) fn program(&self) -> Option<Arc<ProgramSpec>> {
+        let index = self.set.get(reserved::PROGRAM)?.least as usize;
+        PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner).get(index).cloned()
+    }
+
+    pub(super) fn set_program(&mut self, program: ProgramSpec) {
+        let mut programs = PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
+        let index = programs.iter().position(|known| **known == program).unwrap_or(programs.len());
+        if index == programs.len() {
+            programs.push(Arc::new(program));
+        }
+        self.set_entry(reserved::PROGRAM, Some(index as u64));
+    }
+
     /// Whether its nodes start only when the operator runs them.
     #[doc(hidden)]
     pub fn is_command(&self) -> bool {
@@ -224,6 +248,29 @@ pub struct Switches {
 }
 
 impl Scenario {
+    /// The date at which its runs begin, if it sets one.
+    pub fn date(&self) -> Option<Wall> {
+        self.date_seconds().map(|seconds| Wall(seconds as i64 * 1_000_000_000))
+    }
+
+    pub(super) fn date_seconds(&self) -> Option<u64> {
+        self.entry(reserved::DATE)
+    }
+
+    pub(super) fn set_date_seconds(&mut self, seconds: Option<u64>) {
+        self.set_entry(reserved::DATE, seconds);
+    }
+
+    /// Whether its text names other files, so that it cannot be read in another folder.
+    #[doc(hidden)]
+    pub fn needs_other_files(&self) -> bool {
+        self.like.is_some() || self.entry(reserved::OTHER_FILES).is_some()
+    }
+
+    pub(super) fn note_other_file(&mut self) {
+        self.set_entry(reserved::OTHER_FILES, Some(1));
+    }
+
     /// The numbers of requests that a seed may draw.
     #[doc(hidden)]
     pub fn requests(&self) -> Bounds {

@@ -123,6 +123,8 @@ pub const TOP: &[Key] = keys! {
     nodes: Form::Counts, "How many nodes of each role: role = count, or a span from which each seed draws.";
     limits: Form::Table(LIMITS), "When a run is over.";
     knobs: Form::Knobs, "Knobs of system roles: [knobs.ROLE].";
+    program: Form::Settings, "The arguments, environment and files of hosted programs: [program.ROLE].";
+    date: Form::Text, "The day, or the day and time, at which a run begins; 2026-01-01 if left out.";
     machines: Form::Table(MACHINES), "Zones and process ids.";
     network: Form::Table(NETWORK), "The network's behaviour without faults.";
     disk: Form::Table(DISK), "The disks' behaviour without faults.";
@@ -263,6 +265,20 @@ pub const HOST: &[Key] = keys! {
     mailbox: Form::Numbers(1, MANY), "Messages that wait for one process, or in the send queue of one link.";
 };
 
+/// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
+pub(crate) const PROGRAM: &[Key] = keys! {
+    args: Form::Settings, "The arguments after the program's name.";
+    env: Form::Settings, "Environment variables: name = text.";
+    files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
+};
+
+/// An entry of `files` that is a table.
+pub(crate) const PROGRAM_FILE: &[Key] = keys! {
+    from: Form::Text, "The file to copy, as a path from the scenario's folder.";
+    raw: Form::Switch, "Whether placeholders in that file stay as they are.";
+    hex: Form::Text, "The bytes, as two hexadecimal digits each.";
+};
+
 /// An entry of `steps`.
 pub const STEP: &[Key] = keys! {
     node: Form::Name(Vocabulary::Target), "The node that takes the step.";
@@ -300,6 +316,14 @@ pub const WORKLOAD: &[Key] = keys! {
     on_demand: Form::Switch, "It starts only when the operator runs it; implied if an [[operator]] names it.";
     ends_bootstrap: Form::Switch, "`budget.after_bootstrap`, which this implies, waits for a success of this workload.";
 };
+
+impl Key {
+    /// Like [`Form::expected`], with a better example where a text has a form of its own.
+    pub(crate) fn expected(&self) -> (String, String) {
+        let (words, example) = self.form.expected();
+        (words, if self.name == "date" { "\"2027-03-01\"".to_owned() } else { example })
+    }
+}
 
 impl Form {
     /// The expected value in words, with an example.

@@ -4,6 +4,7 @@
 pub mod action;
 #[doc(hidden)]
 mod compat;
+mod date;
 #[doc(hidden)]
 pub mod fork;
 #[doc(hidden)]
@@ -16,6 +17,8 @@ mod parse;
 pub mod parse_fault;
 #[doc(hidden)]
 pub mod procedure;
+#[doc(hidden)]
+pub mod program;
 mod reader;
 pub(crate) mod sizes;
 #[doc(hidden)]
@@ -39,7 +42,7 @@ use contract::plan::{Plan, PlanError, Population, Role, RoleKind};
 use contract::time::Duration;
 use kernel::{DiskSettings, FaultKind, FaultSpec, FaultVariant, NetworkSettings, Scope, Settings, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A scenario.
@@ -47,7 +50,7 @@ use std::ops::Range;
 pub struct Scenario {
     /// Its path as given on the command line, with `/` between components.
     pub path: String,
-    /// A hash of the file and of the scenario that it is `like`. Shows a replay whether they have changed.
+    /// A hash of the file and of the files that it names. Shows a replay whether they have changed.
     pub hash: u64,
     /// What it is about.
     pub title: String,
@@ -327,7 +330,18 @@ impl Scenario {
         let defects = self.defects();
         // These belong to no role, so no role would report that the build lacks them.
         oracles::admission::Planted::among(&defects)?;
-        Plan::build(&populations, &defects, self.limits.requests)
+        let programs: BTreeMap<_, _> =
+            self.groups.iter().filter_map(|group| Some((group.role.name, group.program()?))).collect();
+        let plan = Plan::with_programs(&populations, &defects, self.limits.requests, programs.clone())?;
+        for process in &plan.processes {
+            let role = plan.nodes[process.node.0 as usize].role;
+            if programs.contains_key(role) && process.blueprint.initial_files().is_none() {
+                return Err(PlanError(format!(
+                    "`{role}` is no hosted program: remove [program.{role}], and use knobs"
+                )));
+            }
+        }
+        Ok(plan)
     }
 
     /// The ids of the planted defects that are switched on.

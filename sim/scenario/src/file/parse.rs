@@ -1,6 +1,7 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
 use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
+use crate::file::date::Date;
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
@@ -70,6 +71,8 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     read_damage(top, &mut scenario);
     scenario.faults = read_slots(top, &mut scenario);
     read_host(top, &mut scenario);
+    scenario.set_date_seconds(top.read("date").map(|Date(seconds)| seconds));
+    super::program::read(top, &mut scenario);
     super::steps::read(top, &mut scenario);
     scenario
 }

@@ -209,7 +209,7 @@ impl<'a> Section<'a> {
 
     /// The value that was read. If it was rejected, reports why and returns `None`.
     fn taken<T>(&self, key: &Key, value: &Placed<'_>, read: Result<T, Bad>) -> Option<T> {
-        let (expected, example) = key.form.expected();
+        let (expected, example) = key.expected();
         let (message, label) = match read {
             Ok(taken) => return Some(taken),
             Err(Bad::Name) => {

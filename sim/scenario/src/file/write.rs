@@ -2,11 +2,12 @@
 //!
 //! Defaults are omitted, except those that determine the length of a run. Comments come from the caller.
 
+use crate::file::date::Date;
 use crate::file::keys::{self, Key};
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
 use crate::file::value::{Preemptions, Value, names, quoted};
-use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob, steps};
+use crate::file::{FaultAsk, Group, HostSettings, Scenario, Swarm, Switches, fork, knob, program, steps};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -43,6 +44,7 @@ pub fn write_with_steps(scenario: &Scenario, comments: &Comments, step_comments:
         ("seed", scenario.seed.map(|seed| seed.to_string())),
         ("seeds", shown(keys::TOP, "seeds", scenario.seeds.as_ref())),
         ("forks", (!forks.is_empty()).then(|| quoted(&forks))),
+        ("date", shown(keys::TOP, "date", scenario.date_seconds().map(Date).as_ref())),
         ("nodes", counts(systems.iter().map(|group| (group.role.name, group.counts())))),
     ];
     table(&mut text, "", rows);
@@ -84,6 +86,8 @@ pub fn write_with_steps(scenario: &Scenario, comments: &Comments, step_comments:
         ("origin", expect.origin.as_deref().map(quoted)),
     ];
     table(&mut text, "[expect]", rows);
+    // These come last, because their files may be long.
+    text.extend(scenario.groups.iter().filter_map(|group| Some(program::write(group.role.name, &*group.program()?))));
     text
 }
 

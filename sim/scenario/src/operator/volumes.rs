@@ -111,6 +111,9 @@ impl Operator {
         let mut other = World::new(Arc::clone(&self.drawn.plan), &settings, seed);
         other.set_limits(draw::host_limits(&self.scenario, self.drawn.seed));
         other.set_conditions(self.scenario.conditions());
+        if let Some(date) = self.scenario.date() {
+            other.set_date(date);
+        }
         for command in self.scenario.commands() {
             other.hold_node(command);
         }

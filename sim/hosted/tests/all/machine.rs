@@ -1,0 +1,187 @@
+//! What the kernel's machine does for a program, and what shrinking and stories make of it.
+
+use crate::harness::{ended, said};
+use crate::scripted::{Input, Scripted, set_timer};
+use contract::machine::{DiskTiming, Machine, Notice};
+use contract::plan::Role;
+use contract::{Duration, Halt, Host, NodeId, Open, ProcessId, mark};
+use hosted::Sim;
+use runner::explain::{Report, Story};
+use runner::shrink;
+use scenario::file::write::{Comments, write};
+use scenario::{Scenario, draw};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A node that runs the script, and a client that is done after 30 s.
+macro_rules! scripted {
+    ($script:expr) => {
+        Sim::new()
+            .nodes(1, Role { build: |_| Ok(Arc::new(Scripted($script))), ..hosted::system("node", "a script", || ()) })
+            .clients("client", 1, || std::thread::sleep(Duration::from_secs(30)))
+            .with("swarm.safety = false\nswarm.liveness = false")
+    };
+}
+
+fn machine(host: &mut dyn Host) -> &mut dyn Machine {
+    host.machine().unwrap()
+}
+
+fn say(host: &mut dyn Host, what: impl std::fmt::Display) {
+    host.mark(mark!("test.said", what = what.to_string()));
+}
+
+/// Says each input with its second, and stops two seconds after it is asked to.
+fn slow_to_stop(input: Input, host: &mut dyn Host) -> Result<(), Halt> {
+    let second = host.now().0 / 1_000_000_000;
+    say(host, format!("{second} {input:?}"));
+    if input == Input::Notice(Notice::Terminate) {
+        set_timer(host, 2_000);
+    } else if input == Input::Timer {
+        let file = host.storage().open("farewell", Open::Create)?;
+        host.storage().append(file, b"bye")?;
+        return Err(Halt::new("done"));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_planned_stop_waits_for_the_process_until_its_grace_is_over() {
+    for (table, rest, reason) in [
+        ("[[operator]]\naction = 'stop'", "3 Timer, 8 Boot", "stop"),
+        ("[[operator]]\naction = 'stop'\ngrace = '1s'", "7 Boot", "crash"),
+        ("[[fault]]\nkind = 'process_crash'\nvariant = 'sigterm'", "3 Timer, 8 Boot", "stop"),
+    ] {
+        let sim = scripted!(slow_to_stop).with(table).with("at = '1s'\nlasts = '5s'");
+        assert_eq!(said(&sim, 0).join(", "), format!("0 Boot, 1 Notice(Terminate), {rest}"));
+        let run = ended(&sim, 0);
+        assert_eq!(Vec::from_iter(run.history.iter().filter_map(|seen| seen.mark.text("reason"))), [reason]);
+        assert_eq!(run.world.read_file(NodeId(0), "farewell"), (reason == "stop").then(|| b"bye".to_vec()));
+    }
+}
+
+#[test]
+fn a_program_hears_of_pauses_and_jumps() {
+    for (kind, heard) in [
+        ("pause", "6 Notice(Continued)"),
+        ("clock_jump", "1 Notice(ClockSet), 6 Notice(ClockSet)"),
+        ("clock_freeze", "6 Notice(ClockSet)"),
+    ] {
+        let sim = scripted!(slow_to_stop).with(&format!("[[fault]]\nkind = '{kind}'\nat = '1s'\nlasts = '5s'"));
+        assert_eq!(said(&sim, 0)[1..].join(", "), heard);
+    }
+}
+
+#[test]
+fn only_a_blocking_call_takes_the_time_of_the_process() {
+    let sim = scripted!(|_, host| {
+        let file = host.storage().open("file", Open::Create)?;
+        for timing in [DiskTiming::Blocking, DiskTiming::Deferred, DiskTiming::Prepaid, DiskTiming::Cached] {
+            let before = host.now();
+            machine(host).set_disk_timing(timing);
+            host.storage().append(file, b"data")?;
+            let times = (host.now().since(before), machine(host).set_disk_timing(DiskTiming::Blocking));
+            say(host, format!("{times:?}"));
+        }
+        let sync = machine(host).draw_disk_time(true);
+        say(host, format!("{sync:?}"));
+        Ok(())
+    });
+    let sim = sim.with("disk = { write = '1ms', sync = '3ms' }");
+    let sim = sim.with("[[fault]]\nkind = 'slow_disk'\nat = '0s'\nlasts = '5s'\nchance = 1\namount = '10ms'");
+    assert_eq!(said(&sim, 0), ["(11ms, 0ns)", "(2ns, 11ms)", "(2ns, 0ns)", "(0ns, 0ns)", "13ms"]);
+    assert_eq!(ended(&sim, 0).world.slot_counts()[0].fired, 4);
+}
+
+#[test]
+fn healing_ends_the_wait_of_a_thread_for_a_hung_disk() {
+    let sim = scripted!(|input, host| {
+        let minutes = machine(host).draw_disk_time(true).as_secs() / 60;
+        say(host, format!("{input:?} {minutes}"));
+        Ok(())
+    });
+    let sim = sim.with("limits.safety = '1s'\n[[fault]]\nkind = 'hung_disk'\nat = '0s'\nlasts = '1h'\nchance = 1");
+    assert_eq!(said(&sim, 0), ["Boot 59", "Notice(DiskRecovered) 0"]);
+}
+
+#[test]
+fn a_sync_of_a_range_saves_only_its_pages() {
+    let sim = scripted!(|_, host| {
+        let Ok(file) = host.storage().open("file", Open::CreateNew) else { return Ok(()) };
+        host.storage().sync_dir("")?;
+        for offset in [0, 4_096, 5_000, 8_192] {
+            host.storage().write_at(file, offset, b"x")?;
+        }
+        Ok(machine(host).sync_range(file, 5_000..5_001)?)
+    });
+    let sim = sim.with("[[fault]]\nkind = 'power_loss'\nat = '1s'");
+    let mut lost = BTreeSet::new();
+    for seed in 0..30 {
+        let bytes = ended(&sim, seed).world.read_file(NodeId(0), "file").unwrap();
+        lost.extend([0, 4_096, 5_000, 8_192].into_iter().filter(|offset| bytes.get(*offset) != Some(&b'x')));
+    }
+    assert_eq!(lost, [0, 8_192].into());
+}
+
+#[test]
+fn a_machine_knows_its_last_exit_its_links_and_its_resolver() {
+    for (crash, network, expected) in [
+        ("process_crash", "", "(Some(2s), true, false)"),
+        ("power_loss", "variant = 'dns_failure'\nscope = 'all'", "(None, false, true)"),
+    ] {
+        let sim = scripted!(|_, host| {
+            let it = machine(host);
+            let known = (it.since_last_exit(), it.is_cut_off(ProcessId(1)), it.fails_lookup());
+            say(host, format!("{known:?}"));
+            Ok(())
+        });
+        let sim = sim.with(&format!("[[fault]]\nkind = '{crash}'\nscope = 'all'\nat = '1s'\nlasts = '2s'"));
+        let sim = sim.with(&format!("[[fault]]\nkind = 'partition'\nat = '1s'\nlasts = '9s'\n{network}"));
+        assert_eq!(said(&sim, 0), ["(None, false, false)", expected]);
+    }
+}
+
+#[test]
+fn the_keys_have_their_defaults_and_are_written_back() {
+    for (keys, expected) in [
+        ("swarm.faults = false", (u32::MAX, true)),
+        ("swarm.faults = false\nswarm.knobs = false", (0, false)),
+        ("swarm.threads = false", (0, true)),
+        ("swarm.preempt = [0, 31]\nswarm.quirks = false", (1 << 31 | 1, false)),
+    ] {
+        let sim = scripted!(slow_to_stop).with(keys).with("[[operator]]\naction = 'stop'\ngrace = '3s'");
+        let sim = sim.with("[[fault]]\nkind = 'partition'\nvariant = 'dns_failure'\ntarget = 'node'").dns_failures();
+        let scenario = Scenario::parse("a.toml", &sim.scenario(), &sim.registry()).unwrap();
+        let again = Scenario::parse("a.toml", &write(&scenario, &Comments::default()), &sim.registry()).unwrap();
+        assert_eq!((again.conditions().preemptions, again.conditions().has_quirks), expected, "{keys}");
+        assert_eq!(again.faults, scenario.faults);
+        assert_eq!(again.faults[2].targets.len(), 2, "clients look names up too");
+    }
+}
+
+fn racy(input: Input, host: &mut dyn Host) -> Result<(), Halt> {
+    const NEEDED: u32 = 1 << 3 | 1 << 20;
+    let conditions = machine(host).conditions();
+    assert_ne!(input, Input::Timer, "an update is lost");
+    if conditions.preemptions & NEEDED == NEEDED && conditions.overlaps_disk_calls {
+        host.narrate(format_args!("preempted: thread 2 is interrupted"));
+        set_timer(host, 100);
+    }
+    Ok(())
+}
+
+#[test]
+fn shrinking_keeps_the_conditions_that_a_failure_needs_and_the_story_has_the_preemption() {
+    let sim = scripted!(racy);
+    let registry = sim.registry();
+    let scenario = Scenario::parse("a.toml", &sim.scenario(), &registry).unwrap();
+    let options = shrink::Options { effort: 0, ..shrink::Options::new(None, 1) };
+    let shrunk = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap();
+    assert!(shrunk.text.contains("\npreempt = [3, 20]\noverlap = true\n"), "{}", shrunk.text);
+
+    let drawn = draw::draw(&shrunk.scenario, 0, 1_000, true).unwrap();
+    let report = Report::without_passing(&shrunk.scenario, &registry, &drawn);
+    let screen = Story::new(&report, &shrunk.scenario, &registry, &drawn).screen(&report).join("\n");
+    let line = 1 + include_str!("machine.rs").lines().position(|line| line.contains("host.narrate")).unwrap();
+    assert!(screen.contains(&format!("machine.rs:{line}\n         ! preempted: thread 2 is")), "{screen}");
+}

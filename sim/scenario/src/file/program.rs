@@ -1,0 +1,239 @@
+//! Reads and writes the tables `[program.ROLE]`.
+
+use super::reader::{Place, Placed, Section, found};
+use super::value::quoted;
+use super::{Scenario, keys};
+use crate::diagnostic::unknown;
+use crate::template::{self, Node};
+use contract::program::{Contents, ProgramSpec, directories_above};
+use std::net::Ipv4Addr;
+use std::path::Path;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The most bytes in all files of a scenario. A shrunk scenario contains them, and must still be readable.
+const FILES_MAX: usize = 4 << 20;
+/// Linux has the same limits on an argument or a variable, on a name in a path, and on a path.
+const TEXT_MAX: usize = 128 << 10;
+const NAME_MAX: usize = 255;
+const PATH_MAX: usize = 4_095;
+
+pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
+    let Some(tables) = top.get("program").and_then(|value| top.open("program", value, &[])) else { return };
+    let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
+    let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
+    let mut reader = Reader { top, scenario, nodes, room: FILES_MAX };
+    for (role, place, value) in tables.entries() {
+        let Some(group) = roles.iter().position(|known| *known == role) else {
+            top.sink.push(unknown("role of this scenario", role, place, &roles));
+            continue;
+        };
+        let Some(section) = top.open("program", value, keys::PROGRAM) else { continue };
+        section.check_keys();
+        let mut program = ProgramSpec::default();
+        reader.read_args(&section, &mut program);
+        reader.read_env(&section, &mut program);
+        reader.read_files(&section, &mut program);
+        reader.scenario.groups[group].set_program(program);
+    }
+}
+
+struct Reader<'r, 'a> {
+    top: &'r Section<'a>,
+    scenario: &'r mut Scenario,
+    /// One node of each role, to try the placeholders on.
+    nodes: Vec<Node>,
+    /// The bytes that further files may have.
+    room: usize,
+}
+
+impl<'a> Reader<'_, 'a> {
+    fn read_args(&self, section: &Section<'a>, program: &mut ProgramSpec) {
+        let Some(value) = section.get("args") else { return };
+        let Some(list) = value.get_ref().as_array() else {
+            return self.reject("`args` must be a list of texts", value.span(), r#"write args = ["--port", "80"]"#);
+        };
+        program.args.extend(list.iter().filter_map(|item| self.text("an argument", item)));
+    }
+
+    fn read_env(&self, section: &Section<'a>, program: &mut ProgramSpec) {
+        let Some(table) = section.get("env").and_then(|value| section.open("env", value, &[])) else { return };
+        for (name, place, value) in table.entries() {
+            if name.is_empty() || name.contains(|c: char| c == '=' || c.is_control()) {
+                self.reject(
+                    &format!("{name:?} is not the name of a variable"),
+                    place,
+                    r#"write env.RUST_LOG = "info""#,
+                );
+            } else if let Some(text) = self.text("a variable", value) {
+                program.env.insert(name.to_owned(), text);
+            }
+        }
+    }
+
+    fn read_files(&mut self, section: &Section<'a>, program: &mut ProgramSpec) {
+        let Some(table) = section.get("files").and_then(|value| section.open("files", value, &[])) else { return };
+        for (written, place, value) in table.entries() {
+            let Some(path) = path_on_disk(written) else {
+                let help = format!(
+                    "write a path such as \"/etc/shop.toml\", without `..`, and with names of at most {NAME_MAX} bytes"
+                );
+                self.reject(&format!("{written:?} is not the path of a file"), place, &help);
+                continue;
+            };
+            if let Some(other) = clash(program, &path) {
+                self.reject(&format!("`{written}` clashes with the file `/{other}`"), place, "rename one of them");
+            } else if let Some(contents) = self.contents(value) {
+                self.check_contents(&contents, value.span());
+                program.files.insert(path, contents);
+            }
+        }
+    }
+
+    fn contents(&mut self, value: &'a Placed<'a>) -> Option<Contents> {
+        if let Some(text) = value.get_ref().as_str() {
+            return Some(Contents::Template(text.to_owned()));
+        }
+        let has = |key: &str| value.get_ref().as_table().is_some_and(|table| table.contains_key(key));
+        if has("from") == has("hex") {
+            let help = r#"quote its path, as in files."shop.toml" = "text" or files."key.der" = { from = "key.der" }"#;
+            self.reject("a file must be text, or a table with either `from` or `hex`", value.span(), help);
+            return None;
+        }
+        let section = self.top.open("files", value, keys::PROGRAM_FILE)?;
+        section.check_keys();
+        let is_raw = section.read("raw") == Some(true);
+        if let Some((digits, place)) = section.name("hex") {
+            let bytes = from_hex(digits);
+            if bytes.is_none() {
+                self.reject("`hex` must have two hexadecimal digits for each byte", place, r#"write hex = "00ff""#);
+            }
+            return Some(Contents::Bytes(bytes?.into()));
+        }
+        let (name, place) = section.name("from")?;
+        let bytes = self.load(name, place)?;
+        Some(if is_raw { Contents::Bytes(bytes.into()) } else { contents_of(&bytes) })
+    }
+
+    /// Reads a file beside the scenario. Its bytes enter the hash, so that a replay notices a change.
+    fn load(&mut self, name: &str, place: Place) -> Option<Vec<u8>> {
+        let path = Path::new(&self.scenario.path).parent().unwrap_or(Path::new("")).join(name);
+        match input::bytes(&path, self.room) {
+            Ok(bytes) => {
+                self.scenario.hash = xxh3_64_with_seed(&bytes, self.scenario.hash);
+                self.scenario.note_other_file();
+                return Some(bytes);
+            }
+            Err(error) if error.is_too_large() => self.reject_size(place),
+            Err(error) => {
+                let message = format!("cannot read `{}`: {}", path.display(), error.reason());
+                self.reject(&message, place, "write the path of a file, from this scenario's folder");
+            }
+        }
+        None
+    }
+
+    fn check_contents(&mut self, contents: &Contents, place: Place) {
+        let len = match contents {
+            Contents::Template(text) => {
+                self.check_placeholders(text, place.clone());
+                text.len()
+            }
+            Contents::Bytes(bytes) => bytes.len(),
+        };
+        match self.room.checked_sub(len) {
+            Some(room) => self.room = room,
+            None => self.reject_size(place),
+        }
+    }
+
+    fn text(&self, what: &str, value: &Placed<'_>) -> Option<String> {
+        let Some(text) = value.get_ref().as_str() else {
+            let help = Some("put it in quotes, and also a name that has dots".to_owned());
+            self.top.push(format!("{what} must be text"), value.span(), found(value), help);
+            return None;
+        };
+        if text.contains('\0') || text.len() >= TEXT_MAX {
+            let message = format!("{what} must be shorter than {} KiB, and have no zero byte", TEXT_MAX >> 10);
+            self.reject(&message, value.span(), "pass it in one of the `files`");
+        }
+        self.check_placeholders(text, value.span());
+        Some(text.to_owned())
+    }
+
+    fn check_placeholders(&self, text: &str, place: Place) {
+        if let Err(why) = template::fill(text, &self.nodes[0], &self.nodes) {
+            let help =
+                "write {{node.name}} or {{each ROLE}}{{peer.address}}:80{{end}}; {{braces}} stands for a plain {{";
+            self.reject(&why, place, help);
+        }
+    }
+
+    fn reject_size(&self, place: Place) {
+        let message = format!("the files of all programs have more than {} MiB", FILES_MAX >> 20);
+        self.reject(&message, place, "let a client or the program itself make large data");
+    }
+
+    fn reject(&self, message: &str, place: Place, help: &str) {
+        self.top.push(message.to_owned(), place, "not valid here", Some(help.to_owned()));
+    }
+}
+
+/// A program starts in the root directory, so a path means the same with and without a leading slash.
+fn path_on_disk(path: &str) -> Option<String> {
+    let names: Vec<&str> = path.split('/').filter(|name| !matches!(*name, "" | ".")).collect();
+    let is_name = |name: &&str| *name != ".." && name.len() <= NAME_MAX && !name.contains(char::is_control);
+    let is_file = !names.is_empty() && !path.ends_with('/') && names.iter().all(is_name);
+    Some(names.join("/")).filter(|path| is_file && path.len() < PATH_MAX)
+}
+
+/// An earlier file at this path, above it or below it.
+fn clash<'p>(program: &'p ProgramSpec, path: &'p str) -> Option<&'p str> {
+    let above = directories_above(path).chain([path]).find(|other| program.files.contains_key(*other));
+    let folder = format!("{path}/");
+    let below = program.files.range(folder.clone()..).next().map(|(other, _)| other.as_str());
+    above.or(below.filter(|other| other.starts_with(&folder)))
+}
+
+fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let (pairs, []) = digits.as_bytes().as_chunks::<2>() else { return None };
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    pairs.iter().map(|&[high, low]| Some((digit(high)? * 16 + digit(low)?) as u8)).collect()
+}
+
+/// Text has placeholders, and other bytes have none.
+pub fn contents_of(bytes: &[u8]) -> Contents {
+    let is_binary = |c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t');
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.contains(is_binary) => Contents::Template(text.to_owned()),
+        _ => Contents::Bytes(bytes.into()),
+    }
+}
+
+/// The table of a role. It contains all files, so that the scenario can be moved.
+pub fn write(role: &str, program: &ProgramSpec) -> String {
+    let mut text = format!("\n[program.{}]\n", key(role));
+    if !program.args.is_empty() {
+        text += &format!("args = [{}]\n", Vec::from_iter(program.args.iter().map(|arg| quoted(arg))).join(", "));
+    }
+    for (name, value) in &program.env {
+        text += &format!("env.{} = {}\n", key(name), quoted(value));
+    }
+    for (path, contents) in &program.files {
+        let value = match contents {
+            Contents::Template(template) => quoted(template),
+            Contents::Bytes(bytes) => {
+                let halves = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+                let digits: String = halves.filter_map(|half| char::from_digit(half.into(), 16)).collect();
+                format!("{{ hex = \"{digits}\" }}")
+            }
+        };
+        text += &format!("files.{} = {value}\n", key(&format!("/{path}")));
+    }
+    text
+}
+
+/// Unlike a value, a key cannot be in triple quotes. A string of JSON never is.
+fn key(name: &str) -> String {
+    let is_bare = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
+    if is_bare { name.to_owned() } else { serde_json::json!(name).to_string() }
+}

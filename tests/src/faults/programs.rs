@@ -1,0 +1,52 @@
+//! Faults that only hosted programs notice.
+
+use super::scripted::{Input, Scripted, set_timer};
+use super::{Experiment, Run, Shown, probe};
+use contract::machine::Notice;
+use contract::{Halt, mark};
+use kernel::{FaultKind, FaultVariant};
+use std::sync::Arc;
+
+pub const ALL: &[Experiment] = &[
+    Experiment { kind: FaultKind::Partition, how: "dns_failure", show: dns_failure },
+    Experiment { kind: FaultKind::ProcessCrash, how: "sigterm", show: sigterm },
+];
+
+fn run(variant: FaultVariant, script: Scripted) -> Run {
+    let mut plan = Arc::unwrap_or_clone(probe::plan(4));
+    for process in &mut plan.processes {
+        process.blueprint = Arc::new(script);
+    }
+    Run::on(Arc::new(plan), variant.kind(), 1, |spec| spec.set_variant(variant), |_| {})
+}
+
+fn dns_failure() -> Shown {
+    let script = Scripted(|_, host| {
+        let fails = host.machine().is_some_and(|machine| machine.fails_lookup());
+        host.mark(if fails { mark!("lookup.failed") } else { mark!("lookup.answered") });
+        set_timer(host, 50);
+        Ok(())
+    });
+    let run = run(FaultVariant::DnsFailure, script);
+    let failed = run.marks(0, "lookup.failed").count();
+    let answered = run.marks(0, "lookup.answered").count();
+    assert_eq!(failed as u64, run.count.fired);
+    assert!(answered > failed, "lookups work between the occurrences");
+    assert_eq!(run.marks(1, "lookup.failed").count(), 0, "other nodes are spared");
+    run.shown(format!("{failed} of {} lookups failed", failed + answered))
+}
+
+fn sigterm() -> Shown {
+    let script = Scripted(|input, host| {
+        if input == Input::Notice(Notice::Terminate) {
+            host.mark(mark!("program.drained"));
+            return Err(Halt::new("it has shut down"));
+        }
+        Ok(())
+    });
+    let run = run(FaultVariant::Sigterm, script);
+    let drained = run.marks(0, "program.drained").count();
+    assert_eq!(drained as u64, run.count.fired);
+    assert!(run.marks(0, "system.exit").all(|seen| seen.mark.text("reason") == Some("stop")));
+    run.shown(format!("the program shut down in order {drained} times"))
+}
