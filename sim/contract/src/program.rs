@@ -17,11 +17,22 @@ pub struct ProgramSpec {
 
 /// What a file of a [`ProgramSpec`] holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Contents {
     /// Text with placeholders.
     Template(String),
     /// The same bytes on every node.
     Bytes(Arc<[u8]>),
+}
+
+impl Contents {
+    /// Its bytes, with any placeholders.
+    pub fn as_bytes(&self) -> &[u8] {
+        match self {
+            Contents::Template(text) => text.as_bytes(),
+            Contents::Bytes(bytes) => bytes,
+        }
+    }
 }
 
 /// The files that a program finds on a new disk, by their paths there.

@@ -53,6 +53,7 @@ impl Setup {
             let bytes = match contents {
                 Contents::Template(text) => fill(text)?.into_bytes().into(),
                 Contents::Bytes(bytes) => Arc::clone(bytes),
+                _ => contents.as_bytes().into(),
             };
             self.files.insert(path.clone(), bytes);
         }

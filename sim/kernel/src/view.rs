@@ -86,7 +86,10 @@ impl World {
                 let count = process.mailbox.len();
                 let wait = if count == 1 { "event waits" } else { "events wait" };
                 lines.push(format!("{name} is busy or paused until {until}, {count} {wait}"));
-            } else if let Some(why) = &lifecycle.halt {
+            } else if let Some(why) = &lifecycle.halt
+                && plan.blueprint.initial_files().is_some()
+            {
+                // A program that fails at each start may just be between two failures.
                 lines.push(format!("{name} runs again after incarnation {} halted: {why}", process.incarnation - 1));
             }
         }

@@ -2,9 +2,12 @@
 
 use crate::harness::{ended, said};
 use crate::scripted::{Input, Scripted, set_timer};
+use contract::disk::Storage;
+use contract::host::{Identity, Liveness};
 use contract::machine::{DiskTiming, Machine, Notice};
 use contract::plan::Role;
-use contract::{Duration, Halt, Host, NodeId, Open, ProcessId, mark};
+use contract::timer::Alarm;
+use contract::{Duration, Halt, Host, Mark, NodeId, Open, Payload, Pid, ProcessId, Time, Wall, mark};
 use hosted::Sim;
 use runner::explain::{Report, Story};
 use runner::shrink;
@@ -157,6 +160,62 @@ fn the_keys_have_their_defaults_and_are_written_back() {
         assert_eq!(again.faults, scenario.faults);
         assert_eq!(again.faults[2].targets.len(), 2, "clients look names up too");
     }
+}
+
+/// A host without a simulated machine, like that of `run --real`.
+struct Bare<'h>(&'h mut dyn Host);
+
+impl Host for Bare<'_> {
+    fn me(&self) -> ProcessId {
+        self.0.me()
+    }
+    fn identity(&self) -> Identity {
+        self.0.identity()
+    }
+    fn liveness(&self, pid: Pid) -> Liveness {
+        self.0.liveness(pid)
+    }
+    fn now(&self) -> Time {
+        self.0.now()
+    }
+    fn wall(&self) -> Wall {
+        self.0.wall()
+    }
+    fn random(&mut self) -> u64 {
+        self.0.random()
+    }
+    fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
+        self.0.send(to, payload);
+    }
+    fn arm(&mut self, alarm: Alarm, after: Duration) {
+        self.0.arm(alarm, after);
+    }
+    fn storage(&mut self) -> &mut dyn Storage {
+        self.0.storage()
+    }
+    fn mark(&mut self, mark: Mark) {
+        self.0.mark(mark);
+    }
+    fn choose(&mut self, site: &'static str) -> bool {
+        self.0.choose(site)
+    }
+}
+
+#[test]
+fn without_a_machine_a_program_writes_its_missing_files() {
+    let sim = scripted!(|input, host| {
+        if input == Input::Boot {
+            host.storage().open("changed", Open::Create)?;
+            let sim = Sim::new().servers("db", 1, || ()).file("db", "a/b/c", "new").file("db", "changed", "new");
+            let scenario = Scenario::parse("a.toml", &sim.scenario(), &sim.registry()).unwrap();
+            draw::draw(&scenario, 0, 0, false).unwrap().plan.processes[0].blueprint.boot(&mut Bare(host))?;
+        }
+        Ok(())
+    });
+    let world = ended(&sim, 0).world;
+    assert_eq!(["a/b/c", "changed"].map(|path| world.read_file(NodeId(0), path).unwrap()), [&b"new"[..], b""]);
+    let refused = Scenario::parse("a.toml", &sim.args("node", ["-v"]).scenario(), &scripted!(racy).registry());
+    assert!(refused.is_err_and(|errors| errors.render(false).contains("`node` is no hosted program")));
 }
 
 fn racy(input: Input, host: &mut dyn Host) -> Result<(), Halt> {

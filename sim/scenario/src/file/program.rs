@@ -133,14 +133,10 @@ impl<'a> Reader<'_, 'a> {
     }
 
     fn check_contents(&mut self, contents: &Contents, place: Place) {
-        let len = match contents {
-            Contents::Template(text) => {
-                self.check_placeholders(text, place.clone());
-                text.len()
-            }
-            Contents::Bytes(bytes) => bytes.len(),
-        };
-        match self.room.checked_sub(len) {
+        if let Contents::Template(text) = contents {
+            self.check_placeholders(text, place.clone());
+        }
+        match self.room.checked_sub(contents.as_bytes().len()) {
             Some(room) => self.room = room,
             None => self.reject_size(place),
         }
@@ -221,8 +217,8 @@ pub fn write(role: &str, program: &ProgramSpec) -> String {
     for (path, contents) in &program.files {
         let value = match contents {
             Contents::Template(template) => quoted(template),
-            Contents::Bytes(bytes) => {
-                let halves = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+            _ => {
+                let halves = contents.as_bytes().iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
                 let digits: String = halves.filter_map(|half| char::from_digit(half.into(), 16)).collect();
                 format!("{{ hex = \"{digits}\" }}")
             }

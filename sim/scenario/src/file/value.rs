@@ -190,7 +190,7 @@ impl Value for BTreeSet<u32> {
 }
 
 /// `swarm.preempt`, with one bit for each number of its list.
-pub struct Preemptions(pub u32);
+pub(super) struct Preemptions(pub u32);
 
 impl Value for Preemptions {
     fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
