@@ -20,6 +20,7 @@ mod network;
 mod process;
 mod provided;
 mod raw;
+mod rough_edges;
 mod scripted;
 mod sockets;
 mod steps;

@@ -28,6 +28,7 @@ fn proc_has_the_formats_of_linux(folder: &Path, notes: &mut Notes) {
         notes.value(key, text.lines().find(|line| line.starts_with(key)).unwrap().split_whitespace().count());
     }
     notes.value("self", fs::read_link("/proc/self").unwrap() == Path::new(&std::process::id().to_string()));
+    notes.value("arguments", read("/proc/self/cmdline").split_terminator('\0').eq(std::env::args()));
     notes.value("program", std::env::current_exe().unwrap().is_file());
     fs::write(folder.join("file"), "text").unwrap();
     let file = File::open(folder.join("file")).unwrap();
@@ -44,6 +45,7 @@ fn etc_describes_the_node() {
     let program = || {
         let address = ("idle-0", 0).to_socket_addrs().unwrap().next().unwrap().ip();
         assert!(read("/etc/hosts").contains(&format!("\n{address} idle-0 idle\n")));
+        assert!(fs::read("/etc/localtime").unwrap().ends_with(b"\nUTC0\n"));
         assert_eq!(number(fs::remove_file("/etc/passwd")), libc::EACCES);
         say((read("/etc/hostname"), read("/etc/machine-id").len()));
     };

@@ -95,7 +95,7 @@ impl Os {
         let count = written?;
         self.note_modified(self.files[open.id].inode);
         if syncs {
-            self.outside.sync(file)?;
+            self.sync_written(file, start..start + count as u64)?;
         }
         Ok(start..start + count as u64)
     }
@@ -113,6 +113,16 @@ impl Os {
         } else {
             Ok(())
         }
+    }
+
+    /// Linux leaves the file's other dirty pages as they are.
+    fn sync_written(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
+        if self.outside.conditions.has_quirks
+            && let Some(synced) = self.outside.with_machine(|machine| machine.sync_range(file, bytes))
+        {
+            return synced;
+        }
+        self.outside.sync(file)
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {

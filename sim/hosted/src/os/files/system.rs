@@ -151,6 +151,10 @@ impl Os {
             / 10;
         tree.link("exe", format!("/usr/bin/{}", self.setup.role));
         tree.link("cwd", format!("/{}", self.files.working.path));
+        for (file, texts) in [("cmdline", &self.setup.args), ("environ", &self.setup.env)] {
+            let bytes = texts.iter().flat_map(|text| text.as_bytes_with_nul()).copied().collect();
+            tree.0.insert(file.to_owned(), Provided::File(bytes));
+        }
         tree.line("comm", &name);
         tree.line("mounts", MOUNTS);
         let identity = format!("{process} ({name}) R 1 {process} {process} 0 -1");
