@@ -212,8 +212,9 @@ fn the_seed_orders_the_tasks_whose_packets_arrive_together() {
     fn client() {
         let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
         std::thread::sleep(Duration::from_secs(1));
+        let server = std::net::ToSocketAddrs::to_socket_addrs("server:0").unwrap().next().unwrap().ip();
         for port in 1..=4 {
-            assert_eq!(socket.send_to(&[0], ("server", port)).unwrap(), 1);
+            assert_eq!(socket.send_to(&[0], (server, port)).unwrap(), 1);
         }
         std::thread::sleep(Duration::from_secs(1));
     }

@@ -77,7 +77,7 @@ fn a_lookup_takes_time_and_may_fail() {
         "localhost:1".to_socket_addrs().unwrap();
         say("client:1".to_socket_addrs().is_err_and(|error| error.to_string().contains("Temporary failure")));
     };
-    assert_eq!(outcomes(&struck(server, "dns_failure", "")), ["true"]);
+    assert_eq!(outcomes(&struck(server, "partition", "variant = 'dns_failure'\ntarget = 'server'")), ["true"]);
 }
 
 #[test]

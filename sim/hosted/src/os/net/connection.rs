@@ -72,6 +72,8 @@ pub struct Connection {
     /// Whether `connect` has yet to report the outcome of the handshake.
     pub is_unreported: bool,
     has_sent_reset: bool,
+    /// Whether every retry of its SYN has met a partition. Never set without quirks.
+    is_cut_off: bool,
     retry: Option<Retry>,
     ack_at: Option<Time>,
     /// When the peer was last heard, or the socket was orphaned.
@@ -98,6 +100,7 @@ impl Connection {
             is_orphan: false,
             is_unreported: is_active,
             has_sent_reset: false,
+            is_cut_off: is_active && outside.conditions.has_quirks,
             retry: Some(Retry { at: now + first_retry, since: now, count: 0 }),
             ack_at: None,
             quiet_since: now,
@@ -278,10 +281,14 @@ impl Connection {
 
     pub fn expire(&mut self, outside: &mut Outside) {
         let now = outside.now;
+        self.is_cut_off = self.is_cut_off
+            && self.state == State::SynSent
+            && outside.ask_machine(|machine| machine.is_cut_off(self.path.peer).into()) != 0;
         match self.retry {
             Some(Retry { at, .. }) if at > now => {}
             Some(Retry { since, .. }) if now >= since + self.timeout() => self.end(Some(libc::ETIMEDOUT)),
-            Some(Retry { count: UNREACHABLE_RETRY, .. }) if self.is_unreachable(outside) => {
+            // Some partitions only drop packets, and others are reported.
+            Some(Retry { count: UNREACHABLE_RETRY, .. }) if self.is_cut_off && outside.random.one_in(2) => {
                 self.end(Some(libc::EHOSTUNREACH))
             }
             Some(Retry { since, count, .. }) => {
@@ -302,14 +309,6 @@ impl Connection {
         if self.ack_at.is_some_and(|at| at <= now) {
             self.acknowledge(outside);
         }
-    }
-
-    /// Some partitions only drop packets, and others are reported.
-    fn is_unreachable(&self, outside: &mut Outside) -> bool {
-        self.state == State::SynSent
-            && outside.conditions.has_quirks
-            && outside.ask_machine(|machine| machine.is_cut_off(self.path.peer).into()) != 0
-            && outside.random.one_in(2)
     }
 
     /// A `tcp_info`, up to `tcpi_total_retrans`. Linux versions differ in how much follows.
