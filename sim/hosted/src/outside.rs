@@ -12,6 +12,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// After this mark of a process, each of its disk calls that a fault makes fail is followed by `hosted.disk_failed`.
+/// The first incarnation since its machine booted also gets `hosted.cold_start`.
 pub const WATCH_DISK: &str = "hosted.watch_disk";
 /// Clones of a tape share its full chunks.
 const CHUNK: usize = 128;
@@ -196,6 +197,9 @@ impl Outside {
             hash(value, &mut self.tape.digest);
         }
         if let Some(host) = self.host.get() {
+            if mark.kind == WATCH_DISK && host.machine().is_some_and(|machine| machine.since_last_exit().is_none()) {
+                host.mark(Mark::new("hosted.cold_start"));
+            }
             host.mark(mark);
         }
     }

@@ -27,12 +27,16 @@ component::facts! {
         Maintaining {} = "commits.maintaining",
         /// The store has passed its own check.
         Checked {} = "commits.checked",
+        /// See [`tag`](super::tag).
+        Tagged { words: Option<String> } = "commits.tagged",
         /// A call that only reads has failed.
         Unreadable { call: String, why: Option<String> } = "commits.unreadable",
         /// A scan, snapshot or backup disagrees with reads of single keys, first at this one.
         Differs { view: String, key: String } = "commits.differs",
         /// From the simulated Linux: a fault has made a disk call fail.
         DiskFailed {} = "hosted.disk_failed",
+        /// From the simulated Linux: the machine has booted. Only this shows a power loss while the process was down.
+        ColdStart {} = "hosted.cold_start",
         /// From the host: the process has ended.
         Exited { reason: Option<String> } = "system.exit",
     }

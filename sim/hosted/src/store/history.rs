@@ -1,7 +1,7 @@
 //! The batches of one store, what was promised for each, and what has happened since.
 
 use component::oracle::Violation;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub const ORACLE: &str = "commits";
 
@@ -9,7 +9,8 @@ pub const ORACLE: &str = "commits";
 pub struct History {
     batches: Vec<Begun>,
     /// Only a run with a mix has these, and detailed signatures.
-    pub buffered: Option<Buffered>,
+    buffered: Option<Buffered>,
+    incarnation: u32,
     /// The gravest since all keys were last read.
     since_read: Upset,
     /// How many batches had begun when the store was last opened.
@@ -20,6 +21,7 @@ pub struct History {
     has_disk_failed: bool,
     /// A disk call has failed since the store was last opened.
     pub is_disk_suspect: bool,
+    pub tags: BTreeSet<String>,
     pub last_error: Option<String>,
     pub is_done: bool,
 }
@@ -63,6 +65,15 @@ enum Promise {
 }
 
 impl History {
+    pub fn start(&mut self, incarnation: u32, buffered: Buffered) {
+        // One that died before its first fact could not report a power loss.
+        if incarnation > self.incarnation + 1 {
+            self.release_buffered();
+        }
+        self.incarnation = incarnation;
+        self.buffered = Some(buffered);
+    }
+
     pub fn upset(&mut self, upset: Upset) {
         self.since_read = self.since_read.max(upset);
     }
@@ -72,14 +83,18 @@ impl History {
         let Buffered { survives_close, survives_crash } = self.buffered.unwrap_or_default();
         let survives = if self.is_closed { survives_close } else { survives_crash };
         if !survives || self.is_disk_suspect || self.since_read == Upset::PowerLoss {
-            for batch in self.batches.iter_mut().filter(|it| it.promise == Promise::Buffered) {
-                batch.promise = Promise::Nothing;
-            }
+            self.release_buffered();
         }
         self.opened_at = self.batches.len();
         self.is_committing = false;
         self.is_closed = false;
         self.is_disk_suspect = false;
+    }
+
+    fn release_buffered(&mut self) {
+        for batch in self.batches.iter_mut().filter(|it| it.promise == Promise::Buffered) {
+            batch.promise = Promise::Nothing;
+        }
     }
 
     pub fn begin(&mut self, number: u64, puts: Vec<u64>, deletes: Vec<u64>, event: u64) {
@@ -145,6 +160,14 @@ impl History {
         self.broken("C2", "a key has a value that was never committed", None).because(format!("key {key}"))
     }
 
+    pub fn tagged(&self, shape: &str) -> String {
+        let mut shape = shape.to_owned();
+        for tag in &self.tags {
+            shape.extend([" (", tag, ")"]);
+        }
+        shape
+    }
+
     fn loss_of(&self, batch: &Begun) -> &'static str {
         match batch.promise {
             _ if self.buffered.is_none() => "an acknowledged batch is lost",
@@ -172,7 +195,7 @@ impl History {
             _ if self.has_disk_failed => ", with an earlier disk error",
             _ => "",
         };
-        let shape = format!("{what} {when}{errors}");
+        let shape = self.tagged(&format!("{what} {when}{errors}"));
         Violation::new(ORACLE, invariant, shape.as_str())
     }
 }

@@ -1,7 +1,8 @@
 //! The knobs of the role, and what the knob `mix` selects for a whole run.
 
+use super::fact::Fact;
 use crate::outside::Random;
-use crate::{Step, choose};
+use crate::{Step, choose, report};
 use component::Settings;
 use component::config::Place;
 use contract::knobs::Knob;
@@ -66,6 +67,14 @@ pub fn setting<T>(name: &str, options: impl IntoIterator<Item = T, IntoIter: Exa
     }
     let nth = if mix == 0 { 0 } else { random.below(options.len()) };
     options.nth(nth).expect("there is an option to choose")
+}
+
+/// Adds these words to the signature of any later loss in this run. Call it on a path that has a known bug, which then
+/// hides no other. Does nothing without the knob `mix`.
+pub fn tag(words: &'static str) {
+    if MIX.load(Relaxed) != 0 {
+        report(Fact::Tagged { words: Some(words.to_owned()) });
+    }
 }
 
 /// A kind of step.

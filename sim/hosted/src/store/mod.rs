@@ -16,7 +16,7 @@ mod workload;
 use contract::plan::Role;
 
 pub use interface::{Batch, Change, Pair, Store, Survives};
-pub use mix::setting;
+pub use mix::{setting, tag};
 pub use oracle::Commits;
 
 /// The system role `store`. Its scenarios need the oracle [`Commits`], and no workload.

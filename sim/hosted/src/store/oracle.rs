@@ -25,7 +25,7 @@ impl Judge for Commits {
     const INVARIANTS: &'static [&'static str] = &["C1", "C2", "C3", "C4", "C5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        if matches!(fact, Fact::Done {} | Fact::Exited { .. } | Fact::DiskFailed {})
+        if matches!(fact, Fact::Done {} | Fact::Exited { .. } | Fact::DiskFailed {} | Fact::ColdStart {})
             && !self.stores.contains_key(&seen.process)
         {
             return Ok(());
@@ -44,13 +44,15 @@ impl Judge for Commits {
             Fact::Failed { why } => history.last_error = why,
             Fact::Done {} => history.is_done = true,
             Fact::Promises { survives_close, survives_crash } => {
-                history.buffered = Some(Buffered { survives_close, survives_crash });
+                history.start(seen.incarnation, Buffered { survives_close, survives_crash });
             }
+            Fact::Tagged { words } => history.tags.extend(words),
             Fact::Closed {} => history.is_closed = true,
             Fact::Synced {} => history.sync(),
             Fact::Maintaining {} => history.upset(Upset::Maintenance),
             Fact::Checked {} => history.upset(Upset::Check),
             Fact::DiskFailed {} => history.note_disk_error(),
+            Fact::ColdStart {} => history.upset(Upset::PowerLoss),
             Fact::Exited { reason } => history.upset(match reason.as_deref() {
                 Some("power") => Upset::PowerLoss,
                 Some("halt") => Upset::Reopening,
@@ -63,7 +65,7 @@ impl Judge for Commits {
             }
             Fact::Differs { view, key } => {
                 let shape = format!("{view} differs from reads of single keys");
-                return Err(Self::broken("C5", &shape, format!("{shape}, first at {key}")));
+                return Err(Self::broken("C5", &history.tagged(&shape), format!("{shape}, first at {key}")));
             }
         }
         Ok(())
@@ -128,6 +130,7 @@ mod tests {
             (CLOSE, "store system.exit reason=crash", ""),
             (CRASH, "store system.exit reason=crash", " <- C1"),
             (CRASH, "store system.exit reason=power", ""),
+            (CRASH, "store#2 hosted.cold_start", ""),
             (CRASH, "store hosted.disk_failed", ""),
         ] {
             let loss = "store#2 commits.opening\nstore#2 commits.found keys=[1 2] batches=[1 1]";

@@ -1,6 +1,6 @@
 //! The test for storage engines passes a sound store, and finds each mistake in it.
 
-use hosted::store::{Batch, Pair, Store, Survives, setting};
+use hosted::store::{Batch, Pair, Store, Survives, setting, tag};
 use hosted::{Result, Sim};
 use kernel::FaultKind;
 use scenario::{Scenario, run};
@@ -172,6 +172,7 @@ impl<const MISTAKE: u8> Store for Full<MISTAKE> {
     fn self_check(&mut self) -> Result {
         let saved = Toy::open(&self.toy.directory)?;
         if MISTAKE == CHECK_DROPS_BUFFER {
+            tag("reloaded");
             self.toy = saved;
         }
         Ok(())
@@ -213,7 +214,7 @@ fn with_a_mix_each_mistake_has_its_own_signature() {
     check::<SYNCS_NOTHING>(&[FaultKind::PowerLoss], "C1: a synced batch is lost after a power loss");
     check::<SYNCS_NOTHING>(&[FaultKind::ProcessCrash], "C1: a synced batch is lost after a crash");
     check::<CLOSES_UNSAVED>(&[], "C1: a buffered batch is lost after reopening");
-    check::<CHECK_DROPS_BUFFER>(&[], "C1: a buffered batch is lost after the store's own check");
+    check::<CHECK_DROPS_BUFFER>(&[], "C1: a buffered batch is lost after the store's own check (reloaded)");
     check::<IGNORES_ERRORS>(
         &[FaultKind::DiskFull],
         "C1: a durable batch is lost after reopening, with a disk error in its commit",
@@ -228,4 +229,41 @@ fn with_a_mix_each_mistake_has_its_own_signature() {
 fn damage_excuses_a_failing_read() {
     let signature = first_signature::<Full<FAILS_READS>>(&[], "mix = 1\ndamaged = true", 1);
     assert_eq!(signature.as_deref(), Some("commits/LIVE: the store keeps failing: bad block #"));
+}
+
+/// Leaves buffered batches in the page cache.
+struct Cached(Toy<SKIPS_DIRECTORY_SYNC>);
+
+impl Store for Cached {
+    const BUFFERED: Survives = Survives::Crash;
+
+    fn open(directory: &Path) -> Result<Self> {
+        Toy::open(directory).map(Cached)
+    }
+
+    fn commit(&mut self, batch: &Batch) -> Result {
+        self.0.commit(batch)?;
+        if batch.is_durable {
+            File::open(&self.0.directory)?.sync_all()?;
+        }
+        Ok(())
+    }
+
+    fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.0.get(key)
+    }
+}
+
+#[test]
+fn a_power_loss_counts_although_the_process_is_down() {
+    let faults = r#"
+        [[fault]]
+        kind = "process_crash"
+        at = "300ms"
+        lasts = "500ms"
+        [[fault]]
+        kind = "power_loss"
+        at = "500ms"
+        lasts = "10ms""#;
+    assert_eq!(first_signature::<Cached>(&[], &format!("{MIX}{faults}"), 30), None);
 }
