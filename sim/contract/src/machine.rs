@@ -20,8 +20,10 @@ pub trait Machine {
     fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError>;
     /// Whether a fault makes a name lookup fail now.
     fn fails_lookup(&mut self) -> bool;
-    /// Whether a partition separates this node from that of `peer`.
+    /// Whether a partition of the variant `unreachable` separates this node from that of `peer`.
     fn is_cut_off(&self, peer: ProcessId) -> bool;
+    /// The bytes that the fault `disk_full` leaves; `u64::MAX` without one.
+    fn room_left(&self) -> u64;
     /// How long ago the previous incarnation ended. `None` if there was none since the machine booted.
     fn since_last_exit(&self) -> Option<Duration>;
 }

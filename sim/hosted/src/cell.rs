@@ -7,7 +7,7 @@ use crate::outside::{DIVERGED, Input, Outside, Tape};
 use crate::packet::Packet;
 use crate::setup::Setup;
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
-use contract::machine::Conditions;
+use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
@@ -28,7 +28,7 @@ impl Blueprint for Program {
             seed: host.random(),
             message_bytes: host.message_bytes_max(),
             varies_threads: host.varies_threads(),
-            conditions: host.machine().map(|machine| machine.conditions()).unwrap_or_default(),
+            conditions: host.machine().map(|machine| machine.conditions()),
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted = Hosted { boot, state, generation: 0, armed: None };
@@ -60,14 +60,16 @@ struct Boot {
     seed: u64,
     message_bytes: usize,
     varies_threads: bool,
-    conditions: Conditions,
+    /// `None` on a real host.
+    conditions: Option<Conditions>,
 }
 
 impl Boot {
     /// A process that is about to replay `tape`.
     fn process(&self, tape: Tape) -> Process {
         let mut outside = Outside::new(self.seed, self.message_bytes, tape);
-        outside.conditions = self.conditions;
+        outside.conditions = self.conditions.unwrap_or_default();
+        outside.is_simulated = self.conditions.is_some();
         let mut os = Os::new(&self.setup, outside);
         os.threads.is_varied = self.varies_threads;
         Process::new(&self.setup, os)
@@ -169,14 +171,12 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Ok(caught) => panic!("{caught}"),
             Err(payload) => resume_unwind(payload),
         },
+        (End::Succeeded | End::Failed(_), _) if os.is_terminating => {
+            return halt("stopped by SIGTERM".to_owned(), os, host);
+        }
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
-        (End::Failed(why), RoleKind::System) => {
-            for Farewell { to, payload } in os.farewells() {
-                host.send(to, payload);
-            }
-            return Err(Halt::new(why));
-        }
+        (End::Failed(why), RoleKind::System) => return halt(why, os, host),
         (End::Failed(why), RoleKind::Workload) => {
             let caught =
                 Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
@@ -184,6 +184,13 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         }
     }
     Ok(())
+}
+
+fn halt(why: String, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
+    for Farewell { to, payload } in os.farewells() {
+        host.send(to, payload);
+    }
+    Err(Halt::new(why))
 }
 
 impl Cell for Hosted {
@@ -224,6 +231,14 @@ impl Cell for Hosted {
             format!("{:#?}", std::fmt::from_fn(|out| os.show(&waits, out)))
         };
         catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())
+    }
+
+    fn wants(&self, notice: Notice) -> bool {
+        self.state.borrow_mut().process(&self.boot).os().wants(notice)
+    }
+
+    fn notify(&mut self, notice: Notice, host: &mut dyn Host) -> Result<(), Stop> {
+        Ok(self.turn(Input::Notice(notice), host)?)
     }
 
     fn on_kill(&mut self) -> Vec<Farewell> {

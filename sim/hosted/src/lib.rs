@@ -56,6 +56,8 @@ pub mod store;
 pub use guest::handle::{choose, mark, node, nodes, report};
 pub use guest::steps::{Step, Steps, steps};
 #[doc(hidden)]
+pub use machine::fuzz_instructions;
+#[doc(hidden)]
 pub use os::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, system};
 pub use sim::Sim;

@@ -3,11 +3,11 @@
 //! A running program cannot be cloned. So its inputs and the host's answers are recorded, and a clone replays them.
 
 use crate::machine::host::Lent;
-use crate::packet::Packet;
+use crate::packet::{Body, Packet};
 use contract::disk::{Space, Stat, Storage};
-use contract::machine::{Conditions, Machine};
+use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
-use contract::{DiskError, File, Mark, Open, ProcessId, Time, Wall};
+use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -17,25 +17,32 @@ pub const WATCH_DISK: &str = "hosted.watch_disk";
 /// Clones of a tape share its full chunks.
 const CHUNK: usize = 128;
 pub const DIVERGED: &str = "the program is not deterministic: it acted differently when its inputs were replayed. \
-    Look for code that depends on an address (as ahash and foldhash do), or on the instructions RDTSC or RDRAND";
+    Look for code that depends on the address of a shared library or of a mapping above 10 GiB";
+/// The most that one incarnation may make the simulator remember.
+pub const HISTORY_MAX: usize = 2 << 30;
+/// About what the oracles keep of a mark.
+const MARK_BYTES: usize = 512;
 
 /// An event that wakes a process.
 #[derive(Clone, Debug)]
 pub enum Input {
     Time,
+    Notice(Notice),
     Packet { from: ProcessId, packet: Packet },
 }
 
 #[derive(Clone, Debug)]
 enum Entry {
     Turn { now: Time, input: Input },
-    Answer { now: Time, answer: Result<Answer, DiskError> },
+    Answer { now: Time, owed: Duration, answer: Result<Answer, DiskError> },
 }
 
 #[derive(Clone, Debug)]
 enum Answer {
     Number(u64),
     Bytes(Arc<[u8]>),
+    /// Sparse files have many.
+    Zeros(usize),
     Names(Arc<[String]>),
     Stat(Stat),
     Space(Space),
@@ -44,10 +51,11 @@ enum Answer {
 /// The history of an incarnation.
 #[derive(Clone, Debug, Default)]
 pub struct Tape {
-    full: Vec<Arc<[Entry]>>,
+    full: Vec<Arc<Vec<Entry>>>,
     last: Vec<Entry>,
     /// A hash of what the process did.
     pub digest: Digest,
+    bytes: usize,
     /// See [`WATCH_DISK`].
     watches_disk: bool,
 }
@@ -55,8 +63,18 @@ pub struct Tape {
 impl Tape {
     #[inline]
     fn push(&mut self, entry: Entry) {
+        self.bytes += size_of::<Entry>()
+            + match &entry {
+                Entry::Turn { input: Input::Packet { packet, .. }, .. } => match &packet.body {
+                    Body::Datagram { data, .. } => data.len(),
+                    Body::Segment(segment) => segment.content.span() as usize,
+                    _ => 0,
+                },
+                Entry::Answer { answer: Ok(Answer::Bytes(bytes)), .. } => bytes.len(),
+                _ => 0,
+            };
         if self.last.len() == CHUNK {
-            self.full.push(self.last.drain(..).collect());
+            self.full.push(Arc::new(std::mem::replace(&mut self.last, Vec::with_capacity(CHUNK))));
         }
         self.last.push(entry);
     }
@@ -128,6 +146,27 @@ pub struct Outside {
     /// The largest message that the host carries.
     pub message_bytes: usize,
     pub conditions: Conditions,
+    pub is_simulated: bool,
+    pub timing: DiskTiming,
+    /// The time of deferred disk calls, for which the running thread has yet to wait.
+    pub owed: Duration,
+    /// What the running call has tried to change, while any file is mapped.
+    pub touched: Option<Vec<Touched>>,
+}
+
+pub struct Touched {
+    pub file: File,
+    pub change: Change,
+}
+
+pub enum Change {
+    Written(std::ops::Range<u64>),
+    Appended,
+    Resized,
+}
+
+pub fn is_zeros(bytes: &[u8]) -> bool {
+    bytes.split_last().is_none_or(|(last, before)| *last == 0 && *before == bytes[1..])
 }
 
 impl Outside {
@@ -142,6 +181,10 @@ impl Outside {
             random: Random(seed),
             message_bytes,
             conditions: Conditions::default(),
+            is_simulated: true,
+            timing: DiskTiming::Blocking,
+            owed: Duration::ZERO,
+            touched: None,
         }
     }
 
@@ -163,6 +206,17 @@ impl Outside {
         self.now = now;
         if self.host.get().is_some() {
             self.tape.push(Entry::Turn { now, input: input.clone() });
+        }
+    }
+
+    #[inline]
+    pub fn is_overfull(&mut self) -> bool {
+        self.tape.bytes > HISTORY_MAX && self.is_simulated && !self.is_replay()
+    }
+
+    fn touch(&mut self, file: File, change: Change) {
+        if let Some(touched) = &mut self.touched {
+            touched.push(Touched { file, change });
         }
     }
 
@@ -200,6 +254,7 @@ impl Outside {
             if mark.kind == WATCH_DISK && host.machine().is_some_and(|machine| machine.since_last_exit().is_none()) {
                 host.mark(Mark::new("hosted.cold_start"));
             }
+            self.tape.bytes += MARK_BYTES;
             host.mark(mark);
         }
     }
@@ -216,7 +271,7 @@ impl Outside {
     pub fn ask_steps(&mut self, ask: impl FnOnce(Option<&mut dyn Steps>) -> u64) -> u64 {
         let Some(host) = self.host.get() else { return self.number_from_tape() };
         let number = ask(host.steps());
-        self.tape.push(Entry::Answer { now: self.now, answer: Ok(Answer::Number(number)) });
+        self.tape.push(Entry::Answer { now: self.now, owed: self.owed, answer: Ok(Answer::Number(number)) });
         number
     }
 
@@ -262,18 +317,25 @@ impl Outside {
     fn ask(&mut self, request: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
         request.hash(&mut self.tape.digest);
         let Some(host) = self.host.get() else {
-            let Some(Entry::Answer { now, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
-            (self.now, self.replayed) = (*now, self.replayed + 1);
+            let Some(Entry::Answer { now, owed, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
+            (self.now, self.owed, self.replayed) = (*now, *owed, self.replayed + 1);
             return answer.clone();
         };
+        let is_timed = self.timing != DiskTiming::Blocking;
+        if is_timed && let Some(machine) = host.machine() {
+            machine.set_disk_timing(self.timing);
+        }
         let answer = ask(host);
+        if is_timed && let Some(machine) = host.machine() {
+            self.owed += machine.set_disk_timing(DiskTiming::Blocking);
+        }
         if self.tape.watches_disk
             && let Err(DiskError::NoSpace | DiskError::Io | DiskError::ReadOnly | DiskError::TooManyOpen) = answer
         {
             host.mark(Mark::new("hosted.disk_failed"));
         }
         self.now = host.now().max(self.now);
-        self.tape.push(Entry::Answer { now: self.now, answer: answer.clone() });
+        self.tape.push(Entry::Answer { now: self.now, owed: self.owed, answer: answer.clone() });
         answer
     }
 
@@ -310,23 +372,31 @@ impl Storage for Outside {
         }
     }
     fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
+        self.touch(file, Change::Appended);
         let count = self.number((file, bytes), |host| host.storage().append(file, bytes).map(|count| count as u64));
         count.map(|count| count as usize)
     }
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
         let answer = self.ask((file, offset, into.len()), |host| {
             let count = host.storage().read_at(file, offset, into)?;
-            Ok(Answer::Bytes(into[..count].into()))
+            Ok(if is_zeros(&into[..count]) { Answer::Zeros(count) } else { Answer::Bytes(into[..count].into()) })
         });
-        let Answer::Bytes(bytes) = answer? else { panic!("{DIVERGED}") };
-        into.get_mut(..bytes.len()).expect(DIVERGED).copy_from_slice(&bytes);
+        let answer = answer?;
+        let bytes: &[u8] = match &answer {
+            Answer::Bytes(bytes) => bytes,
+            Answer::Zeros(count) => &vec![0; *count],
+            _ => panic!("{DIVERGED}"),
+        };
+        into.get_mut(..bytes.len()).expect(DIVERGED).copy_from_slice(bytes);
         Ok(bytes.len())
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
+        self.touch(file, Change::Written(offset..offset + bytes.len() as u64));
         let write = |host: &mut dyn contract::Host| Ok(host.storage().write_at(file, offset, bytes)? as u64);
         self.number((file, offset, bytes), write).map(|count| count as usize)
     }
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
+        self.touch(file, Change::Resized);
         self.done((file, len), |disk| disk.truncate(file, len))
     }
     fn set_sparse(&mut self, file: File, is_sparse: bool) -> Result<(), DiskError> {

@@ -163,5 +163,6 @@ fn enter<F: Main<K>, K>(setup: &Setup) -> Result<(), String> {
     #[allow(unsafe_code, reason = "`Role::build` is a plain function, which cannot capture the main function")]
     // SAFETY: only `role` leads here. It was given a value of `F`, which is `Copy`, and has checked that it has no bytes.
     let main: F = unsafe { std::mem::zeroed() };
+    crate::guest::start::scrub_stack();
     main.run(config)
 }

@@ -1,6 +1,7 @@
 //! The kernel's implementation of [`Machine`], and what else only hosted programs need from a world.
 
 use crate::disk::footprint::FOOTPRINT_MAX;
+use crate::disk_fault::DiskEffect;
 use crate::draw::{Identity, Purpose, Step};
 use crate::fault::FaultVariant;
 use crate::span::FOREVER;
@@ -116,7 +117,13 @@ impl Machine for ProcessHost<'_> {
     fn is_cut_off(&self, peer: ProcessId) -> bool {
         let Some(other) = self.world.topology.find(peer).filter(|node| *node != self.node) else { return false };
         let net = &self.world.net;
-        net.cut_between(self.node, other).or(net.cut_between(other, self.node)).is_some()
+        let cut = net.cut_between(self.node, other).and_then(|slot| self.world.slots.get(slot)?.fault());
+        cut.is_some_and(|fault| fault.variant == Some(FaultVariant::Unreachable))
+    }
+
+    fn room_left(&self) -> u64 {
+        let faults = self.world.nodes[self.node].disk_faults.0.iter();
+        faults.filter(|it| it.has(DiskEffect::Full, self.local)).map(|full| full.room).min().unwrap_or(u64::MAX)
     }
 
     fn since_last_exit(&self) -> Option<Duration> {

@@ -175,6 +175,9 @@ impl Machine for Narrator<'_, '_> {
     fn is_cut_off(&self, peer: ProcessId) -> bool {
         self.host.is_cut_off(peer)
     }
+    fn room_left(&self) -> u64 {
+        self.host.room_left()
+    }
     fn since_last_exit(&self) -> Option<Duration> {
         self.host.since_last_exit()
     }

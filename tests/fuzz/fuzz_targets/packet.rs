@@ -1,4 +1,5 @@
 //! Packets for a hosted program: neither decoding nor delivering them panics, and re-encoding preserves them.
+//! Nor does decoding the same bytes as machine code.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -7,4 +8,5 @@ fuzz_target!(|bytes: &[u8]| {
     // Hosted programs exist only on this platform.
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     hosted::fuzz_packets(bytes);
+    hosted::fuzz_instructions(bytes);
 });

@@ -3,13 +3,14 @@
 use super::scripted::{Input, Scripted, set_timer};
 use super::{Experiment, Run, Shown, probe};
 use contract::machine::Notice;
-use contract::{Halt, mark};
+use contract::{Halt, ProcessId, mark};
 use kernel::{FaultKind, FaultVariant};
 use std::sync::Arc;
 
 pub const ALL: &[Experiment] = &[
     Experiment { kind: FaultKind::Partition, how: "dns_failure", show: dns_failure },
     Experiment { kind: FaultKind::ProcessCrash, how: "sigterm", show: sigterm },
+    Experiment { kind: FaultKind::Partition, how: "unreachable", show: unreachable },
 ];
 
 fn run(variant: FaultVariant, script: Scripted) -> Run {
@@ -49,4 +50,20 @@ fn sigterm() -> Shown {
     assert_eq!(drained as u64, run.count.fired);
     assert!(run.marks(0, "system.exit").all(|seen| seen.mark.text("reason") == Some("stop")));
     run.shown(format!("the program shut down in order {drained} times"))
+}
+
+fn unreachable() -> Shown {
+    let script = Scripted(|_, host| {
+        let is_reported = host.machine().is_some_and(|machine| machine.is_cut_off(ProcessId(0)));
+        host.mark(if is_reported { mark!("route.missing") } else { mark!("route.found") });
+        set_timer(host, 50);
+        Ok(())
+    });
+    let marked = run(FaultVariant::Unreachable, script);
+    let missing = marked.marks(1, "route.missing").count();
+    assert!(missing > 0 && marked.marks(1, "route.found").count() > missing);
+    // The probes send messages, which the fault counts as it drops them.
+    let run =
+        Run::on(probe::plan(4), FaultKind::Partition, 1, |spec| spec.set_variant(FaultVariant::Unreachable), |_| {});
+    run.shown(format!("a peer had no route to the node {missing} times"))
 }

@@ -132,7 +132,18 @@ pub(super) fn watch(
         }
     }
     put_rare_changes_first(&mut all);
+    drop_routine_preemptions(&mut all);
     all
+}
+
+/// A run that was not shrunk has many preemptions, which would crowd out all else.
+fn drop_routine_preemptions(all: &mut [Watched]) {
+    const TOLD_MAX: usize = 4;
+    if all.iter().filter(|watched| watched.is_preempted()).count() > TOLD_MAX {
+        for watched in all {
+            watched.sentences.retain(|sentence| !sentence.text.starts_with(PREEMPTED));
+        }
+    }
 }
 
 /// A counter that every event changes says least, and a screen has room for few changes.

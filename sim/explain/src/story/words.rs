@@ -82,7 +82,16 @@ fn timer_name(timer: &str, run: &Run) -> String {
 /// The message that an event carries, without its envelope.
 pub(super) fn content(run: &Run, event: &Event) -> String {
     let mut text = &*event.text;
-    for sentence in ["; chose ", "; prints: ", "; step ", "; preempted: ", "; a name lookup "] {
+    for sentence in [
+        "; chose ",
+        "; prints: ",
+        "; step ",
+        "; preempted: ",
+        "; a name lookup ",
+        "; a system call ",
+        "; a wait on ",
+        "; handles ",
+    ] {
         text = text.split(sentence).next().unwrap_or_default();
     }
     // A text that was cut cannot be taken apart.

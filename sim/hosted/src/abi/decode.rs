@@ -39,6 +39,7 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
             .or_else(|| select_call(registers))
             .or_else(|| library_call(registers))
             .or_else(|| system_call(registers))
+            .or_else(|| super::signal::decode(registers).map(Syscall::Signal))
             .or_else(|| step_call(registers))
             .or_else(|| waker_call(registers))
             .unwrap_or(Syscall::Other)
@@ -212,8 +213,10 @@ unsafe fn time_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>
             SYS_clock_getres => Resolution { into: Out::new(b, 1) },
             SYS_gettimeofday => TimeOfDay { into: Out::new(a, 1) },
             SYS_time => Seconds { into: Out::new(a, 1) },
-            SYS_nanosleep => Sleep { clock: CLOCK_MONOTONIC, flags: 0, time: In::new(a, 1) },
-            SYS_clock_nanosleep => Sleep { clock: a as i32, flags: b as i32, time: In::new(c, 1) },
+            SYS_nanosleep => Sleep { clock: CLOCK_MONOTONIC, flags: 0, time: In::new(a, 1), left: Out::new(b, 1) },
+            SYS_clock_nanosleep => {
+                Sleep { clock: a as i32, flags: b as i32, time: In::new(c, 1), left: Out::new(d, 1) }
+            }
             SYS_timerfd_create => CreateTimer { clock: a as i32, flags: b as i32 },
             SYS_timerfd_settime => {
                 SetTimer { descriptor: a as i32, flags: b as i32, new: In::new(c, 1), old: Out::new(d, 1) }
@@ -326,7 +329,7 @@ unsafe fn metadata_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Sysca
 unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>> {
     use SystemCall::*;
     // SAFETY: each pointer is to one structure of the field's type, or to bytes with their length beside them. Only a new
-    // limit is an input. For Linux a set of signals has one word, a stack three, and an action four.
+    // limit is an input.
     Some(Syscall::System(unsafe {
         match number as i64 {
             SYS_getrandom => Random { into: Out::new(a, b) },
@@ -348,9 +351,6 @@ unsafe fn system_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'
             SYS_getrlimit => Limit { resource: a as u32, new: In::new(0, 1), old: Out::new(b, 1) },
             SYS_setrlimit => Limit { resource: a as u32, new: In::new(b, 1), old: Out::ABSENT },
             SYS_prlimit64 => Limit { resource: b as u32, new: In::new(c, 1), old: Out::new(d, 1) },
-            SYS_rt_sigprocmask => OldSignalState { into: Out::new(c, 1), is_stack: false },
-            SYS_rt_sigaction => OldSignalState { into: Out::new(c, 4), is_stack: false },
-            SYS_sigaltstack => OldSignalState { into: Out::new(b, 3), is_stack: true },
             SYS_prctl if a as i32 == PR_GET_AUXV => AuxiliaryVector { into: Sink::new(b, c) },
             _ => return None,
         }

@@ -2,17 +2,19 @@
 //!
 //! Each type here is a permission: to read or to write one range, until the call `'c` returns. Only the decoder creates
 //! them. Every access checks its bounds and copies, so no handler ever holds a reference into the program's memory, and
-//! ranges may overlap. A null pointer gives `EFAULT`; an access out of bounds is a defect of the handler, and panics.
+//! ranges may overlap. An address that is not mapped gives `EFAULT`; an access out of bounds is a defect of the handler, and panics.
 
 use super::Errno;
+use super::copy::{copy, string_len};
 use super::plain::{Plain, zeroed};
 use contract::Mark;
-use std::arch::asm;
 use std::borrow::Cow;
 use std::marker::PhantomData;
 
 /// `IOV_MAX`.
 const PARTS_MAX: i32 = 1024;
+/// Linux transfers no more in one call.
+const TRANSFER_MAX: usize = 0x7fff_f000;
 
 /// Values that the call may read.
 #[derive(Clone, Copy)]
@@ -45,7 +47,7 @@ impl<T: Plain> In<'_, T> {
         check_null(self.at, 1)?;
         let mut value = zeroed();
         // SAFETY: the range has a first value, `value` is a local variable, and all bytes are valid for a `Plain` type.
-        unsafe { copy_in(self.at, &raw mut value, 1) };
+        unsafe { copy(self.at as usize, &raw mut value as usize, size_of::<T>()) }?;
         Ok(value)
     }
 
@@ -63,10 +65,10 @@ impl<T: Plain> In<'_, T> {
     #[inline]
     fn append_to(self, values: &mut Vec<T>) -> Result<(), Errno> {
         check_null(self.at, self.len)?;
-        values.reserve(self.len);
+        values.try_reserve(self.len).or(Err(Errno(libc::EFAULT)))?;
         // SAFETY: the range is readable, and the copy initialises exactly the values for which room was just reserved.
         unsafe {
-            copy_in(self.at, values.as_mut_ptr().add(values.len()), self.len);
+            copy(self.at as usize, values.as_mut_ptr().add(values.len()) as usize, self.len * size_of::<T>())?;
             values.set_len(values.len() + self.len);
         }
         Ok(())
@@ -115,11 +117,10 @@ impl<T: Plain> Out<'_, T> {
     pub fn write_at(self, index: usize, values: &[T]) -> Result<(), Errno> {
         assert!(index <= self.len && values.len() <= self.len - index, "a call writes only within its argument");
         check_null(self.at, values.len())?;
-        let to = self.at.wrapping_add(index).cast::<u8>();
+        let to = self.at.wrapping_add(index) as usize;
         // SAFETY: the destination is within the writable range. `values` cannot overlap it, because the host has no
         // reference into the program's memory, and all its bytes are initialised, because `Plain` types have no padding.
-        unsafe { to.copy_from_nonoverlapping(values.as_ptr().cast(), size_of_val(values)) };
-        Ok(())
+        unsafe { copy(values.as_ptr() as usize, to, size_of_val(values)) }
     }
 }
 
@@ -161,8 +162,11 @@ impl Text<'_> {
     /// # Safety
     /// `at` is null, or is readable during the call up to the first zero byte or for `most` bytes, whichever is less.
     pub(super) unsafe fn new(at: usize, most: usize) -> Self {
-        // SAFETY: `strnlen` stops where the caller's guarantee ends, and the range is the bytes that it has passed.
-        Text(unsafe { In::new(at, if at == 0 { 0 } else { libc::strnlen(at as *const _, most) }) })
+        // SAFETY: the search stops where the caller's guarantee ends, and the range is the bytes that it has passed.
+        Text(unsafe {
+            let len = if at == 0 { Ok(0) } else { string_len(at, most) };
+            len.map_or(In::new(0, 1), |len| In::new(at, len))
+        })
     }
 
     pub fn is_null_or_empty(self) -> bool {
@@ -213,7 +217,7 @@ impl<P: Copy> Buffers<P> {
     /// The range meets the conditions of `P::new`.
     #[inline]
     pub(super) unsafe fn new(at: usize, len: usize) -> Self {
-        Buffers(Parts::One(libc::iovec { iov_base: at as *mut _, iov_len: len }), PhantomData)
+        Buffers(Parts::One(libc::iovec { iov_base: at as *mut _, iov_len: len.min(TRANSFER_MAX) }), PhantomData)
     }
 
     /// # Safety
@@ -224,7 +228,12 @@ impl<P: Copy> Buffers<P> {
             return Err(Errno(libc::EINVAL));
         }
         let at = at as *const libc::iovec;
-        check_null(at, count as usize)?;
+        let mut total = 0_usize;
+        for nth in 0..count as usize {
+            // SAFETY: the entry is within the caller's array.
+            let [_, len] = unsafe { In::<[usize; 2]>::new(at.wrapping_add(nth) as usize, 1) }.read()?;
+            total = total.checked_add(len).filter(|total| *total <= isize::MAX as usize).ok_or(Errno(libc::EINVAL))?;
+        }
         Ok(Buffers(Parts::Many { at, count: count as usize }, PhantomData))
     }
 
@@ -253,7 +262,7 @@ impl Source<'_> {
     /// Copies at most `most` bytes, after the first `skip`.
     #[inline]
     pub fn gather(self, mut skip: usize, most: usize) -> Result<Vec<u8>, Errno> {
-        let mut bytes = Vec::with_capacity(self.len().saturating_sub(skip).min(most));
+        let mut bytes = Vec::with_capacity(self.len().saturating_sub(skip).min(most).min(TRANSFER_MAX));
         for part in self.parts() {
             check_null(part.iov_base, part.iov_len)?;
             let skipped = skip.min(part.iov_len);
@@ -293,23 +302,6 @@ pub(super) fn length(len: i32) -> Result<usize, Errno> {
 #[inline]
 fn check_null<T>(at: *const T, len: usize) -> Result<(), Errno> {
     if at.is_null() && len > 0 { Err(Errno(libc::EFAULT)) } else { Ok(()) }
-}
-
-/// Copies as Linux does: the result is initialised even where the source is not, such as the unused fields of a structure
-/// or the padding that a C program writes to a file. A copy in Rust would leave those bytes uninitialised.
-///
-/// # Safety
-/// `count` values are readable at `from` and writable at `to`.
-#[inline]
-unsafe fn copy_in<T>(from: *const T, to: *mut T, count: usize) {
-    // SAFETY: the direction flag is clear in Rust code, so the instruction accesses only the caller's two ranges.
-    unsafe {
-        asm!(
-            "rep movsb",
-            inout("rsi") from => _, inout("rdi") to => _, inout("rcx") count * size_of::<T>() => _,
-            options(nostack, preserves_flags),
-        );
-    }
 }
 
 #[cfg(test)]

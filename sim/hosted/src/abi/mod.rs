@@ -8,8 +8,7 @@
 //!
 //! A hosted program shares the simulator's address space: this is no sandbox. It must keep these promises, as safe Rust does:
 //!
-//! 1. Each pointer argument is null, or valid until the call returns for the whole access that Linux documents. Where
-//!    Linux would answer `EFAULT` for another address, or ignore it, the behaviour here is undefined.
+//! 1. No pointer argument points to the simulator's own memory. One that points to nothing gives `EFAULT`.
 //! 2. An array of `iovec` does not change during its call, neither by another thread nor as the call's own output.
 //! 3. It makes no [`private`] call itself, and calls the C library with the documented preconditions.
 //! 4. It does not write to memory that it does not own, or change its thread pointer.
@@ -17,11 +16,13 @@
 //! The program in turn trusts the results of `os`, as it would trust a kernel: that `read` has stored as many bytes as it
 //! reports, or that a thread starts once. Types cannot ensure that; the conformance tests compare the results with Linux.
 
+pub mod copy;
 mod decode;
 pub mod library;
 pub mod memory;
 pub mod messages;
 pub mod plain;
+pub mod signal;
 pub mod syscall;
 
 pub use decode::decode;
@@ -30,16 +31,20 @@ pub use decode::decode;
 pub const SPIN_SECONDS: u8 = 5;
 /// How many processors a node reports.
 pub const PROCESSORS: usize = 2;
+/// The heap of a process. It may use as much again in mappings.
+pub const HEAP_BYTES: usize = 2 << 30;
 pub const PAGE: usize = 4096;
 
 /// The number of a system call and its six arguments.
 pub type Registers = [usize; 7];
 
-/// The host's function that answers a call. A negative result is an error number.
-pub type Serve = unsafe extern "C" fn(&Registers) -> isize;
-/// The offset of that function's address from a simulated thread's thread pointer, beyond glibc's `struct pthread`. A copy
-/// of the program that called it by name would get its own.
+/// Where the address of the host's function that answers calls is stored: above a simulated thread's thread pointer, and
+/// beyond glibc's `struct pthread`. A copy of the program that called it by name would get its own.
 pub const SERVE: usize = PAGE - 16;
+/// Where glibc keeps a thread's id, which its mutexes use.
+pub const THREAD_ID: usize = 0x2d0;
+/// The id of the main thread, and so of the process.
+pub const MAIN_THREAD: u32 = 100;
 
 /// An error number of Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,4 +82,12 @@ pub mod private {
     pub const CRASH: i64 = 0x500f;
     /// Random bits. Returns the bits to use instead.
     pub const LABEL_STEP: i64 = 0x5010;
+    /// The thread is at the atomic instruction that the seed has picked.
+    pub const PREEMPT: i64 = 0x5011;
+    /// The thread has executed `pause` many times.
+    pub const PAUSE: i64 = 0x5012;
+    /// The thread is in a loop that only another one can end.
+    pub const CYCLE: i64 = 0x5013;
+    /// Returns the time stamp counter.
+    pub const COUNTER: i64 = 0x5014;
 }

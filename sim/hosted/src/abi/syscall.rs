@@ -27,6 +27,7 @@ pub(crate) enum Syscall<'c> {
     Mark(GuestMark<'c>),
     Step(StepCall<'c>),
     Waker(WakerCall),
+    Signal(super::signal::SignalCall<'c>),
     Mapped(Result<usize, Errno>),
     Other,
 }
@@ -186,7 +187,7 @@ pub(crate) enum TimeCall<'c> {
     Resolution { into: Out<'c, timespec> },
     TimeOfDay { into: Out<'c, libc::timeval> },
     Seconds { into: Out<'c, u64> },
-    Sleep { clock: i32, flags: i32, time: In<'c, timespec> },
+    Sleep { clock: i32, flags: i32, time: In<'c, timespec>, left: Out<'c, timespec> },
     CreateTimer { clock: i32, flags: i32 },
     SetTimer { descriptor: i32, flags: i32, new: In<'c, itimerspec>, old: Out<'c, itimerspec> },
 }
@@ -267,7 +268,6 @@ pub(crate) enum SystemCall<'c> {
     Usage { into: Out<'c, libc::rusage> },
     Info { into: Out<'c, SystemInfo> },
     Limit { resource: u32, new: In<'c, libc::rlimit>, old: Out<'c, libc::rlimit> },
-    OldSignalState { into: Out<'c, u64>, is_stack: bool },
     AuxiliaryVector { into: Sink<'c> },
 }
 

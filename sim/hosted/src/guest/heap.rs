@@ -55,7 +55,7 @@ fn capacity(class: usize) -> usize {
 #[inline]
 unsafe fn allocate(size: usize, alignment: usize) -> *mut u8 {
     let class = class_of(size.saturating_add(alignment.max(HEADER) - HEADER));
-    // SAFETY: threads change only at system calls, and this makes none, so it has the statics to itself. Blocks are
+    // SAFETY: this has no system call or atomic instruction, so it has the statics to itself. Blocks are
     // inside the heap, and have room for the header and the alignment.
     unsafe {
         if class >= CLASSES || FREE[class] == 0 && END - TOP < HEADER + capacity(class) {

@@ -40,8 +40,7 @@ pub fn import(name: &str) -> Import {
     let matches = |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
     // On this platform the functions for large files are the ordinary ones.
     let ordinary = name.strip_suffix("64").unwrap_or(name);
-    match system_call(ordinary).or_else(|| function(ordinary)).or_else(|| utility(ordinary)).or_else(|| stdio(ordinary))
-    {
+    match [system_call, function, utility, stdio, signals::function].iter().find_map(|table| table(ordinary)) {
         Some(address) => Import::Replaced(address),
         None if SHARED.split_whitespace().any(matches) => Import::Shared,
         None => Import::Refused,
@@ -132,7 +131,6 @@ fn function(name: &str) -> Option<usize> {
         "getenv" | "secure_getenv" => environment::getenv,
         "gethostname" => wrappers::gethostname,
         "isatty" => wrappers::isatty,
-        "kill" => signals::kill,
         "malloc" => heap::malloc,
         "malloc_usable_size" => heap::malloc_usable_size,
         "opendir" => directories::opendir,
@@ -147,19 +145,13 @@ fn function(name: &str) -> Option<usize> {
         "pthread_self" => threads::pthread_self,
         "pthread_setname_np" => threads::pthread_setname_np,
         "pthread_setspecific" => threads::pthread_setspecific,
-        "pthread_sigmask" => signals::pthread_sigmask,
         "qsort" => wrappers::qsort,
-        "raise" => signals::raise,
         "readdir" => directories::readdir,
         "realloc" => heap::realloc,
         "realpath" => directories::realpath,
         "rewinddir" => directories::rewinddir,
         "sched_getaffinity" => wrappers::sched_getaffinity,
         "setenv" => environment::setenv,
-        "sigaction" => signals::sigaction,
-        "sigaltstack" => signals::sigaltstack,
-        "signal" => signals::signal,
-        "sigprocmask" => signals::sigprocmask,
         "sleep" => wrappers::sleep,
         "statvfs" => directories::statvfs::<{ libc::SYS_statfs }>,
         "strdup" => heap::strdup,

@@ -1,8 +1,9 @@
 //! The C library of a hosted process, and the start of its threads.
 //!
 //! This code runs inside a copy of the program, in guest mode, so each process has its own instance of every static
-//! here. Its threads take turns only at system calls, which makes plain access to those statics safe. The functions
-//! with C names are bound only in a copy, and have the preconditions of their originals.
+//! here. Its threads take turns only at system calls, atomic instructions and waiting loops, so plain access to those
+//! statics is safe between these. The functions with C names are bound only in a copy, and have the
+//! preconditions of their originals.
 
 mod calendar;
 mod directories;
@@ -14,17 +15,19 @@ pub mod heap;
 mod identity;
 pub mod imports;
 mod interfaces;
+pub mod jumps;
 mod lookup;
 mod random;
 mod signals;
 pub mod start;
 pub mod steps;
 mod streams;
+mod subscriber;
 mod threads;
 pub mod wakers;
 mod wrappers;
 
-use crate::abi::{SERVE, Serve};
+use crate::abi::SERVE;
 use std::arch::asm;
 
 /// Makes a system call. A negative result is an error number.
@@ -36,12 +39,12 @@ unsafe fn call<const N: usize>(number: i64, arguments: [usize; N]) -> isize {
     let mut registers = [0; 7];
     registers[0] = number as usize;
     registers[1..=N].copy_from_slice(&arguments);
-    let serve: Serve;
+    let result;
     // SAFETY: in guest mode the thread pointer is a fiber's, above which `Fiber::new` has stored the function.
     unsafe {
-        asm!("mov {}, fs:{SERVE}", out(reg) serve, SERVE = const SERVE, options(nostack, readonly, preserves_flags));
-        serve(&registers)
+        asm!("call qword ptr fs:{SERVE}", in("rdi") &raw const registers, out("rax") result, SERVE = const SERVE, clobber_abi("C"));
     }
+    result
 }
 
 /// Converts the result of a system call to that of the C library.

@@ -80,3 +80,9 @@ pub(super) unsafe extern "C" fn abort() {
     // SAFETY: the call has no arguments.
     unsafe { call(private::ABORT, []) };
 }
+
+/// Clears the stack below the caller, where reading the host's parameters has left addresses that differ between runs.
+#[unsafe(naked)]
+pub extern "C" fn scrub_stack() {
+    std::arch::naked_asm!("lea rdi, [rsp - {BYTES}]; mov ecx, {BYTES}; xor eax, eax; rep stosb; ret", BYTES = const 16 << 10)
+}

@@ -1,8 +1,8 @@
 //! POSIX threads and their keys. Mutexes and condition variables are glibc's own, whose futex calls are trapped.
 
 use super::call;
-use super::signals::BLOCKED;
-use crate::abi::private;
+use super::subscriber::IS_SEARCHING;
+use crate::abi::{MAIN_THREAD, THREAD_ID, private};
 use libc::{c_char, pthread_attr_t};
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
@@ -23,8 +23,8 @@ type Destructor = unsafe extern "C" fn(usize);
 struct Thread {
     routine: Routine,
     argument: usize,
-    /// The signals that its creator blocked.
-    blocked: u64,
+    has_listener: bool,
+    id: AtomicUsize,
     result: AtomicUsize,
     /// A futex.
     has_ended: AtomicU32,
@@ -76,8 +76,10 @@ unsafe extern "C" fn run(thread: *const Thread) -> ! {
     // SAFETY: `pthread_create` passed a reference, and the program vouches for its routine and its destructors.
     unsafe {
         let thread = Arc::from_raw(thread);
-        BLOCKED.set(thread.blocked);
-        let facts = super::facts::listen();
+        let id: usize;
+        std::arch::asm!("mov {:e}, fs:{AT}", out(reg) id, AT = const THREAD_ID, options(nostack, readonly));
+        thread.id.store(id, Relaxed);
+        let facts = thread.has_listener.then(super::facts::listen);
         thread.result.store((thread.routine)(thread.argument), Relaxed);
         drop(facts);
         clean_up();
@@ -117,7 +119,8 @@ pub(super) unsafe extern "C" fn pthread_create(
     let thread = Arc::new(Thread {
         routine,
         argument,
-        blocked: BLOCKED.get(),
+        has_listener: !IS_SEARCHING.get(),
+        id: AtomicUsize::new(0),
         result: AtomicUsize::new(0),
         has_ended: AtomicU32::new(0),
     });
@@ -129,7 +132,8 @@ pub(super) unsafe extern "C" fn pthread_create(
             libc::pthread_attr_getstacksize(attributes, &raw mut stack);
         }
         *handle = Arc::into_raw(Arc::clone(&thread)) as usize;
-        call(private::SPAWN, [run as *const () as usize, Arc::into_raw(thread) as usize, stack]);
+        let id = call(private::SPAWN, [run as *const () as usize, Arc::into_raw(Arc::clone(&thread)) as usize, stack]);
+        thread.id.store(id as usize, Relaxed);
     }
     0
 }
@@ -160,6 +164,19 @@ pub(super) unsafe extern "C" fn pthread_detach(handle: usize) -> i32 {
     0
 }
 
+/// `None` once the thread has ended.
+///
+/// # Safety
+/// The handle has not been joined, and its thread is not both detached and over.
+pub(super) unsafe fn id_of(handle: usize) -> Option<usize> {
+    if handle == MAIN {
+        return Some(MAIN_THREAD as usize);
+    }
+    // SAFETY: the handle or the thread still owns a reference.
+    let thread = unsafe { &*(handle as *const Thread) };
+    (thread.has_ended.load(Relaxed) == 0).then(|| thread.id.load(Relaxed))
+}
+
 pub(super) extern "C" fn pthread_self() -> usize {
     CURRENT.get()
 }
@@ -178,8 +195,8 @@ pub(super) extern "C" fn __cxa_thread_atexit_impl(destructor: Destructor, object
 }
 
 pub(super) unsafe extern "C" fn pthread_key_create(key: *mut u32, destructor: usize) -> i32 {
-    let Some(free) = KEYS.iter().position(|key| !key.exists()) else { return libc::EAGAIN };
-    KEYS[free].generation.fetch_add(1, Relaxed);
+    let claims = |key: &Key| !key.exists() && key.generation.fetch_or(1, Relaxed).is_multiple_of(2);
+    let Some(free) = KEYS.iter().position(claims) else { return libc::EAGAIN };
     KEYS[free].destructor.store(destructor, Relaxed);
     // SAFETY: the caller passes a writable place for the key.
     unsafe { *key = free as u32 };
@@ -192,8 +209,8 @@ fn existing(key: u32) -> Option<&'static Key> {
 
 pub(super) extern "C" fn pthread_key_delete(key: u32) -> i32 {
     let Some(key) = existing(key) else { return libc::EINVAL };
-    key.generation.fetch_add(1, Relaxed);
     key.destructor.store(0, Relaxed);
+    key.generation.fetch_add(1, Relaxed);
     0
 }
 

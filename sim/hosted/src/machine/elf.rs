@@ -3,8 +3,11 @@
 #![allow(clippy::disallowed_types, reason = "it maps the program's own file")]
 
 use super::Unsupported;
+use super::code::Code;
+use super::region::{self, Content};
 use crate::abi::PAGE;
 use crate::guest::imports::{self, Import};
+use crate::guest::jumps;
 use libc::{Elf64_Phdr, Elf64_Sym, c_void, dl_phdr_info};
 use std::ffi::CStr;
 use std::fs::File;
@@ -26,7 +29,12 @@ pub struct Program {
     pub segments: Vec<Elf64_Phdr>,
     /// Writable only during relocation.
     pub constant: Range<usize>,
-    pub fixups: Vec<Fixup>,
+    pub code: Code,
+    pub absolute: Vec<Fixup>,
+    pub in_constants: Vec<Relative>,
+    pub in_statics: Vec<Relative>,
+    /// The functions of shared libraries that a copy calls, by the number of their jump.
+    shared: Vec<usize>,
     /// The addresses of the constructors.
     pub constructors: Range<usize>,
     /// The initial values of its own thread-local variables, which need relocation.
@@ -47,6 +55,13 @@ pub struct Fixup {
     pub is_relative: bool,
 }
 
+/// A [`Fixup`] to which the base is added.
+#[repr(C)]
+pub struct Relative {
+    at: u32,
+    value: i32,
+}
+
 /// A loaded file: the program or a library.
 struct Module {
     base: usize,
@@ -62,13 +77,7 @@ impl Module {
 
 pub fn program() -> Result<&'static Program, Unsupported> {
     static PROGRAM: OnceLock<Result<Program, Unsupported>> = OnceLock::new();
-    PROGRAM
-        .get_or_init(|| {
-            super::fiber::check_glibc()?;
-            Ok(read()?)
-        })
-        .as_ref()
-        .map_err(Clone::clone)
+    PROGRAM.get_or_init(|| Ok(read()?)).as_ref().map_err(Clone::clone)
 }
 
 fn read() -> Result<Program, &'static str> {
@@ -93,13 +102,18 @@ fn read() -> Result<Program, &'static str> {
     let span = |header: &Elf64_Phdr, len: u64| header.p_vaddr as usize..(header.p_vaddr + len) as usize;
     let constant = own.header(libc::PT_GNU_RELRO).map_or(0..0, |it| span(it, it.p_memsz));
     let tables = Tables::read(own, &file).ok_or("cannot read the program's dynamic section")?;
+    let code = read_code(own, &file).ok_or("the program has no table for unwinding: link it with `--eh-frame-hdr`")?;
     let tls = initial_tls(&modules);
     let mut program = Program {
         base: own.base,
         file,
         segments,
         constant: constant.start..constant.end / PAGE * PAGE,
-        fixups: Vec::new(),
+        code,
+        absolute: Vec::new(),
+        in_constants: Vec::new(),
+        in_statics: Vec::new(),
+        shared: Vec::new(),
         constructors: tables.range(DT_INIT_ARRAY, DT_INIT_ARRAYSZ),
         tls_image: own.header(libc::PT_TLS).map_or(0..0, |it| span(it, it.p_filesz)),
         tls_at: tls.len() - (super::fiber::thread_pointer() - own.tls),
@@ -110,6 +124,21 @@ fn read() -> Result<Program, &'static str> {
     scenario::program::BASE.get_or_init(|| own.base);
     super::unwind::prepare();
     Ok(program)
+}
+
+fn read_code(own: &Module, file: &File) -> Option<Code> {
+    let executable = own.headers.iter().filter(|it| it.p_type == libc::PT_LOAD && it.p_flags & libc::PF_X != 0);
+    let segment = executable.max_by_key(|it| it.p_filesz)?;
+    let before = segment.p_vaddr % PAGE as u64;
+    let len = ((before + segment.p_filesz) as usize).next_multiple_of(PAGE);
+    let content = Content::File { file, offset: segment.p_offset - before, is_shared: false };
+    let at = region::map_anywhere(len, libc::PROT_READ, content).ok()?;
+    let table = own.header(libc::PT_GNU_EH_FRAME)?.p_vaddr as usize;
+    // SAFETY: the mapping stays, Linux lets nobody write to a running program's file, and the headers give both offsets.
+    unsafe {
+        let bytes = std::slice::from_raw_parts(at as *const u8, len);
+        Code::read(own.base, (segment.p_vaddr - before) as usize, bytes, table)
+    }
 }
 
 fn modules() -> Vec<Module> {
@@ -165,6 +194,7 @@ const R_DTPMOD64: u32 = 16;
 const R_TPOFF64: u32 = 18;
 const R_IRELATIVE: u32 = 37;
 const STT_OBJECT: u8 = 1;
+const STT_FUNC: u8 = 2;
 
 /// The dynamic section, by tag.
 struct Tables([usize; DT_RELR + 1]);
@@ -203,10 +233,10 @@ impl Program {
             let symbol = || self.at::<Elf64_Sym>(tables.0[DT_SYMTAB] + (info >> 32) * size_of::<Elf64_Sym>());
             match info as u32 {
                 R_NONE => {}
-                R_RELATIVE => self.fixups.push(Fixup { at, value: addend, is_relative: true }),
+                R_RELATIVE => self.add(Fixup { at, value: addend, is_relative: true }),
                 R_64 | R_GLOB_DAT | R_JUMP_SLOT => {
                     let fixup = self.bind(at, &symbol(), tables);
-                    self.fixups.push(Fixup { value: fixup.value.wrapping_add(addend), ..fixup });
+                    self.add(Fixup { value: fixup.value.wrapping_add(addend), ..fixup });
                 }
                 R_COPY => {
                     for at in (at..at + symbol().st_size as usize).step_by(8) {
@@ -221,11 +251,31 @@ impl Program {
         Ok(())
     }
 
+    fn add(&mut self, fixup: Fixup) {
+        let relative = Relative { at: fixup.at as u32, value: fixup.value as i32 };
+        match fixup.is_relative {
+            true if self.constant.contains(&fixup.at) => self.in_constants.push(relative),
+            true => self.in_statics.push(relative),
+            false => self.absolute.push(fixup),
+        }
+    }
+
+    /// Calls a library through a jump in the copy, so that the program never sees its address, which differs between runs.
+    fn call_through_jump(&mut self, at: usize, function: usize, name: &str) -> Fixup {
+        let number = self.shared.iter().position(|known| *known == function).unwrap_or(self.shared.len());
+        let Some(jump) = jumps::jump(number, name) else { return Fixup { at, value: function, is_relative: false } };
+        if number == self.shared.len() {
+            self.shared.push(function);
+            self.add(Fixup { at: jump.target - self.base, value: function, is_relative: false });
+        }
+        Fixup { at, value: jump.code - self.base, is_relative: true }
+    }
+
     /// Gives a copy the value that the system's loader has found.
     fn keep(&mut self, at: usize, end: usize) {
         let value: usize = self.at(at);
         let is_relative = (self.base..self.base + end).contains(&value);
-        self.fixups.push(Fixup { at, value: if is_relative { value - self.base } else { value }, is_relative });
+        self.add(Fixup { at, value: if is_relative { value - self.base } else { value }, is_relative });
     }
 
     /// An even entry is an address; an odd one is a bitmap of the 63 words that follow.
@@ -248,7 +298,7 @@ impl Program {
             let mut word = [0; 8];
             let read = self.file.read_exact_at(&mut word, at as u64 - segment.p_vaddr + segment.p_offset);
             read.expect("the program's file is readable");
-            self.fixups.push(Fixup { at, value: usize::from_ne_bytes(word), is_relative: true });
+            self.add(Fixup { at, value: usize::from_ne_bytes(word), is_relative: true });
         }
     }
 
@@ -275,6 +325,9 @@ impl Program {
                 return Fixup { at, value: imports::stub(number) - self.base, is_relative: true };
             }
         };
+        if value != 0 && symbol.st_info & 0xf == STT_FUNC {
+            return self.call_through_jump(at, value, &text);
+        }
         Fixup { at, value, is_relative: false }
     }
 }

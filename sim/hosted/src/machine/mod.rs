@@ -4,19 +4,31 @@
 //! simulated thread, and Linux traps its system calls. In *host mode* it runs the program itself. Only [`gate`] changes
 //! the mode, and stacks are switched only in host mode. Memory is freed only by the side that allocated it.
 
-mod crash;
+mod code;
+mod divert;
 mod elf;
+mod emulate;
 mod fiber;
 mod gate;
+mod handlers;
 pub mod host;
+mod image;
+mod mapping;
 mod pages;
+mod placement;
+mod port;
 mod process;
-mod slot;
+mod region;
+mod spin;
 mod trap;
 mod unwind;
 mod wakers;
+mod x86;
 
 pub use process::Process;
+pub use x86::fuzz_instructions;
+
+use std::sync::LazyLock;
 
 /// Why this machine or this build cannot host programs, with the remedy.
 #[derive(Clone, Debug)]
@@ -30,6 +42,9 @@ impl From<&str> for Unsupported {
 
 /// Checks that programs can be hosted here.
 pub fn check() -> Result<(), Unsupported> {
+    static CHECKED: LazyLock<Result<(), Unsupported>> =
+        LazyLock::new(|| fiber::check_glibc().and_then(|()| placement::check_addresses()));
+    CHECKED.clone()?;
     elf::program()?;
     trap::enable().map(drop)
 }

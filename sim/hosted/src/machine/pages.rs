@@ -1,136 +1,364 @@
-//! Anonymous memory that a process maps for itself. It is real, and is unmapped when the process ends.
+//! The memory that a process maps for itself. It is real, and its addresses follow from the process's own calls.
+//!
+//! A shared mapping of a file is write-protected until a store makes a page dirty.
 
-use crate::abi::{Errno, PAGE, Registers};
-use libc::c_void;
+use super::image::{HEAP, MAPPINGS};
+use super::region::{self, Content, WRITABLE, checked};
+use crate::abi::{Errno, HEAP_BYTES, PAGE};
+use crate::os::mapped::{Extent, View};
+use libc::{EINVAL, ENOMEM, PROT_NONE, PROT_WRITE, c_void};
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
-/// The mappings of one process.
-#[derive(Default)]
-pub struct Pages(Vec<Range<usize>>);
+const MAPPINGS_MAX: usize = 8192;
+/// All mappings of a process together, used or not.
+const RESERVED_MAX: usize = 4 << 40;
+/// The memory in use is counted again whenever so much more has been made writable.
+const COUNT_EVERY: usize = 512 << 20;
+/// Each dirty range splits a real mapping, so beyond so many a whole mapping becomes dirty.
+const DIRTY_MAX: usize = 4096;
+/// Linux gives out the addresses below this only when all others are taken. Processes have their spaces there.
+const SPACES_END: usize = 0x5500_0000_0000;
 
-fn checked(result: isize) -> Result<usize, Errno> {
-    usize::try_from(result).map_err(|_| Errno(std::io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM)))
+#[derive(Clone)]
+struct Mapping {
+    len: usize,
+    protection: i32,
+    file: Option<Backing>,
 }
 
-fn span(at: usize, len: usize) -> Range<usize> {
-    at..at.saturating_add(len.saturating_add(PAGE - 1) / PAGE * PAGE)
+/// The part of a file that a mapping begins with.
+#[derive(Clone)]
+pub struct Backing {
+    pub view: Arc<View>,
+    pub offset: u64,
+}
+
+impl Mapping {
+    fn shared(&self) -> Option<&Backing> {
+        self.file.as_ref().filter(|file| file.view.is_shared)
+    }
+
+    fn real_protection(&self) -> i32 {
+        let is_watched = self.shared().is_some() && self.protection & PROT_WRITE != 0;
+        if is_watched { self.protection & !PROT_WRITE | libc::PROT_READ } else { self.protection }
+    }
+
+    /// `len` bytes, after the first `skip`.
+    fn part(&self, skip: usize, len: usize) -> Mapping {
+        let file = self.file.clone().map(|file| Backing { offset: file.offset + skip as u64, ..file });
+        Mapping { len, protection: self.protection, file }
+    }
+}
+
+/// Its methods, apart from [`Pages::move_to`], are for a process that is at its own addresses. They change only memory
+/// of that process, to which the host has no reference.
+pub struct Pages {
+    home: usize,
+    /// Where the process is now.
+    base: usize,
+    /// By their start.
+    all: BTreeMap<usize, Mapping>,
+    dirty: Vec<Range<usize>>,
+    uncounted: usize,
+    has_protected_heap: bool,
+}
+
+fn span(at: usize, len: usize) -> Result<Range<usize>, Errno> {
+    let end = len.checked_next_multiple_of(PAGE).and_then(|len| at.checked_add(len)).ok_or(Errno(ENOMEM))?;
+    if at.is_multiple_of(PAGE) { Ok(at..end) } else { Err(Errno(EINVAL)) }
 }
 
 impl Pages {
-    /// Carries out a call that changes anonymous mappings; `None` for any other call.
-    ///
     /// # Safety
-    /// The program has made this call, and so no longer relies on the memory that it gives up.
-    #[inline]
-    pub unsafe fn answer(
-        &mut self,
-        &[number, at, len, argument, flags, ..]: &Registers,
-    ) -> Option<Result<usize, Errno>> {
-        let flags = flags as i32;
-        Some(match number as i64 {
-            libc::SYS_mmap if flags & libc::MAP_ANONYMOUS != 0 => self.map(at, len, argument as i32, flags),
-            libc::SYS_munmap => self.unmap(at, len),
-            libc::SYS_mremap => self.remap(at, len, argument, flags),
-            libc::SYS_mprotect => self.protect(at, len, argument as i32),
-            libc::SYS_madvise => match argument as i32 {
-                libc::MADV_DONTNEED => self.discard(at, len),
-                0..=libc::MADV_PAGEOUT => Ok(0),
-                _ => Err(Errno(libc::EINVAL)),
-            },
-            _ => return None,
-        })
+    /// The space at `base` belongs to this process.
+    pub unsafe fn new(base: usize) -> Pages {
+        Pages { home: base, base, all: BTreeMap::new(), dirty: Vec::new(), uncounted: 0, has_protected_heap: false }
     }
 
-    /// Whether the process has mapped all of these bytes.
-    fn owns(&self, at: usize, len: usize) -> bool {
-        let wanted = span(at, len);
-        let overlap = |it: &Range<usize>| it.end.min(wanted.end).saturating_sub(it.start.max(wanted.start));
-        self.0.iter().map(overlap).sum::<usize>() == wanted.len()
-    }
-
-    fn map(&mut self, at: usize, len: usize, protection: i32, flags: i32) -> Result<usize, Errno> {
-        let is_fixed = flags & libc::MAP_FIXED != 0;
-        if is_fixed && !self.owns(at, len) {
-            return Err(Errno(libc::ENOMEM));
-        } else if flags & libc::MAP_FIXED_NOREPLACE != 0 {
-            // Whether an address is free depends on other runs, so none is.
-            return Err(Errno(libc::EEXIST));
+    /// # Safety
+    /// As for [`Pages::new`]. No thread of the process runs.
+    pub unsafe fn move_to(&mut self, base: usize) {
+        for (start, mapping) in self.all.range(self.home + MAPPINGS.start..self.home + MAPPINGS.end) {
+            // SAFETY: both spaces are the process's.
+            unsafe { region::relocate(start - self.home + self.base, start - self.home + base, mapping.len) };
         }
-        // A hint could take an address that is kept for copies.
-        let at = if is_fixed { at } else { 0 };
-        let flags = flags & libc::MAP_FIXED | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-        // SAFETY: a fixed mapping replaces only pages that the process owns, and any other replaces nothing.
-        let at = checked(unsafe { libc::mmap(at as *mut c_void, len, protection, flags, -1, 0) } as isize)?;
-        self.forget(&span(at, len));
-        self.0.push(span(at, len));
-        Ok(at)
+        self.base = base;
     }
 
-    fn unmap(&mut self, at: usize, len: usize) -> Result<usize, Errno> {
-        if len == 0 || !at.is_multiple_of(PAGE) {
-            return Err(Errno(libc::EINVAL));
-        }
-        let gone = span(at, len);
-        for owned in &self.0 {
-            let both = owned.start.max(gone.start)..owned.end.min(gone.end);
-            if !both.is_empty() {
-                // SAFETY: the process owns the range, and has asked to give it up.
-                checked(unsafe { libc::munmap(both.start as *mut c_void, both.len()) } as isize)?;
+    fn is_in(&self, part: Range<usize>, range: &Range<usize>) -> bool {
+        self.home + part.start <= range.start && range.end <= self.home + part.end
+    }
+
+    /// The parts of mappings that are in a range, with their starts.
+    fn parts(&self, range: &Range<usize>) -> BTreeMap<usize, Mapping> {
+        let mut parts = BTreeMap::new();
+        for (&start, mapping) in self.all.range(..range.end).rev() {
+            let both = start.max(range.start)..(start + mapping.len).min(range.end);
+            if both.is_empty() {
+                break;
             }
+            parts.insert(both.start, mapping.part(both.start - start, both.len()));
+        }
+        parts
+    }
+
+    /// The same for a range without holes.
+    fn whole(&self, range: &Range<usize>) -> Result<BTreeMap<usize, Mapping>, Errno> {
+        let parts = self.parts(range);
+        if parts.values().map(|part| part.len).sum::<usize>() == range.len() { Ok(parts) } else { Err(Errno(ENOMEM)) }
+    }
+
+    fn is_free(&self, range: &Range<usize>) -> bool {
+        self.is_in(MAPPINGS, range) && self.parts(range).is_empty()
+    }
+
+    fn forget(&mut self, range: &Range<usize>) {
+        for edge in [range.start, range.end] {
+            if let Some((&start, mapping)) =
+                self.all.range_mut(..edge).next_back().filter(|(at, it)| *at + it.len > edge)
+            {
+                let rest = mapping.part(edge - start, start + mapping.len - edge);
+                mapping.len -= rest.len;
+                self.all.insert(edge, rest);
+            }
+        }
+        self.all.extract_if(range.clone(), |_, _| true).for_each(drop);
+    }
+
+    /// The lowest free address; 0 if the space has no room, so that Linux must choose.
+    fn find_room(&self, len: usize) -> usize {
+        let end = self.home + MAPPINGS.end;
+        let mut at = self.home + MAPPINGS.start;
+        for (start, mapping) in self.all.range(at..end) {
+            if start - at >= len {
+                break;
+            }
+            at = start + mapping.len;
+        }
+        if end - at >= len { at } else { 0 }
+    }
+
+    pub fn map(
+        &mut self,
+        at: usize,
+        len: usize,
+        protection: i32,
+        flags: i32,
+        file: Option<Backing>,
+    ) -> Result<usize, Errno> {
+        let is_fixed = flags & (libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE) != 0;
+        let asked = span(if is_fixed { at } else { at / PAGE * PAGE }, len)?;
+        let at = match is_fixed {
+            _ if len == 0 => return Err(Errno(EINVAL)),
+            _ if self.is_free(&asked) => asked.start,
+            false => self.find_room(asked.len()),
+            true if flags & libc::MAP_FIXED_NOREPLACE != 0 => return Err(Errno(libc::EEXIST)),
+            true if self.is_in(MAPPINGS, &asked) => at,
+            true => self.whole(&asked).and(Ok(at))?,
+        };
+        self.insert(at, Mapping { len: asked.len(), protection, file })
+    }
+
+    /// Maps a stack whose first bytes are a guard. A thread's start does not count the memory in use, which takes long.
+    pub fn map_stack(&mut self, len: usize, guard: usize) -> Result<usize, Errno> {
+        let uncounted = std::mem::take(&mut self.uncounted);
+        let start = self.map(0, len, WRITABLE, 0, None)?;
+        self.protect(start, guard, PROT_NONE)?;
+        self.uncounted = uncounted;
+        Ok(start)
+    }
+
+    /// `at` is 0, or begins a range of the process.
+    fn insert(&mut self, at: usize, mapping: Mapping) -> Result<usize, Errno> {
+        self.check_limits(&mapping)?;
+        let reserved = || self.all.values().map(|it| it.len).fold(mapping.len, usize::saturating_add);
+        if at == 0 && reserved() > RESERVED_MAX {
+            return Err(Errno(ENOMEM));
+        }
+        let content = mapping.file.as_ref().map_or(Content::Zeros, |Backing { view, offset }| Content::File {
+            file: &view.cache,
+            offset: *offset,
+            is_shared: view.is_shared,
+        });
+        // SAFETY: it replaces only pages of the process.
+        let start = unsafe { region::map(at, mapping.len, mapping.real_protection(), content) }?;
+        let is_among_spaces = start < SPACES_END && start + mapping.len > scenario::program::COPIES.start as usize;
+        assert!(at != 0 || !is_among_spaces, "the programs have reserved all addresses: use fewer `--jobs`");
+        if mapping.shared().is_some() {
+            self.dirty.reserve(DIRTY_MAX + 2 * MAPPINGS_MAX);
+        }
+        self.forget(&(start..start + mapping.len));
+        self.all.insert(start, mapping);
+        Ok(start)
+    }
+
+    fn check_limits(&mut self, new: &Mapping) -> Result<(), Errno> {
+        if self.all.len() >= MAPPINGS_MAX || self.uncounted > COUNT_EVERY && self.bytes_in_use() > HEAP_BYTES {
+            return Err(Errno(ENOMEM));
+        } else if self.uncounted > COUNT_EVERY {
+            self.uncounted = 0;
+        }
+        if new.protection & PROT_WRITE != 0 {
+            self.uncounted = self.uncounted.saturating_add(new.len);
+        }
+        Ok(())
+    }
+
+    fn bytes_in_use(&self) -> usize {
+        let mut pages = 0;
+        for (&start, mapping) in self.all.iter().filter(|(_, it)| it.file.is_none() && it.protection != PROT_NONE) {
+            let mut states = vec![0_u8; mapping.len.min(2 * HEAP_BYTES) / PAGE];
+            // SAFETY: the vector has a byte for each page.
+            unsafe { libc::mincore(start as *mut c_void, states.len() * PAGE, states.as_mut_ptr()) };
+            pages += states.iter().filter(|state| *state & 1 == 1).count();
+        }
+        pages * PAGE
+    }
+
+    pub fn unmap(&mut self, at: usize, len: usize) -> Result<usize, Errno> {
+        let gone = span(at, len).ok().filter(|_| len > 0).ok_or(Errno(EINVAL))?;
+        for (start, part) in self.parts(&gone) {
+            // SAFETY: the process owns the range, and has asked to give it up.
+            unsafe { region::unmap(start, part.len) };
         }
         self.forget(&gone);
         Ok(0)
     }
 
-    /// A mapping that grows always moves, because whether it could grow in place depends on other runs.
-    fn remap(&mut self, at: usize, len: usize, new_len: usize, flags: i32) -> Result<usize, Errno> {
-        let (old, new) = (span(at, len), span(at, new_len));
-        if new_len == 0 || !at.is_multiple_of(PAGE) || flags & !libc::MREMAP_MAYMOVE != 0 {
-            return Err(Errno(libc::EINVAL));
-        } else if !self.owns(at, len) {
-            return Err(Errno(libc::EFAULT));
-        } else if new.end <= old.end {
-            return if new.end < old.end { self.unmap(new.end, old.end - new.end).and(Ok(at)) } else { Ok(at) };
-        } else if flags == 0 {
-            return Err(Errno(libc::ENOMEM));
+    pub fn remap(&mut self, at: usize, len: usize, new_len: usize, flags: i32) -> Result<usize, Errno> {
+        let (old, new) = (span(at, len)?, span(at, new_len)?);
+        if len == 0 || new_len == 0 || flags & !libc::MREMAP_MAYMOVE != 0 {
+            return Err(Errno(EINVAL));
         }
-        let to = self.map(0, new_len, libc::PROT_NONE, 0)?;
-        // SAFETY: the process owns both ranges, and nothing uses the new one.
-        let moved = unsafe { libc::mremap(at as *mut c_void, len, new_len, flags | libc::MREMAP_FIXED, to) };
-        // If the move fails, the new range stays reserved until the process ends.
-        checked(moved as isize)?;
+        let parts = self.whole(&old).or(Err(Errno(libc::EFAULT)))?;
+        if new.end <= old.end {
+            return if new.end < old.end { self.unmap(new.end, old.end - new.end).and(Ok(at)) } else { Ok(at) };
+        }
+        let grown = parts[&at].part(0, new.len());
+        if self.is_free(&(old.end..new.end)) {
+            return self.insert(old.end, grown.part(old.len(), new.end - old.end)).and(Ok(at));
+        } else if flags == 0 {
+            return Err(Errno(ENOMEM));
+        }
+        let to = self.insert(self.find_room(new.len()), grown)?;
+        for (start, part) in parts {
+            // SAFETY: the process owns both ranges, and nothing uses the new one.
+            unsafe { region::relocate(start, start - at + to, part.len) };
+        }
         self.forget(&old);
         Ok(to)
     }
 
-    fn protect(&self, at: usize, len: usize, protection: i32) -> Result<usize, Errno> {
-        if !self.owns(at, len) {
-            return Err(Errno(libc::ENOMEM));
+    pub fn protect(&mut self, at: usize, len: usize, protection: i32) -> Result<usize, Errno> {
+        let range = span(at, len)?;
+        if self.is_in(HEAP, &range) {
+            self.has_protected_heap = true;
+            // SAFETY: the heap is the process's.
+            return unsafe { region::protect(at, len, protection) };
         }
-        // SAFETY: the process owns the range, so the host loses access to none of its own memory.
-        checked(unsafe { libc::mprotect(at as *mut c_void, len, protection) } as isize)
+        for (start, part) in self.whole(&range)? {
+            if protection & PROT_WRITE != 0 && part.shared().is_some_and(|file| !file.view.may_write) {
+                return Err(Errno(libc::EACCES));
+            }
+            let part = Mapping { protection, ..part };
+            self.check_limits(&part)?;
+            // SAFETY: the process owns the range.
+            unsafe { region::protect(start, part.len, part.real_protection()) }?;
+            self.forget(&(start..start + part.len));
+            // An allocator may commit a reserved range in very many small steps.
+            let continues =
+                |at: usize, it: &Mapping| at + it.len == start && it.protection == protection && it.file.is_none();
+            match self.all.range_mut(..start).next_back() {
+                Some((&at, before)) if part.file.is_none() && continues(at, before) => before.len += part.len,
+                _ => _ = self.all.insert(start, part),
+            }
+        }
+        Ok(0)
     }
 
-    /// Of all advice, only this one changes what a program reads.
-    fn discard(&self, at: usize, len: usize) -> Result<usize, Errno> {
-        if !self.owns(at, len) {
-            return Err(Errno(libc::ENOMEM));
+    pub fn advise(&self, at: usize, len: usize, advice: i32) -> Result<usize, Errno> {
+        let range = span(at, len)?;
+        match advice {
+            // Only this advice changes what a program reads.
+            libc::MADV_DONTNEED if self.is_in(HEAP, &range) || self.whole(&range).is_ok() => {
+                // SAFETY: the process owns the range, and has asked to lose its contents.
+                checked(unsafe { libc::madvise(at as *mut c_void, len, advice) } as isize)
+            }
+            libc::MADV_DONTNEED => Err(Errno(ENOMEM)),
+            0..=libc::MADV_POPULATE_WRITE => Ok(0),
+            _ => Err(Errno(EINVAL)),
         }
-        // SAFETY: the process owns the range, and has asked to lose its contents.
-        checked(unsafe { libc::madvise(at as *mut c_void, len, libc::MADV_DONTNEED) } as isize)
     }
 
-    fn forget(&mut self, gone: &Range<usize>) {
-        let rest = |it: &Range<usize>| [it.start..it.end.min(gone.start), it.start.max(gone.end)..it.end];
-        self.0 = self.0.iter().flat_map(rest).filter(|it| !it.is_empty()).collect();
+    /// The parts of files that a range shares.
+    pub fn extents(&self, at: usize, len: usize) -> Result<Vec<Extent>, Errno> {
+        let mut extents = Vec::new();
+        for part in self.whole(&span(at, len)?)?.values() {
+            if let Some(Backing { view, offset }) = part.shared() {
+                extents.push(Extent { view: Arc::clone(view), range: *offset..offset + part.len as u64 });
+            }
+        }
+        Ok(extents)
+    }
+
+    /// Lets a store go on that has faulted, if it is the first one to a page of a file. It does not allocate.
+    pub fn allow_store(&mut self, address: usize) -> bool {
+        let Some((&start, mapping)) = self.all.range(..=address).next_back() else { return false };
+        if address >= start + mapping.len || mapping.real_protection() == mapping.protection {
+            return false;
+        }
+        let page = address / PAGE * PAGE;
+        let range = if self.dirty.len() < DIRTY_MAX { page..page + PAGE } else { start..start + mapping.len };
+        match self.dirty.last_mut() {
+            Some(last) if last.end == range.start => last.end = range.end,
+            _ => self.dirty.push(range.clone()),
+        }
+        // SAFETY: the process owns the range.
+        unsafe { region::protect(range.start, range.len(), mapping.protection) }.is_ok()
+    }
+
+    #[inline]
+    pub fn is_dirty(&self) -> bool {
+        !self.dirty.is_empty()
+    }
+
+    /// Returns what has been stored to, and watches it again.
+    pub fn take_dirty(&mut self) -> Vec<Extent> {
+        let mut extents = Vec::new();
+        // The order in which `memcpy` reaches the pages depends on the processor.
+        self.dirty.sort_by_key(|range| range.start);
+        self.dirty.dedup_by(|next, last| {
+            let touches = next.start <= last.end;
+            last.end = if touches { last.end.max(next.end) } else { last.end };
+            touches
+        });
+        for range in &self.dirty {
+            for (start, part) in self.parts(range) {
+                // SAFETY: the process owns the range.
+                region::needed(unsafe { region::protect(start, part.len, part.real_protection()) });
+            }
+            extents.extend(self.extents(range.start, range.len()).expect("each call first takes the dirty pages"));
+        }
+        self.dirty.clear();
+        extents
     }
 }
 
 impl Drop for Pages {
     fn drop(&mut self) {
-        for range in &self.0 {
-            // SAFETY: the range belongs to a process that never runs again.
-            unsafe { libc::munmap(range.start as *mut c_void, range.len()) };
+        // SAFETY: the ranges belong to a process that never runs again.
+        unsafe {
+            region::unmap(self.base + MAPPINGS.start, MAPPINGS.len());
+            for (&start, mapping) in &self.all {
+                if !self.is_in(MAPPINGS, &(start..start + mapping.len)) {
+                    region::unmap(start, mapping.len);
+                }
+            }
+            if self.has_protected_heap {
+                region::needed(region::protect(self.base + HEAP.start, HEAP.len(), WRITABLE));
+            }
         }
     }
 }

@@ -1,12 +1,12 @@
 //! One incarnation of a hosted process: runs its threads, one at a time, until all of them wait.
 
-use super::fiber::{self, Fiber};
-use super::gate::Port;
+use super::fiber::{self, Fiber, Gate};
 use super::host::Lent;
-use super::pages::Pages;
-use super::slot::{Slot, in_copy};
+use super::image::{HEAP, in_copy};
+use super::placement::{Placed, Space};
+use super::port::Port;
 use super::wakers::{self, Hooks};
-use super::{crash, trap, unwind};
+use super::{elf, gate, trap, unwind};
 use crate::abi::syscall::Start;
 use crate::guest::start::{self, Launch};
 use crate::os::Os;
@@ -22,7 +22,7 @@ pub struct Process {
     port: *mut Port,
     launch: *mut Launch,
     /// `None` once the program has ended.
-    slot: Option<Slot>,
+    memory: Option<Placed>,
     /// By thread; `None` before it starts and after it ends.
     fibers: Vec<Option<Fiber>>,
     hooks: Option<Hooks>,
@@ -35,22 +35,24 @@ unsafe impl Send for Process {}
 impl Process {
     /// A process whose main thread is about to start.
     pub fn new(setup: &Arc<Setup>, mut os: Os) -> Process {
-        let slot = Slot::take();
-        let constructors = &slot.program.constructors;
+        let program = elf::program().expect("checked when the plan was built");
+        let memory = Placed::new(program, os.outside.conditions.seed, setup.me);
+        let base = memory.base();
+        let constructors = &program.constructors;
         let launch = Box::into_raw(Box::new(Launch {
             setup: Arc::clone(setup),
-            main: in_copy(slot.base, setup.main as usize),
-            heap: slot.heap(),
-            constructors: slot.base + constructors.start..slot.base + constructors.end,
+            main: in_copy(base, setup.main as usize),
+            heap: base + HEAP.start..base + HEAP.end,
+            constructors: base + constructors.start..base + constructors.end,
             probes: probe::Link::to_this_thread(),
             raise: unwind::_Unwind_RaiseException,
         }));
-        os.refused = &slot.program.refused;
-        let entry = in_copy(slot.base, start::main as *const () as usize);
+        os.refused = &program.refused;
+        let entry = in_copy(base, start::main as *const () as usize);
         // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
         os.threads.spawn(unsafe { Start::new(entry, launch as usize, 0) });
         let port = Box::into_raw(Box::new(Port::new(Box::into_raw(Box::new(os)))));
-        Process { port, launch, slot: Some(slot), fibers: Vec::new(), hooks: None }
+        Process { port, launch, memory: Some(memory), fibers: Vec::new(), hooks: None }
     }
 
     /// Lets `tasks` see what the program does with tokio's wakers. Call it before the first turn.
@@ -58,13 +60,14 @@ impl Process {
         assert!(self.fibers.is_empty() && self.hooks.is_none(), "the program has not started");
         self.os().tasks = tasks;
         // SAFETY: nothing has run in the copy, and `release` removes the hooks before it gives the copy back.
-        self.hooks = self.slot.as_ref().map(|slot| unsafe { Hooks::install(slot) });
+        self.hooks = self.memory.as_ref().map(|memory| unsafe { Hooks::install(&memory.enter().image) });
     }
 
     /// The watched tasks that wait for something.
     pub fn waiting_tasks(&mut self) -> Vec<Task> {
         let mut waiting = self.os().tasks.waiting();
-        waiting.retain(|task| self.slot.as_ref().is_some_and(|slot| !wakers::has_finished(slot, task)));
+        let space = self.memory.as_ref().map(Placed::enter);
+        waiting.retain(|task| space.as_ref().is_some_and(|space| !wakers::has_finished(&space.image, task)));
         waiting
     }
 
@@ -87,52 +90,57 @@ impl Process {
         // SAFETY: `turn` ends the loan before this function returns or unwinds, and `host` is borrowed until then.
         turn.0.os().outside.set_host(host.map(|host| unsafe { Lent::new(host) }).unwrap_or_default());
         turn.0.os().begin(now, input);
-        while let Some(thread) = turn.0.os().next_thread() {
-            turn.0.run(thread);
+        let mut next = turn.0.os().next_thread();
+        if next.is_some() {
+            let mut space = turn.0.memory.as_ref().expect("a program that has ended has no threads").enter();
+            while let Some(thread) = next {
+                turn.0.run(thread, &mut space);
+                next = turn.0.os().next_thread();
+            }
         }
         if turn.0.os().conclude() {
             turn.0.release();
         }
     }
 
-    fn run(&mut self, thread: ThreadId) {
+    fn run(&mut self, thread: ThreadId, space: &mut Space) {
         let port = self.port;
         let index = thread.index();
         if self.fibers.len() <= index {
             self.fibers.resize_with(index + 1, || None);
         }
-        let start = self.os().threads.take_start(thread);
-        let slot = self.slot.as_mut().expect("a program that has ended has no threads");
-        if let Some(start) = start {
-            self.fibers[index] = Some(Fiber::new(slot, port, thread.number(), &start));
+        if let Some(start) = self.os().threads.take_start(thread) {
+            let (begin, serve) = (gate::begin as *const () as usize, gate::serve as *const () as usize);
+            let gate = Gate { port: port as usize, begin, serve };
+            self.fibers[index] = Some(Fiber::new(&space.image, &mut space.pages, gate, thread.number(), &start));
         }
         let fiber = self.fibers[index].as_mut().expect("a thread that has ended is not run");
         let watch = trap::enable().unwrap_or_else(|why| panic!("{}", why.0));
-        // SAFETY: `enable` returns the watch of this thread.
-        unsafe { crash::enable(watch) };
         // SAFETY: the fiber is suspended at `resume`, and no reference to the port or the `Os` is alive.
         let has_ended = unsafe {
             ((*port).thread_pointer, (*port).watch) = (fiber::thread_pointer(), watch);
+            (*port).space = space;
+            (*watch).port.set(port);
             fiber::switch(&raw mut (*port).scheduler, fiber.resume);
+            (*watch).port.set(std::ptr::null_mut());
             fiber.resume = (*port).thread;
             (*(*port).os).threads.has_ended(thread)
         };
         if has_ended {
-            slot.stacks.extend(self.fibers[index].take().map(|fiber| fiber.stack));
+            let _ = space.pages.unmap(fiber.memory.start, fiber.memory.len());
+            self.fibers[index] = None;
         }
     }
 
     /// Abandons all threads. As after `kill -9`, no destructor runs.
     fn release(&mut self) {
-        let Some(mut slot) = self.slot.take() else { return };
-        slot.stacks.extend(self.fibers.drain(..).rev().flatten().map(|fiber| fiber.stack));
+        let Some(memory) = self.memory.take() else { return };
+        self.fibers.clear();
         if let Some(hooks) = self.hooks.take() {
+            let _present = memory.enter();
             // SAFETY: they are this copy's, and none of its threads runs again.
             unsafe { hooks.remove() };
         }
-        slot.give_back();
-        // SAFETY: the port lives as long as `self`, and no thread that could use it or the mappings runs again.
-        unsafe { (*self.port).pages = Pages::default() };
     }
 }
 

@@ -3,7 +3,7 @@
 //! A task that waits has no stack. But it has left a clone of its waker behind, and it had a stack when it did that.
 
 use super::elf::Program;
-use super::slot::{Slot, in_copy};
+use super::image::{Image, in_copy};
 use crate::guest::wakers::{HOOKS, ORIGINALS, TABLES};
 use crate::os::tasks::Task;
 use std::future::poll_fn;
@@ -47,14 +47,14 @@ struct Replaced {
 impl Hooks {
     /// # Safety
     /// Nothing has run in the copy, and the hooks are removed before another process gets it.
-    pub unsafe fn install(slot: &Slot) -> Hooks {
-        let Program { base, constant, .. } = slot.program;
-        let hooks = in_copy(slot.base, HOOKS.as_ptr() as usize) as *const RawWakerVTable;
-        let originals = in_copy(slot.base, &raw const ORIGINALS as usize) as *mut RawWakerVTable;
+    pub unsafe fn install(image: &Image) -> Hooks {
+        let Program { base, constant, .. } = image.program;
+        let hooks = in_copy(image.base, HOOKS.as_ptr() as usize) as *const RawWakerVTable;
+        let originals = in_copy(image.base, &raw const ORIGINALS as usize) as *mut RawWakerVTable;
         let mut replaced = Vec::new();
         for (number, table) in FOUND.iter().take(TABLES).enumerate() {
             if constant.contains(&table.wrapping_sub(*base)) {
-                let at = in_copy(slot.base, *table);
+                let at = in_copy(image.base, *table);
                 // SAFETY: relocated constants stay writable in a copy, and both arrays have `TABLES` entries. To the
                 // program this is a part of its relocation.
                 unsafe {
@@ -68,18 +68,18 @@ impl Hooks {
     }
 
     /// # Safety
-    /// No thread of the copy runs again.
+    /// The process is present, and none of its threads runs again.
     pub unsafe fn remove(self) {
         for Replaced { at, original } in self.0 {
-            // SAFETY: `install` has written there too, and copies are never unmapped.
+            // SAFETY: `install` has written there too, and the copy is at the same address again.
             unsafe { (at as *mut RawWakerVTable).write(original) };
         }
     }
 }
 
 /// Whether a task has ended although a clone of its waker is left, as with the losing branch of a `select!`.
-pub fn has_finished(slot: &Slot, task: &Task) -> bool {
-    let is_readable = task.data.is_multiple_of(align_of::<usize>()) && slot.heap().contains(&task.data);
-    // SAFETY: all of the heap is mapped, and no thread runs while its slot is borrowed.
+pub fn has_finished(image: &Image, task: &Task) -> bool {
+    let is_readable = task.data.is_multiple_of(align_of::<usize>()) && image.heap().contains(&task.data);
+    // SAFETY: all of the heap is mapped, and no thread runs while its image is borrowed.
     task.table == SPAWNED && is_readable && unsafe { (task.data as *const usize).read() } & COMPLETE != 0
 }

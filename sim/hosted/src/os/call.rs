@@ -16,12 +16,14 @@ pub(crate) struct Call {
     pub progress: usize,
     /// The description that it waits for.
     pub held: Option<Handle>,
+    /// Whether its thread has waited for the disk in advance.
+    pub is_prepaid: bool,
 }
 
 impl Call {
     #[inline]
     pub fn new(number: i64) -> Call {
-        Call { number, began: Time::ZERO, has_waited: false, progress: 0, held: None }
+        Call { number, began: Time::ZERO, has_waited: false, progress: 0, held: None, is_prepaid: false }
     }
 }
 
@@ -56,6 +58,11 @@ pub enum Wait {
     },
     /// Nothing but the time.
     Time,
+    /// The same, but not in a call that a signal could interrupt.
+    Stall,
+    Signal,
+    /// Any work of another thread.
+    Spin,
 }
 
 #[derive(Debug)]

@@ -5,9 +5,10 @@
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
 use super::threads::ThreadId;
 use super::{Next, Os, system};
-use crate::abi::SPIN_SECONDS;
 use crate::abi::syscall::EndCall;
+use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::guest::imports::STUBS;
+use crate::outside::HISTORY_MAX;
 use kernel::Origin;
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
@@ -17,6 +18,9 @@ use std::sync::LazyLock;
 
 /// So much of the latest output is kept, to explain an abort.
 const OUTPUT_KEPT: usize = 300;
+/// All output of an incarnation. Each write counts as at least a short line.
+const OUTPUT_MAX: usize = 128 << 20;
+const LINE_BYTES: usize = 64;
 /// The stack frames shown for each thread in a deadlock.
 const FRAMES_SHOWN: usize = 4;
 
@@ -32,6 +36,7 @@ pub enum End {
 #[derive(Default)]
 pub struct Evidence {
     output: Vec<u8>,
+    printed: usize,
     /// Whether the output ends in the middle of a line.
     is_in_line: bool,
     /// Panics that the scenario expects, and that have yet to unwind.
@@ -73,7 +78,7 @@ impl Os {
     }
 
     /// Fails at the innermost line of the program itself.
-    fn fail_here(&mut self, message: String) {
+    pub(super) fn fail_here(&mut self, message: String) {
         let place = caller().unwrap_or_else(|| format!("a library in {}", self.threads.name(self.threads.current)));
         self.fail(Caught { message, place, caller: None });
     }
@@ -88,7 +93,7 @@ impl Os {
         match operation {
             EndCall::ExitThread => self.threads.end_current(),
             EndCall::Exit { code: 0 } => self.end = Some(End::Succeeded),
-            EndCall::Exit { code } => self.end = Some(End::Failed(format!("exit code {code}"))),
+            EndCall::Exit { code } => self.end = Some(End::Failed(self.with_last_output(&format!("exit code {code}")))),
             EndCall::Fail { error } => self.end = Some(End::Failed(error.to_string_lossy()?)),
             EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
                 self.failure.expected += 1;
@@ -105,7 +110,7 @@ impl Os {
                 return Ok(0);
             }
             EndCall::Unwind => self.fail_here(self.with_last_output("a panic went to the program's own hook")),
-            EndCall::Abort => self.fail_here(self.with_last_output("the program aborted")),
+            EndCall::Abort => self.abort(),
             EndCall::Refuse { stub } => {
                 let name = self.refused.get(stub).filter(|_| stub < STUBS - 1);
                 let what =
@@ -122,13 +127,28 @@ impl Os {
             }),
             EndCall::Spin => self.fail_here(format!(
                 "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
-                 end the loop, or call `thread::yield_now` in it"
+                 end the loop, or call `hint::spin_loop` in it"
             )),
         }
         Err(Stop::Wait { on: Wait::Time, until: None })
     }
 
-    fn crash(&mut self, cause: &str) {
+    pub(super) fn abort(&mut self) {
+        let mut message = self.with_last_output("the program aborted");
+        if message.contains("memory allocation of") {
+            message += &format!("\na process may use {} GiB of heap, and as much in mappings", HEAP_BYTES >> 30);
+        }
+        self.fail_here(message);
+    }
+
+    /// Ends a run before the recording of this process fills the simulator's memory.
+    #[cold]
+    pub(super) fn exceed_history(&mut self) {
+        let limit = HISTORY_MAX >> 30;
+        self.fail_here(format!("a process has received, read and reported more than {limit} GiB: give it less work"));
+    }
+
+    pub(super) fn crash(&mut self, cause: &str) {
         let thread = self.threads.name(self.threads.current);
         let stack = lines(&places::here());
         let stack = if stack.is_empty() { "a library".to_owned() } else { call_chain(&stack) };
@@ -146,6 +166,12 @@ impl Os {
     pub(super) fn print(&mut self, bytes: &[u8]) {
         static IS_SHOWN: LazyLock<bool> =
             LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
+        self.failure.printed += bytes.len().max(LINE_BYTES);
+        if self.failure.printed > OUTPUT_MAX && self.outside.is_simulated {
+            let (size, writes) = (OUTPUT_MAX >> 20, OUTPUT_MAX / LINE_BYTES);
+            return self
+                .fail_here(format!("a process has printed more than {size} MiB or {writes} times: let it log less"));
+        }
         let text = std::fmt::from_fn(|out| out.write_str(&String::from_utf8_lossy(bytes)));
         self.outside.narrate(format_args!("prints: {text}"));
         let Evidence { output, is_in_line, .. } = &mut self.failure;
@@ -167,7 +193,7 @@ impl Os {
     pub(super) fn examine_deadlock(&mut self) -> Option<ThreadId> {
         if self.failure.is_deadlocked {
             self.report_deadlock();
-        } else if self.threads.is_deadlocked() {
+        } else if self.threads.is_deadlocked() && self.signals.alarm.is_none() {
             self.ask_for_stacks();
             return self.threads.next(&mut self.outside.random);
         }

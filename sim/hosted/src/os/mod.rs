@@ -9,16 +9,21 @@ mod files;
 mod ids;
 pub mod net;
 mod poll;
+mod preemption;
+mod signals;
 mod steps;
 mod system;
 pub mod tasks;
 pub mod threads;
 mod time;
+mod waiting;
 
+use crate::abi::private;
 use crate::abi::syscall::Syscall;
 use crate::outside::{Input, Outside, Random};
 use crate::setup::Setup;
-use call::{Call, Reply, Stop, Wait};
+use call::{Call, Reply, Stop};
+use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
@@ -26,6 +31,7 @@ use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
 pub use failure::End;
+pub use files::mapped;
 
 const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
@@ -47,6 +53,8 @@ pub enum Next {
     Yield(isize),
     /// Attempt the call again when it runs again.
     Retry,
+    /// Run its signal handlers, and attempt the call again.
+    Restart,
 }
 
 pub struct Os {
@@ -60,6 +68,15 @@ pub struct Os {
     /// Where each thread waits, once they have shown their stacks.
     pub waits: Vec<String>,
     pub tasks: tasks::Tasks,
+    pub preemption: preemption::Preemption,
+    /// Whether a planned stop has begun.
+    pub is_terminating: bool,
+    quirks: waiting::Quirks,
+    signals: signals::Signals,
+    views: Vec<Arc<mapped::View>>,
+    /// Whether anything has ever waited for a date.
+    has_wall_deadlines: bool,
+    last_counter: u64,
     descriptors: Descriptors,
     /// Descriptions whose readiness may have grown, until they are announced.
     changed: Vec<Handle>,
@@ -88,9 +105,21 @@ impl Os {
         for object in [Object::Null, Object::Output, Object::Output] {
             descriptors.open(object, libc::O_RDWR).expect("there is room");
         }
+        // These streams take nothing from the main one, on which the runs of older shrunk files depend.
+        let mut seeds = Random(!outside.random.0);
+        let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions);
+        let mut threads = Threads::default();
+        threads.has_priorities = preemption.has_priorities();
         Os {
             setup: Arc::clone(setup),
-            threads: Threads::default(),
+            threads,
+            preemption,
+            is_terminating: false,
+            quirks: waiting::Quirks::draw(Random(seeds.bits())),
+            signals: signals::Signals::default(),
+            views: Vec::new(),
+            has_wall_deadlines: false,
+            last_counter: 0,
             refused: &[],
             end: None,
             waits: Vec::new(),
@@ -123,6 +152,7 @@ impl Os {
         self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
         match input {
             Input::Time => self.expire(),
+            Input::Notice(notice) => self.take_notice(notice),
             Input::Packet { from, packet } => self.receive(from, packet),
         }
         self.announce();
@@ -133,6 +163,7 @@ impl Os {
         let now = self.outside.now;
         self.expire_sockets();
         self.expire_timers();
+        self.expire_alarm();
         self.threads.wake(|_, until| until.is_some_and(|until| until <= now));
     }
 
@@ -140,7 +171,7 @@ impl Os {
     #[inline]
     pub fn due(&self) -> Option<Time> {
         let free = self.threads.is_any_ready().then_some(self.busy_until);
-        [free, self.threads.due(), self.net.due(), self.next_expiry()].into_iter().flatten().min()
+        [free, self.threads.due(), self.net.due(), self.next_expiry(), self.signals.alarm].into_iter().flatten().min()
     }
 
     /// The thread to run; `None` ends the turn.
@@ -149,7 +180,17 @@ impl Os {
         if self.end.is_some() || self.is_busy {
             return None;
         }
-        self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())
+        let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
+        if self.threads.count() > 1 {
+            self.preemption.offer();
+            self.threads.stir_spinners(|| self.outside.now + self.preemption.spin_time());
+        }
+        Some(thread)
+    }
+
+    /// For `RDRAND`.
+    pub fn random_word(&mut self) -> u64 {
+        self.entropy.bits()
     }
 
     /// Ends a turn. Returns whether the program has ended in it.
@@ -164,6 +205,8 @@ impl Os {
         }
         if self.end.is_some() {
             self.threads.end_all();
+            self.signals.alarm = None;
+            self.views.clear();
         }
         self.end.is_some()
     }
@@ -191,50 +234,107 @@ impl Os {
         if self.failure.is_deadlocked {
             return self.show_stack();
         }
-        if let Syscall::Step(operation) = *syscall {
-            return self.step_call(operation);
+        match (syscall, call.number) {
+            (Syscall::Step(operation), _) => return self.step_call(*operation),
+            (_, private::PREEMPT) => return self.preempt(),
+            (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
+            _ => self.preemption.note_call(),
         }
         let before = self.outside.now;
         if !call.has_waited {
             call.began = before;
         }
-        let reply = self.dispatch(call, syscall);
-        if !matches!(reply, Err(Stop::Wait { .. })) {
-            if let Some(handle) = call.held.take() {
-                self.release(handle);
-            }
-        } else if let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall {
-            self.hold(call, descriptor);
+        if self.disk_timing() == DiskTiming::Deferred && self.stalls_before(call, syscall) {
+            return Next::Retry;
         }
+        let result = match self.carry_out(call, syscall) {
+            Ok(value) => value as isize,
+            Err(Stop::Errno(number)) => -(number as isize),
+            Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
+            Err(Stop::Wait { on, until }) => {
+                if let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall {
+                    self.hold(call, descriptor);
+                }
+                self.settle(before);
+                (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
+                match self.wait_in(call, on, until) {
+                    Some(Next::Return(result)) => result,
+                    next => return next.unwrap_or(Next::Retry),
+                }
+            }
+        };
+        if let Some(handle) = call.held.take() {
+            self.release(handle);
+        }
+        self.settle(before);
+        self.threads.running_mut().was_stopped = false;
+        if self.outside.is_overfull() {
+            self.exceed_history();
+        }
+        if self.end.is_some() {
+            Next::Retry
+        } else if !self.is_quiet(call) && self.yields(call, result, self.outside.now != before) {
+            Next::Yield(result)
+        } else {
+            Next::Return(result)
+        }
+    }
+
+    /// Whether the call only changes the state of signals, and no other thread gets a turn at it. Older shrunk files need that.
+    #[inline]
+    fn is_quiet(&mut self, call: &Call) -> bool {
+        use libc::{SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill};
+        let is_quiet = [SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill].contains(&call.number);
+        self.turn_calls += u32::from(is_quiet);
+        is_quiet && self.turn_calls < TURN_CALLS
+    }
+
+    #[inline]
+    fn disk_timing(&self) -> DiskTiming {
+        let overlaps = self.outside.conditions.overlaps_disk_calls && self.threads.count() > 1;
+        if overlaps { DiskTiming::Deferred } else { DiskTiming::Blocking }
+    }
+
+    #[inline]
+    fn carry_out(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Reply {
+        if call.is_prepaid {
+            self.outside.timing = DiskTiming::Prepaid;
+        }
+        let reply = self.dispatch(call, syscall);
+        self.outside.timing = self.disk_timing();
+        if self.outside.touched.is_some() {
+            self.refresh_mapped();
+        }
+        reply
+    }
+
+    /// Wakes those whom a call concerns, or the time that it has taken.
+    #[inline]
+    fn settle(&mut self, before: Time) {
         if self.outside.now != before {
             self.expire();
         }
         self.announce();
-        let result = match reply {
-            Ok(value) => value as isize,
-            Err(Stop::Errno(number)) => -(number as isize),
-            Err(Stop::Wait { on, until }) => {
-                call.has_waited = true;
-                (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
-                if !self.threads.has_ended(self.threads.current) {
-                    self.threads.suspend(on, until);
-                }
-                return Next::Retry;
-            }
-            Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
-        };
-        if self.yields(call, result, self.outside.now != before) { Next::Yield(result) } else { Next::Return(result) }
     }
 
     /// Decides whether the running thread lets others run after a call.
     #[inline]
     fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
-        let is_clock = matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time);
+        let is_clock =
+            matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time | private::COUNTER);
         let is_poll = matches!(call.number, libc::SYS_sched_yield | libc::SYS_epoll_wait | libc::SYS_poll);
         let is_idle = is_clock || is_poll && result == 0 || result == -(libc::EAGAIN as isize);
         self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
         self.turn_calls += 1;
-        let pause = if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
+        if !is_clock && self.threads.count() > 1 {
+            self.preemption.offer();
+        }
+        let pause = if !self.outside.owed.is_zero() {
+            std::mem::take(&mut self.outside.owed)
+        } else if std::mem::take(&mut self.threads.running_mut().has_spun) && call.number == libc::SYS_futex {
+            // It was stopped with a lock, and would take that again before the thread that it has just woken.
+            LONGEST_BACKOFF
+        } else if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
             (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
             self.backoff
         } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
@@ -244,12 +344,15 @@ impl Os {
             && (call.number == libc::SYS_sched_yield
                 || !is_clock && self.threads.is_varied && self.outside.random.one_in(4))
         {
+            if is_idle {
+                self.threads.demote();
+            }
             self.threads.requeue();
             return true;
         } else {
             return false;
         };
-        self.threads.suspend(Wait::Time, Some(self.outside.now + pause));
+        self.stall(pause);
         true
     }
 
@@ -274,6 +377,8 @@ impl Os {
             }
             Syscall::Step(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),
             Syscall::Mapped(result) => Ok(result?),
+            Syscall::Signal(operation) => self.signal_call(call, operation),
+            Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
             Syscall::Other => self.other_call(call.number),
         }
     }

@@ -1,6 +1,5 @@
 //! Answers the calls of [`steps`](crate::steps). Only the beginning of a step lets other threads run.
 
-use super::call::Wait;
 use super::{Next, Os};
 use crate::abi::syscall::StepCall;
 use crate::outside::Random;
@@ -56,7 +55,10 @@ impl Os {
         self.outside.random = Random(seeds.bits());
         self.entropy = Random(seeds.bits());
         self.step_label = Some(seeds.bits());
+        self.preemption.begin_step(Random(seeds.bits()));
+        self.quirks.random = Random(seeds.bits());
+        self.threads.draw_priorities(Random(seeds.bits()));
         // Each step gets an event of its own, at which the debugger stops and a story begins a new line.
-        self.threads.suspend(Wait::Time, Some(self.outside.now + Duration::from_nanos(1)));
+        self.stall(Duration::from_nanos(1));
     }
 }

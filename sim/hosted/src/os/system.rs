@@ -84,7 +84,7 @@ impl Os {
             LibraryCall::LookUp if self.outside.ask_machine(|machine| machine.fails_lookup().into()) != 0 => {
                 -libc::EAGAIN as isize
             }
-            LibraryCall::LookUp if self.outside.conditions.has_quirks => {
+            LibraryCall::LookUp if self.outside.conditions.has_quirks && self.quirks.has_slow_lookups => {
                 1 + self.outside.random.below(LOOKUP_MICROS_MAX) as isize
             }
             LibraryCall::LookUp => 0,
@@ -145,12 +145,6 @@ impl Os {
                 }
                 old.write_optional(before);
             }
-            // Only the C library's functions keep such state.
-            SystemCall::OldSignalState { into, is_stack } if !into.is_null() => {
-                let state = [0, if is_stack { libc::SS_DISABLE as u64 } else { 0 }, 0, 0];
-                into.write_at(0, &state[..into.len()])?;
-            }
-            SystemCall::OldSignalState { .. } => {}
             SystemCall::AuxiliaryVector { into } => return auxiliary_vector(into),
         }
         Ok(0)
@@ -170,7 +164,6 @@ impl Os {
             SYS_gettid => Ok(self.threads.current.number() as usize),
             SYS_getppid => Ok(1),
             SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(1000),
-            SYS_mmap => refuse("`mmap` of a file", "configure the library to read and write the file instead"),
             SYS_mknod | SYS_mknodat => refuse("a named pipe or device", "use a channel or a socket"),
             SYS_sync => self.sync_disk().or(Ok(0)),
             SYS_getpriority => Ok((20 - self.priority().niceness) as usize),

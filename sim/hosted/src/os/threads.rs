@@ -1,7 +1,8 @@
-//! Which thread runs next, and futexes. Threads change only at system calls, and the seed decides.
+//! Which thread runs next, and futexes. The seed decides.
 
 use super::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
 use super::ids::Handle;
+use super::signals::ThreadSignals;
 use super::{Os, UNLISTED};
 use crate::abi::syscall::{FutexWait, Start, ThreadCall};
 use crate::outside::Random;
@@ -10,6 +11,8 @@ use std::fmt;
 
 /// The most threads of one process at a time.
 const THREADS_MAX: usize = 1024;
+/// A new thread draws one of so many priorities.
+const PRIORITIES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ThreadId(usize);
@@ -21,7 +24,7 @@ impl ThreadId {
 
     /// As `gettid` returns it. The main thread's is the process id.
     pub fn number(self) -> u32 {
-        100 + self.0 as u32
+        crate::abi::MAIN_THREAD + self.0 as u32
     }
 }
 
@@ -36,13 +39,20 @@ enum State {
     Ended,
 }
 
-struct Thread {
+pub struct Thread {
     state: State,
     name: String,
     /// The first function, until the thread runs.
     start: Option<Start>,
     /// Whether its wait on a futex was ended by another thread.
     is_woken: bool,
+    /// The highest runs first, if priorities count.
+    priority: i64,
+    /// Whether the process was stopped and continued during its wait.
+    pub was_stopped: bool,
+    /// Whether it has waited in a loop since its last call.
+    pub has_spun: bool,
+    pub signals: ThreadSignals,
 }
 
 #[derive(Default)]
@@ -52,11 +62,40 @@ pub struct Threads {
     pub current: ThreadId,
     /// Whether the seed picks when threads switch. Otherwise each runs until it waits, in the order in which they woke.
     pub is_varied: bool,
+    pub has_priorities: bool,
+    lowest_priority: i64,
+    count: usize,
+    /// Whether any thread has ever waited in a loop.
+    has_spinners: bool,
+}
+
+impl std::ops::Index<ThreadId> for Threads {
+    type Output = Thread;
+    #[inline]
+    fn index(&self, thread: ThreadId) -> &Thread {
+        &self.all[thread.0]
+    }
+}
+
+impl std::ops::IndexMut<ThreadId> for Threads {
+    fn index_mut(&mut self, thread: ThreadId) -> &mut Thread {
+        &mut self.all[thread.0]
+    }
 }
 
 impl Threads {
     pub fn spawn(&mut self, start: Start) -> ThreadId {
-        let thread = Thread { state: State::Ready, name: String::new(), start: Some(start), is_woken: false };
+        let thread = Thread {
+            state: State::Ready,
+            name: String::new(),
+            start: Some(start),
+            is_woken: false,
+            priority: PRIORITIES as i64 / 2,
+            was_stopped: false,
+            has_spun: false,
+            signals: ThreadSignals::default(),
+        };
+        self.count += 1;
         let id = ThreadId(self.all.iter().position(|it| it.state == State::Ended).unwrap_or(self.all.len()));
         if id.0 == self.all.len() {
             self.all.push(thread);
@@ -77,8 +116,61 @@ impl Threads {
         self.all[thread.0].state == State::Ended
     }
 
+    #[inline]
     pub fn count(&self) -> usize {
-        self.all.iter().filter(|it| it.state != State::Ended).count()
+        self.count
+    }
+
+    pub fn living(&self) -> impl Iterator<Item = ThreadId> {
+        (0..self.all.len()).map(ThreadId).filter(|thread| !self.has_ended(*thread))
+    }
+
+    #[inline]
+    pub fn running_mut(&mut self) -> &mut Thread {
+        &mut self.all[self.current.0]
+    }
+
+    /// Gives the running thread the lowest priority.
+    pub fn demote(&mut self) {
+        self.lowest_priority -= 1;
+        self.running_mut().priority = self.lowest_priority;
+    }
+
+    pub fn draw_priorities(&mut self, mut random: Random) {
+        for thread in &mut self.all {
+            thread.priority = random.below(PRIORITIES) as i64;
+        }
+    }
+
+    /// Lets a thread that waits in a call attempt it again.
+    pub fn interrupt(&mut self, thread: ThreadId) {
+        if matches!(self[thread].state, State::Waiting { on, .. } if on != Wait::Stall) {
+            self[thread].state = State::Ready;
+            self.ready.push(thread);
+        }
+    }
+
+    /// As after `SIGSTOP` and `SIGCONT`.
+    pub fn continue_all(&mut self) {
+        for thread in (0..self.all.len()).map(ThreadId) {
+            if matches!(self[thread].state, State::Waiting { on: Wait::Description(_) | Wait::Signal, .. }) {
+                self[thread].was_stopped = true;
+                self.interrupt(thread);
+            }
+        }
+    }
+
+    /// The running thread may change what others spin for, so they look again by `due`.
+    #[inline]
+    pub fn stir_spinners(&mut self, due: impl Fn() -> Time) {
+        if !self.has_spinners {
+            return;
+        }
+        for thread in &mut self.all {
+            if let State::Waiting { on: Wait::Spin, until } = &mut thread.state {
+                until.get_or_insert_with(&due);
+            }
+        }
     }
 
     #[inline]
@@ -90,6 +182,10 @@ impl Threads {
     pub fn next(&mut self, random: &mut Random) -> Option<ThreadId> {
         self.current = match self.ready.len() {
             0 | 1 => self.ready.pop()?,
+            count if self.has_priorities => {
+                let highest = (0..count).max_by_key(|nth| self[self.ready[*nth]].priority)?;
+                self.ready.swap_remove(highest)
+            }
             count if self.is_varied => self.ready.swap_remove(random.below(count)),
             _ => self.ready.remove(0),
         };
@@ -103,11 +199,13 @@ impl Threads {
 
     #[inline]
     pub fn suspend(&mut self, on: Wait, until: Option<Time>) {
+        self.has_spinners |= matches!(on, Wait::Spin);
         self.all[self.current.0].state = State::Waiting { on, until };
     }
 
     pub fn end_current(&mut self) {
         self.all[self.current.0].state = State::Ended;
+        self.count -= 1;
     }
 
     pub fn end_all(&mut self) {
@@ -164,7 +262,7 @@ impl Threads {
                 self.ready.push(thread);
                 State::Ready
             }
-            delay => State::Waiting { on: Wait::Time, until: Some(now + Duration::from_nanos(delay)) },
+            delay => State::Waiting { on: Wait::Stall, until: Some(now + Duration::from_nanos(delay)) },
         };
     }
 }
@@ -173,7 +271,9 @@ impl fmt::Debug for Threads {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = |thread: &Thread| match thread.state {
             State::Ready => Some("ready"),
-            State::Waiting { on: Wait::Futex { .. }, .. } => Some("waits for another thread"),
+            State::Waiting { on: Wait::Futex { .. } | Wait::Spin, .. } => Some("waits for another thread"),
+            State::Waiting { on: Wait::Stall, .. } => Some("waits for the disk or a processor"),
+            State::Waiting { on: Wait::Signal, .. } => Some("waits for a signal"),
             State::Waiting { on: Wait::Time, .. } => Some("sleeps"),
             State::Waiting { .. } => Some("waits for input or output"),
             State::Ended => None,
@@ -206,24 +306,19 @@ impl Os {
             return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
         }
         let thread = self.threads.spawn(start);
+        self.threads[thread].signals.blocked = self.threads.running_mut().signals.blocked;
+        if self.threads.has_priorities {
+            self.threads[thread].priority = self.outside.random.below(PRIORITIES) as i64;
+        }
         self.threads.release(thread, self.outside.now, &mut self.outside.random);
-        Ok(0)
+        Ok(thread.number() as usize)
     }
 
     fn futex_wait(&mut self, call: &Call, wait: FutexWait<'_>) -> Reply {
         let FutexWait { address, word, expected, bits, timeout, clock } = wait;
-        if call.has_waited {
-            let is_woken = std::mem::take(&mut self.threads.all[self.threads.current.0].is_woken);
-            // The wall clock may have been set back meanwhile.
-            let is_early = match (clock, timeout.read_optional()) {
-                (Some(libc::CLOCK_REALTIME), Some(until)) if !is_woken => {
-                    self.clock(libc::CLOCK_REALTIME) < duration(until)?
-                }
-                _ => false,
-            };
-            // A wait may end without a cause, and its caller then waits again.
-            return if is_woken || is_early { Ok(0) } else { errno(libc::ETIMEDOUT) };
-        } else if word.read()? != expected {
+        if std::mem::take(&mut self.threads.running_mut().is_woken) {
+            return Ok(0);
+        } else if !call.has_waited && word.read()? != expected {
             return errno(libc::EAGAIN);
         }
         let timeout = timeout.read_optional().map(duration).transpose()?;
@@ -231,6 +326,12 @@ impl Os {
             Some(clock) => self.when(clock, time),
             None => call.began + time,
         });
+        if call.has_waited && until.is_some_and(|until| until <= self.outside.now) {
+            return errno(libc::ETIMEDOUT);
+        } else if call.has_waited && !self.has_signal() {
+            self.outside.narrate(format_args!("a wait on a futex ends without a cause"));
+            return Ok(0);
+        }
         Err(Stop::Wait { on: Wait::Futex { address, bits }, until })
     }
 

@@ -5,6 +5,7 @@ use super::call::{Call, Reply, Stop, Wait, duration, errno, timespec};
 use super::descriptors::Object;
 use crate::abi::memory::{In, Out};
 use crate::abi::syscall::TimeCall;
+use crate::outside::Random;
 use contract::time::nanos;
 use contract::{Duration, Time};
 
@@ -18,6 +19,8 @@ const UNKNOWN_CLOCKS: i32 = libc::CLOCK_TAI + 1;
 pub struct Timer {
     clock: i32,
     due: Option<Time>,
+    /// What the wall clock shows at the first expiry, if that decides.
+    date: Option<Duration>,
     interval: Duration,
     /// Since it was last read.
     pub expirations: u64,
@@ -43,6 +46,7 @@ impl Os {
 
     /// When `clock` will show `reading`, unless it is set meanwhile.
     pub(super) fn when(&mut self, clock: i32, reading: Duration) -> Time {
+        self.has_wall_deadlines |= clock == libc::CLOCK_REALTIME;
         let left = reading.saturating_sub(self.clock(clock));
         self.outside.now + left
     }
@@ -61,16 +65,19 @@ impl Os {
                 into.write_optional(seconds);
                 return Ok(seconds as usize);
             }
-            TimeCall::Sleep { clock, flags, time } => {
+            TimeCall::Sleep { clock, flags, time, left } => {
                 let span = duration(time.read()?)?;
                 let is_absolute = flags & libc::TIMER_ABSTIME != 0;
                 let until = if is_absolute { self.when(clock, span) } else { call.began + span };
                 if self.outside.now < until {
+                    if !is_absolute && self.has_signal() {
+                        left.write_optional(timespec(until.since(self.outside.now)));
+                    }
                     return Err(Stop::Wait { on: Wait::Time, until: Some(until) });
                 }
             }
             TimeCall::CreateTimer { clock, flags } => {
-                let timer = Timer { clock, due: None, interval: Duration::ZERO, expirations: 0 };
+                let timer = Timer { clock, due: None, date: None, interval: Duration::ZERO, expirations: 0 };
                 let opened = self.descriptors.open(Object::Timer(timer), flags | libc::O_RDWR)?;
                 self.timers.push(opened.handle);
                 return Ok(opened.descriptor);
@@ -100,10 +107,29 @@ impl Os {
             reading if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),
             span => Some(now + span),
         };
-        let timer = Timer { clock, due, interval: duration(it_interval)?, expirations: 0 };
+        let is_date = clock == libc::CLOCK_REALTIME && flags & libc::TFD_TIMER_ABSTIME != 0 && due.is_some();
+        let date = is_date.then_some(duration(it_value)?);
+        let timer = Timer { clock, due, date, interval: duration(it_interval)?, expirations: 0 };
         self.descriptors[handle].object = Object::Timer(timer);
         self.expire_timers();
         Ok(())
+    }
+
+    /// Moves the timers that wait for a date, after the wall clock has jumped.
+    pub(super) fn follow_wall_clock(&mut self) {
+        let wall = self.clock(libc::CLOCK_REALTIME);
+        for &handle in &self.timers {
+            if let Object::Timer(Timer { due, date: Some(date), .. }) = &mut self.descriptors[handle].object {
+                *due = Some(self.outside.now + date.saturating_sub(wall));
+            }
+        }
+    }
+
+    /// The time stamp counter runs at 2 GHz, and no two readings are equal.
+    pub(super) fn counter(&mut self) -> usize {
+        let step = 20 + Random(self.last_counter).below(64) as u64;
+        self.last_counter = nanos(self.monotonic()).saturating_mul(2).max(self.last_counter.saturating_add(step));
+        self.last_counter as usize
     }
 
     pub(super) fn expire_timers(&mut self) {
@@ -111,6 +137,7 @@ impl Os {
         for &handle in &self.timers {
             let Object::Timer(timer) = &mut self.descriptors[handle].object else { continue };
             let Some(due) = timer.due.take_if(|due| *due <= now) else { continue };
+            timer.date = None;
             let periods = (now.0 - due.0).checked_div(nanos(timer.interval));
             timer.expirations += 1 + periods.unwrap_or(0);
             timer.due = periods.map(|periods| due + Duration::from_nanos((periods + 1) * nanos(timer.interval)));

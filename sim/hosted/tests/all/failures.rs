@@ -98,13 +98,20 @@ fn an_endless_loop_is_reported() {
         std::hint::black_box(false)
     }
     let program = || say(spin());
-    assert_says(&failure(&alone(program)), &["without a system call", "failures.rs:"]);
+    assert_says(&failure(&alone(program)), &["nothing ends that loop", "failures.rs:"]);
+    #[inline(never)]
+    fn count() -> usize {
+        (0..u64::MAX).filter(|number| black_box(*number) == 0).count()
+    }
+    assert_says(&failure(&alone(|| say(count()))), &["computed for 5 s without a system call"]);
 }
 
 #[test]
-fn a_program_that_depends_on_addresses_is_caught_when_it_is_replayed() {
+#[allow(unsafe_code, reason = "only a huge mapping has an address that Linux chooses")]
+fn a_program_that_is_not_deterministic_is_caught_when_it_is_replayed() {
     fn server() {
-        say(Box::into_raw(Box::new(0)));
+        // SAFETY: the mapping is new.
+        say(unsafe { libc::mmap(std::ptr::null_mut(), 1 << 36, 0, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS, -1, 0) });
         loop {
             std::thread::sleep(Duration::from_secs(1));
         }
@@ -167,7 +174,13 @@ fn a_program_that_allocates_without_end_fails_its_run() {
             black_box(Vec::<u8>::with_capacity(64 << 20)).leak();
         }
     };
-    assert_says(&failure(&alone(program)), &["aborted", "memory allocation of 67108864 bytes failed"]);
+    assert_says(&failure(&alone(program)), &["aborted", "memory allocation of 67108864 bytes failed", "2 GiB"]);
+}
+
+#[test]
+fn so_does_one_that_prints_without_end() {
+    let program = || while std::io::Write::write_all(&mut std::io::stderr(), &vec![b'x'; 1 << 20]).is_ok() {};
+    assert_says(&failure(&alone(program)), &["printed more than 128 MiB"]);
 }
 
 #[test]

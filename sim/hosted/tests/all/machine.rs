@@ -129,7 +129,7 @@ fn a_sync_of_a_range_saves_only_its_pages() {
 #[test]
 fn a_machine_knows_its_last_exit_its_links_and_its_resolver() {
     for (crash, network, expected) in [
-        ("process_crash", "", "(Some(2s), true, false)"),
+        ("process_crash", "variant = 'unreachable'", "(Some(2s), true, false)"),
         ("power_loss", "variant = 'dns_failure'\nscope = 'all'", "(None, false, true)"),
     ] {
         let sim = scripted!(|_, host| {

@@ -110,16 +110,9 @@ fn each_connection_is_accepted_once_in_a_storm() {
         Ok(())
     });
     let sim = sim.client("client", || async {
-        let server = tokio::net::lookup_host("server:80").await?.next().unwrap();
         for count in 0..20 {
             let mut all = Vec::new();
-            let mut stream = loop {
-                match TcpStream::connect(server).await {
-                    Err(error) if error.kind() == ErrorKind::HostUnreachable => {}
-                    connected => break connected?,
-                }
-            };
-            stream.read_to_end(&mut all).await?;
+            TcpStream::connect("server:80").await?.read_to_end(&mut all).await?;
             assert_eq!(all, [count]);
         }
         say("done");

@@ -212,9 +212,8 @@ fn the_seed_orders_the_tasks_whose_packets_arrive_together() {
     fn client() {
         let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
         std::thread::sleep(Duration::from_secs(1));
-        let server = std::net::ToSocketAddrs::to_socket_addrs("server:0").unwrap().next().unwrap().ip();
         for port in 1..=4 {
-            assert_eq!(socket.send_to(&[0], (server, port)).unwrap(), 1);
+            assert_eq!(socket.send_to(&[0], ("server", port)).unwrap(), 1);
         }
         std::thread::sleep(Duration::from_secs(1));
     }
@@ -270,4 +269,19 @@ fn an_instrumented_process_counts_in_its_host() {
     ended(&alone(program), 0);
     // Liveness checks repeat the program.
     assert!(matches!(probe::totals()[..], [count] if count >= 2 && count % 2 == 0));
+}
+
+#[test]
+fn the_programs_own_subscriber_gets_its_spans_and_events_and_filters_no_fact() {
+    fn program() {
+        let file = Mutex::new(std::fs::File::create("log").unwrap());
+        tracing::info!("before");
+        let subscriber = tracing_subscriber::fmt().with_env_filter("shop=debug").with_ansi(false).without_time();
+        subscriber.with_writer(file).init();
+        let span = tracing::debug_span!(target: "shop", "order", id = 7).in_scope(tracing::Span::current);
+        std::thread::spawn(move || span.in_scope(|| tracing::debug!(target: "shop", "paid"))).join().unwrap();
+        tracing::info!("filtered");
+        tracing::info!(fact = "test.said", what = std::fs::read_to_string("log").unwrap());
+    }
+    assert_eq!(said(&alone(program), 0), ["DEBUG order{id=7}: shop: paid\n"]);
 }

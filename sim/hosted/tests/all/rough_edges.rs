@@ -72,12 +72,15 @@ fn a_lookup_takes_time_and_may_fail() {
     let server = || {
         let began = Instant::now();
         "client:1".to_socket_addrs().unwrap();
-        assert!(began.elapsed() > Duration::ZERO);
+        say(began.elapsed() > Duration::ZERO);
         sleep(3 * SECOND);
         "localhost:1".to_socket_addrs().unwrap();
         say("client:1".to_socket_addrs().is_err_and(|error| error.to_string().contains("Temporary failure")));
     };
-    assert_eq!(outcomes(&struck(server, "partition", "variant = 'dns_failure'\ntarget = 'server'")), ["true"]);
+    assert_eq!(
+        outcomes(&struck(server, "partition", "variant = 'dns_failure'\ntarget = 'server'")),
+        ["false true", "true true"]
+    );
 }
 
 #[test]
@@ -86,8 +89,9 @@ fn a_partition_may_make_a_host_unreachable() {
         sleep(3 * SECOND);
         say(number(TcpStream::connect("other:1".to_socket_addrs().unwrap().next().unwrap())));
     };
-    let expected = [libc::ECONNREFUSED, libc::EHOSTUNREACH].map(|number| number.to_string());
-    assert_eq!(outcomes(&struck(server, "partition", "").servers("other", 1, || ())), expected);
+    for (keys, error) in [("", libc::ECONNREFUSED), ("variant = 'unreachable'", libc::EHOSTUNREACH)] {
+        assert_eq!(outcomes(&struck(server, "partition", keys).servers("other", 1, || ())), [error.to_string()]);
+    }
 }
 
 #[test]
@@ -114,11 +118,11 @@ fn a_synchronous_write_covers_only_itself_and_syncfs_everything() {
 fn a_disk_that_refuses_writes_shows_no_free_space() {
     let server = || {
         let file = File::create("data").unwrap();
-        let has_room = || rustix::fs::statvfs("/").unwrap().f_bavail > 0;
+        let has_room = || rustix::fs::statvfs("/").unwrap().f_bavail > 256;
         sleep(3 * SECOND);
-        say((number(file.write_all_at(&vec![0; 1 << 20], 0)), has_room()));
+        say((has_room(), number(file.write_all_at(&vec![0; 1 << 20], 0))));
         sleep(5 * SECOND);
         say(has_room());
     };
-    assert_eq!(outcomes(&struck(server, "disk_full", "")), ["(28, false) true"]);
+    assert_eq!(outcomes(&struck(server, "disk_full", "")), ["(false, 28) true"]);
 }

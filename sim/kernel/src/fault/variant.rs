@@ -39,6 +39,7 @@ variants! {
     Outbound(OneWayPartition, "outbound"): "a node can receive, but what it sends is lost",
     DnsFailure(Partition, "dns_failure"): "a node's name lookups fail, while its links work",
     Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within 10 s",
+    Unreachable(Partition, "unreachable"): "a node is cut off, and connections to it fail with EHOSTUNREACH",
 }
 
 impl FaultKind {

@@ -238,7 +238,9 @@ impl World {
     /// Like [`World::apply`], for a variant.
     fn apply_variant(&mut self, variant: FaultVariant, fault: &Fault, occurrence: &mut Occurrence) {
         match variant {
-            FaultVariant::Inbound | FaultVariant::Outbound => self.partition(fault, occurrence),
+            FaultVariant::Inbound | FaultVariant::Outbound | FaultVariant::Unreachable => {
+                self.partition(fault, occurrence);
+            }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
             FaultVariant::Sigterm => self.terminate(occurrence),
         }

@@ -36,6 +36,8 @@ const ORDER_SECONDS_MAX: u32 = 60;
 /// The processor time that a child gets beyond its [`limit`], to relocate a new copy and fault its pages in.
 const COPY_TIME: Duration = Duration::from_millis(25);
 const PAGE: usize = 4096;
+/// `hlt`. A copy has it in place of the instructions that the child itself intercepts.
+const OWN_TRAP: u8 = 0xf4;
 
 thread_local! {
     static TIMER: RefCell<Option<Timer>> = const { RefCell::new(None) };
@@ -68,7 +70,7 @@ pub fn moment(name: &str) {
     }
 }
 
-/// Reports that the child has mapped its program again at `base`, where it stays. From now on, breakpoints and forced
+/// Reports that the child has mapped its program again at `base`. Until it leaves, breakpoints and forced
 /// conditions apply to that copy too. Does nothing unless this thread is traced.
 pub fn copied(base: usize) {
     let Some(left) = TIMER.with_borrow(|timer| timer.as_ref().map(Timer::get)) else { return };
@@ -156,6 +158,23 @@ fn pid(child: &Child) -> Pid {
     Pid::from_raw(child.id().cast_signed())
 }
 
+/// Writes `new` where the program itself has `old`, but keeps the copy's own traps.
+fn write_copy(memory: &File, at: u64, old: &[u8], new: &[u8]) -> io::Result<()> {
+    let mut found = vec![0; new.len()];
+    memory.read_exact_at(&mut found, at)?;
+    if found == new {
+        return Ok(());
+    } else if found == old {
+        return memory.write_all_at(new, at);
+    }
+    for nth in 0..new.len() {
+        if found[nth] != OWN_TRAP || old[nth] == OWN_TRAP {
+            found[nth] = new[nth];
+        }
+    }
+    memory.write_all_at(&found, at)
+}
+
 /// A child that is being traced.
 pub(super) struct Tracee {
     process: Running,
@@ -165,7 +184,7 @@ pub(super) struct Tracee {
     /// The offset between addresses in the program's file and in the child's memory.
     base: u64,
     /// The same for each copy of the program. All have the same code at all times.
-    copies: Vec<u64>,
+    copies: BTreeSet<u64>,
     /// The pages of the program that have been written to, by number. A new copy gets them.
     changed: BTreeSet<u64>,
 }
@@ -192,7 +211,7 @@ impl Tracee {
         let start = start.ok_or_else(|| broken("the program is not in the child's memory"))?;
         // A program that is not relocatable has the same addresses in its file and in memory.
         let base = if code >= start { 0 } else { start };
-        Ok(Tracee { process, memory, orders, messages, base, copies: Vec::new(), changed: BTreeSet::new() })
+        Ok(Tracee { process, memory, orders, messages, base, copies: BTreeSet::new(), changed: BTreeSet::new() })
     }
 
     /// Gives the child its next order. It must be one line.
@@ -207,7 +226,11 @@ impl Tracee {
     /// Changes the code of the program and of its copies.
     pub(super) fn write(&mut self, at: u64, bytes: &[u8]) -> io::Result<()> {
         self.changed.extend(at / PAGE as u64..(at + bytes.len() as u64).div_ceil(PAGE as u64));
-        self.bases().try_for_each(|base| self.memory.write_all_at(bytes, base + at))
+        let mut old = vec![0; bytes.len()];
+        self.read(at, &mut old)?;
+        // A copy that cannot be written has left its address.
+        self.copies.retain(|base| write_copy(&self.memory, base + at, &old, bytes).is_ok());
+        self.memory.write_all_at(bytes, self.base + at)
     }
 
     /// The same for much code of which little changes. Each page that is written costs memory in every copy.
@@ -233,9 +256,9 @@ impl Tracee {
         let mut page = [0; PAGE];
         for at in self.changed.iter().map(|number| number * PAGE as u64) {
             self.read(at, &mut page)?;
-            self.memory.write_all_at(&page, base + at)?;
+            write_copy(&self.memory, base + at, &page, &page)?;
         }
-        self.copies.push(base);
+        self.copies.insert(base);
         Ok(())
     }
 
@@ -245,6 +268,10 @@ impl Tracee {
         loop {
             ptrace::cont(self.process.thread, signal.take())?;
             match self.process.wait()? {
+                // A child with copies handles its own faults and single steps.
+                WaitStatus::Stopped(_, own @ (Signal::SIGSEGV | Signal::SIGTRAP)) if self.is_own(own)? => {
+                    signal = Some(own)
+                }
                 // The child has stopped after the breakpoint instruction, which is one byte long.
                 WaitStatus::Stopped(_, Signal::SIGTRAP) => {
                     let at = ptrace::getregs(self.process.thread)?.rip.wrapping_sub(1);
@@ -260,6 +287,15 @@ impl Tracee {
                 end => return Err(broken(format!("the traced process has ended: {end:?}"))),
             }
         }
+    }
+
+    fn is_own(&self, signal: Signal) -> io::Result<bool> {
+        if self.copies.is_empty() {
+            return Ok(false);
+        }
+        // The child raises a fault again if it cannot handle it, and then the code is negative.
+        let code = ptrace::getsiginfo(self.process.thread)?.si_code;
+        Ok(if signal == Signal::SIGTRAP { code == nix::libc::TRAP_TRACE } else { code > 0 })
     }
 
     /// The processor's flags.

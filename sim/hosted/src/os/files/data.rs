@@ -89,10 +89,8 @@ impl Os {
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
         }
-        let written =
-            if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) };
-        self.files.found_full = (written == Err(DiskError::NoSpace)).then_some(self.outside.now);
-        let count = written?;
+        let count =
+            if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
         self.note_modified(self.files[open.id].inode);
         if syncs {
             self.sync_written(file, start..start + count as u64)?;

@@ -22,8 +22,6 @@ const SECTOR_BYTES: u64 = 512;
 const BLOCKS: u64 = 1 << 28;
 /// The user and the group of every process.
 const OWNER: u32 = 1000;
-/// How long a disk seems full after a failed write. A program may wait for room without writing.
-const FULL_FOR: Duration = Duration::from_secs(2);
 const DISK_MAJOR: u32 = 8;
 const PERMISSIONS: u32 = 0o7777;
 
@@ -95,13 +93,11 @@ impl Os {
         Ok(0)
     }
 
-    /// The fault `disk_full` comes without warning. Under quirks it shows once a write has met it.
+    /// The fault `disk_full` does not show in the runs of older shrunk files.
     fn shown_space(&mut self) -> Option<Space> {
         let mut space = self.outside.space().ok()?;
-        if self.outside.conditions.has_quirks
-            && self.files.found_full.is_some_and(|at| self.outside.now < at + FULL_FOR)
-        {
-            space.free = 0;
+        if self.outside.conditions.has_quirks {
+            space.free = space.free.min(self.outside.ask_machine(|machine| machine.room_left()));
         }
         Some(space)
     }

@@ -7,6 +7,7 @@ mod data;
 mod links;
 mod listing;
 mod locks;
+pub mod mapped;
 mod metadata;
 mod names;
 mod open;
@@ -36,8 +37,6 @@ pub struct Files {
     first_read: Option<contract::Time>,
     /// The wall-clock time of the boot, as of the latest such read.
     boot_seconds: u64,
-    /// The time of the latest write, if it failed for lack of space.
-    found_full: Option<contract::Time>,
 }
 
 /// An open file description.

@@ -72,7 +72,7 @@ pub struct Connection {
     /// Whether `connect` has yet to report the outcome of the handshake.
     pub is_unreported: bool,
     has_sent_reset: bool,
-    /// Whether every retry of its SYN has met a partition. Never set without quirks.
+    /// Whether every retry of its SYN has met a partition that is reported.
     is_cut_off: bool,
     retry: Option<Retry>,
     ack_at: Option<Time>,
@@ -100,7 +100,7 @@ impl Connection {
             is_orphan: false,
             is_unreported: is_active,
             has_sent_reset: false,
-            is_cut_off: is_active && outside.conditions.has_quirks,
+            is_cut_off: is_active,
             retry: Some(Retry { at: now + first_retry, since: now, count: 0 }),
             ack_at: None,
             quiet_since: now,
@@ -287,9 +287,8 @@ impl Connection {
         match self.retry {
             Some(Retry { at, .. }) if at > now => {}
             Some(Retry { since, .. }) if now >= since + self.timeout() => self.end(Some(libc::ETIMEDOUT)),
-            // Some partitions only drop packets, and others are reported.
-            Some(Retry { count: UNREACHABLE_RETRY, .. }) if self.is_cut_off && outside.random.one_in(2) => {
-                self.end(Some(libc::EHOSTUNREACH))
+            Some(Retry { count: UNREACHABLE_RETRY, .. }) if self.is_cut_off => {
+                self.end(Some(libc::EHOSTUNREACH));
             }
             Some(Retry { since, count, .. }) => {
                 let at = (now + self.retry_delay(count + 1)).min(since + self.timeout());

@@ -1,0 +1,61 @@
+//! Copies to and from a program's memory as Linux does: a bad address is an error, and not a crash.
+
+use super::{Errno, PAGE};
+use std::arch::naked_asm;
+
+/// The offset of the `ret` in [`move_bytes`] that follows a fault. All accesses come before it.
+const RECOVERY: usize = 80;
+
+/// The result is initialised even where the source is not, such as the padding that a C program writes to a file.
+///
+/// # Safety
+/// The ranges do not overlap, and the caller may access whatever is mapped in them. Outside a turn, both are mapped.
+#[inline(always)]
+pub unsafe fn copy(from: usize, to: usize, len: usize) -> Result<(), Errno> {
+    // SAFETY: it accesses only the two ranges.
+    if unsafe { move_bytes(to, from, len) } { Ok(()) } else { Err(Errno(libc::EFAULT)) }
+}
+
+/// The length of a C string, up to `most`.
+///
+/// # Safety
+/// As for [`copy`].
+pub unsafe fn string_len(at: usize, most: usize) -> Result<usize, Errno> {
+    let (mut len, mut byte) = (0, 0_u8);
+    while len < most {
+        let room = (PAGE - (at + len) % PAGE).min(most - len);
+        // SAFETY: if one byte of a page is readable, so is the rest.
+        let found = unsafe {
+            copy(at + len, &raw mut byte as usize, 1)?;
+            libc::strnlen((at + len) as *const _, room)
+        };
+        len += found;
+        if found < room {
+            break;
+        }
+    }
+    Ok(len)
+}
+
+/// Where a thread goes on whose copy has faulted at this instruction.
+pub fn recovery(instruction: usize) -> Option<usize> {
+    let start = move_bytes as *const () as usize;
+    (instruction.wrapping_sub(start) < RECOVERY).then_some(start + RECOVERY)
+}
+
+/// `rep movsb` starts slowly, so 8 to 64 bytes are moved as words.
+#[unsafe(naked)]
+unsafe extern "C" fn move_bytes(to: usize, from: usize, len: usize) -> bool {
+    naked_asm!(
+        "2: xor eax, eax",
+        "lea rcx, [rdx - 8]; cmp rcx, 56; ja 4f",
+        "3: mov rdx, [rsi + rcx]; mov [rdi + rcx], rdx; sub rcx, 8; ja 3b",
+        "mov rdx, [rsi]; mov [rdi], rdx",
+        "inc eax; ret",
+        "4: mov rcx, rdx; rep movsb",
+        "inc eax; ret",
+        ".org 2b + {RECOVERY}, 0xcc",
+        "ret",
+        RECOVERY = const RECOVERY,
+    )
+}

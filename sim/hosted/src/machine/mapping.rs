@@ -1,0 +1,46 @@
+//! The system calls on mappings.
+
+use super::pages::{Backing, Pages};
+use crate::abi::{Errno, PAGE, Registers};
+use crate::os::Os;
+use libc::{EINVAL, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_msync, SYS_munmap};
+
+#[inline(always)]
+#[allow(non_upper_case_globals, reason = "they are the names of Linux")]
+pub fn is_mapping(number: i64) -> bool {
+    matches!(number, SYS_mmap | SYS_munmap | SYS_mremap | SYS_mprotect | SYS_madvise | SYS_msync)
+}
+
+#[allow(non_upper_case_globals, reason = "they are the names of Linux")]
+pub fn answer(pages: &mut Pages, os: &mut Os, registers: &Registers) -> Result<usize, Errno> {
+    let [number, at, len, argument, flags, ..] = *registers;
+    let result = match number as i64 {
+        SYS_mmap => backing(os, registers).and_then(|file| pages.map(at, len, argument as i32, flags as i32, file)),
+        SYS_munmap => pages.unmap(at, len),
+        SYS_mremap => pages.remap(at, len, argument, flags as i32),
+        SYS_mprotect => pages.protect(at, len, argument as i32),
+        SYS_madvise => pages.advise(at, len, argument as i32),
+        _ => match argument as i32 & !libc::MS_INVALIDATE {
+            libc::MS_SYNC => os.sync_mapped(&pages.extents(at, len)?),
+            0 | libc::MS_ASYNC => pages.extents(at, len).and(Ok(0)),
+            _ => Err(Errno(EINVAL)),
+        },
+    };
+    os.release_views();
+    result
+}
+
+fn backing(
+    os: &mut Os,
+    &[_, _, _, protection, flags, descriptor, offset]: &Registers,
+) -> Result<Option<Backing>, Errno> {
+    let flags = flags as i32;
+    if flags & libc::MAP_SHARED_VALIDATE == 0 || !offset.is_multiple_of(PAGE) {
+        return Err(Errno(EINVAL));
+    } else if flags & libc::MAP_ANONYMOUS != 0 {
+        return Ok(None);
+    }
+    let writes = protection as i32 & libc::PROT_WRITE != 0;
+    let view = os.map_file(descriptor as i32, flags & libc::MAP_SHARED != 0, writes, super::region::memory_file)?;
+    Ok(view.map(|view| Backing { view, offset: offset as u64 }))
+}

@@ -1,0 +1,95 @@
+//! Recognises a loop that only waits for another thread: step by step, its registers go round in a cycle.
+//!
+//! A real timer decides when to look, but that leaves no trace. Each round ends as it began, and the thread stops at a
+//! state that only the cycle determines.
+
+/// A cycle counts once it has been seen so often. Even the parity of a counter never repeats three times.
+const ROUNDS: usize = 3;
+const STEPS_MAX: usize = 1 << 16;
+/// A step takes some microseconds, so a long computation loses about a tenth of its time.
+const STEPS_PER_TICK: usize = 32;
+
+/// The least state of a cycle is in the loop's own function, and so never in the middle of `malloc`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct State {
+    pub depth: std::cmp::Reverse<usize>,
+    pub instruction: usize,
+    /// A hash of all registers.
+    pub registers: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Finding {
+    Unknown,
+    Progress,
+    /// The thread is at the least state of a cycle.
+    Cycle,
+}
+
+/// It runs in a signal handler, and so never allocates.
+pub struct Detector {
+    states: Vec<State>,
+    wanted: usize,
+    period: usize,
+    least: Option<State>,
+}
+
+impl Default for Detector {
+    fn default() -> Detector {
+        Detector { states: Vec::with_capacity(2 * STEPS_MAX), wanted: 0, period: 0, least: None }
+    }
+}
+
+impl Detector {
+    /// Begins to look at a thread that has been silent for so many ticks.
+    pub fn begin(&mut self, ticks: u32) {
+        self.begin_for(STEPS_PER_TICK * ticks as usize);
+    }
+
+    /// Begins to look at a thread that goes on in the loop that was found last.
+    pub fn begin_again(&mut self) {
+        self.begin_for((ROUNDS + 1) * self.period);
+    }
+
+    fn begin_for(&mut self, steps: usize) {
+        self.states.clear();
+        (self.wanted, self.least) = (steps.clamp(STEPS_PER_TICK, STEPS_MAX), None);
+    }
+
+    pub fn step(&mut self, state: State) -> Finding {
+        self.states.push(state);
+        let count = self.states.len();
+        if count == self.wanted {
+            // The first round may still have values from before the loop.
+            let recent = &self.states[count / (ROUNDS + 1)..];
+            let repeats = |period: &usize| recent[*period..] == recent[..recent.len() - period];
+            let Some(period) = (1..=recent.len() / ROUNDS).find(repeats) else { return Finding::Progress };
+            (self.period, self.least) = (period, recent[..period].iter().min().copied());
+        }
+        match self.least {
+            Some(_) if state != self.states[count - 1 - self.period] => Finding::Progress,
+            Some(least) if least == state => Finding::Cycle,
+            _ => Finding::Unknown,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn watch(first: usize, registers: fn(usize) -> u64) -> (Finding, usize) {
+        let mut detector = Detector::default();
+        detector.begin(2);
+        let state = |step| State { depth: std::cmp::Reverse(0), instruction: step % 5, registers: registers(step / 5) };
+        (first..9_999).map(|step| (detector.step(state(step)), step % 5)).find(|it| it.0 != Finding::Unknown).unwrap()
+    }
+
+    #[test]
+    fn a_cycle_ends_at_one_state_wherever_it_was_met_and_a_counter_is_no_cycle() {
+        for first in 0..2_000 {
+            assert_eq!(watch(first, |_| 7), (Finding::Cycle, 0));
+            assert_eq!(watch(first, |round| u64::from((round as u8).count_ones() % 2)).0, Finding::Progress);
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Switches between threads where they make no system call: at atomic instructions, and in loops that wait.
+//!
+//! As in PCT (Burckhardt and others, 2010), the seed picks a few points at which the running thread gets the lowest
+//! priority. Counting instructions is slow, so each point is counted from a system call just before it.
+
+use super::call::Wait;
+use super::{Next, Os};
+use crate::outside::Random;
+use contract::Duration;
+use contract::machine::PREEMPTED;
+
+/// The number in `swarm.preempt` that stands for scheduling by priority. The others stand for preemptions.
+const PRIORITIES: u32 = 0;
+/// The nth chance is taken with a probability of about this over n, so short and long programs both get a few.
+const DENSITY: usize = 4;
+/// A step counts its chances from here, and no count goes beyond the second number.
+const CHANCES_OF_STEP: usize = 64;
+const CHANCES_MAX: usize = 1024;
+/// The locks of std, parking_lot and crossbeam pause fewer times before they make a call.
+const PAUSES_MAX: u32 = 256;
+/// A process whose threads only spin so many times in a row will never do anything else.
+const SPINS_MAX: u32 = 4_000;
+const LONGEST_SPIN: Duration = Duration::from_millis(50);
+
+pub struct Preemption {
+    /// A stream of its own, so that a preemption that is switched off shifts nothing else.
+    random: Random,
+    /// `swarm.preempt`; empty in the incarnations that the seed leaves alone.
+    allowed: u32,
+    chances: usize,
+    /// The atomic instructions until the next preemption; 0 if none is planned.
+    countdown: u32,
+    /// Random bits that say how long it lasts.
+    length: u64,
+    /// Both count from the last system call.
+    pauses: u32,
+    spins: u32,
+}
+
+impl Preemption {
+    pub(super) fn new(mut random: Random, allowed: u32) -> Preemption {
+        let allowed = match random.below(4) {
+            0 => 0,
+            1 => allowed & !(1 << PRIORITIES),
+            _ => allowed,
+        };
+        Preemption { random, allowed, chances: 0, countdown: 0, length: 0, pauses: 0, spins: 0 }
+    }
+
+    pub(super) fn has_priorities(&self) -> bool {
+        self.allowed & 1 << PRIORITIES != 0
+    }
+
+    pub(super) fn begin_step(&mut self, random: Random) {
+        (self.random, self.chances, self.countdown) = (random, CHANCES_OF_STEP, 0);
+    }
+
+    /// Called where a thread goes on that is not the only one.
+    #[inline]
+    pub(super) fn offer(&mut self) {
+        if self.allowed >> 1 == 0 {
+            return;
+        }
+        self.chances = CHANCES_MAX.min(self.chances + 1);
+        if self.random.below(self.chances + DENSITY) < DENSITY {
+            let scale = if self.random.one_in(32) { 2048 } else { 2 << self.random.below(7) };
+            let (countdown, length) = (1 + self.random.below(scale) as u32, self.random.bits());
+            if self.allowed & 2 << self.random.below(31) != 0 {
+                (self.countdown, self.length) = (countdown, length);
+            }
+        }
+    }
+
+    #[inline]
+    pub(super) fn note_call(&mut self) {
+        (self.pauses, self.spins) = (0, 0);
+    }
+
+    #[inline]
+    pub fn is_counting(&self) -> bool {
+        self.countdown > 0
+    }
+
+    /// Returns whether the thread is preempted before this instruction.
+    pub fn count_atomic(&mut self) -> bool {
+        self.countdown = self.countdown.saturating_sub(1);
+        self.countdown == 0
+    }
+
+    /// Returns whether the thread has spun long enough.
+    pub fn count_pause(&mut self) -> bool {
+        self.pauses = (self.pauses + 1) % PAUSES_MAX;
+        self.pauses == 0
+    }
+
+    /// Grows with each spin, so that a long wait costs few.
+    pub(super) fn spin_time(&self) -> Duration {
+        LONGEST_SPIN.min(Duration::from_micros(1 + u64::from(self.spins).pow(2) / 4))
+    }
+}
+
+impl Os {
+    #[cold]
+    pub(super) fn preempt(&mut self) -> Next {
+        let thread = self.threads.name(self.threads.current);
+        self.outside.narrate(format_args!("{PREEMPTED}{thread} is interrupted before an atomic instruction"));
+        // The others may first have to wake up, or to get their packets.
+        let mut random = Random(self.preemption.length);
+        let longest = [1, 300_000, 300_000, 5_000_000][random.below(4)];
+        self.threads.demote();
+        self.stall(Duration::from_nanos(1 + random.below(longest) as u64));
+        Next::Yield(0)
+    }
+
+    /// `is_cycle` if the loop can never end by itself.
+    #[cold]
+    pub(super) fn spin(&mut self, is_cycle: bool) -> Next {
+        self.preemption.spins += 1;
+        let is_alone = self.threads.count() == 1 && !self.signals.has_handlers();
+        if self.preemption.spins > SPINS_MAX || is_cycle && is_alone {
+            self.fail_here("a thread loops without a system call, and nothing ends that loop".to_owned());
+            return Next::Retry;
+        } else if is_alone {
+            return Next::Return(0);
+        }
+        self.threads.running_mut().has_spun = true;
+        self.threads.suspend(Wait::Spin, (!is_cycle).then(|| self.outside.now + self.preemption.spin_time()));
+        Next::Yield(0)
+    }
+}

@@ -1,0 +1,268 @@
+//! Signals: their actions, who blocks them, and which calls they interrupt.
+
+use super::call::{Call, Reply, Stop, Wait, duration, errno};
+use super::threads::ThreadId;
+use super::{End, Os};
+use crate::abi::signal::{Action, SignalCall, SignalStack};
+use contract::{Duration, Time};
+use libc::{SIG_DFL, SIG_IGN, timeval};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+const SIGNALS: RangeInclusive<i32> = 1..=64;
+const UNCATCHABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
+/// By default these do nothing, or stop a process that then continues at once.
+const HARMLESS: [i32; 8] = [
+    libc::SIGCHLD,
+    libc::SIGCONT,
+    libc::SIGSTOP,
+    libc::SIGTSTP,
+    libc::SIGTTIN,
+    libc::SIGTTOU,
+    libc::SIGURG,
+    libc::SIGWINCH,
+];
+
+const fn bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+/// Those of a process.
+#[derive(Clone, Default)]
+pub struct Signals {
+    actions: BTreeMap<i32, Action>,
+    /// Those that every thread blocked when they were sent.
+    pending: u64,
+    pub alarm: Option<Time>,
+    interval: Duration,
+}
+
+/// Those of a thread.
+#[derive(Clone, Copy, Default)]
+pub struct ThreadSignals {
+    pub blocked: u64,
+    pending: u64,
+    /// The mask to restore after `sigsuspend`.
+    saved: Option<u64>,
+    /// A hosted function's handlers do not run on it.
+    stack: Option<SignalStack>,
+}
+
+/// A handler that is due.
+pub struct Delivery {
+    pub signal: i32,
+    pub action: Action,
+    /// The mask to restore when it returns.
+    pub blocked: u64,
+}
+
+impl Signals {
+    fn action(&self, signal: i32) -> Action {
+        self.actions.get(&signal).copied().unwrap_or_default()
+    }
+
+    pub fn has_handlers(&self) -> bool {
+        self.actions.values().any(|action| action.handler > SIG_IGN)
+    }
+}
+
+impl Os {
+    fn own_signals(&mut self) -> &mut ThreadSignals {
+        &mut self.threads.running_mut().signals
+    }
+
+    pub(super) fn signal_call(&mut self, call: &Call, operation: SignalCall<'_>) -> Reply {
+        match operation {
+            SignalCall::Action { signal, .. } if !SIGNALS.contains(&signal) => return errno(libc::EINVAL),
+            SignalCall::Action { signal, new, old } => {
+                let before = self.signals.action(signal);
+                match new.read_optional() {
+                    Some(_) if bit(signal) & UNCATCHABLE != 0 => return errno(libc::EINVAL),
+                    new => self.signals.actions.extend(new.map(|new| (signal, new))),
+                }
+                old.write_optional(before);
+            }
+            SignalCall::Mask { how, new, old } => {
+                let before = self.own_signals().blocked;
+                self.set_blocked(match (how, new.read_optional()) {
+                    (_, None) => before,
+                    (libc::SIG_BLOCK, Some(given)) => before | given,
+                    (libc::SIG_UNBLOCK, Some(given)) => before & !given,
+                    (libc::SIG_SETMASK, Some(given)) => given,
+                    _ => return errno(libc::EINVAL),
+                });
+                old.write_optional(before);
+            }
+            SignalCall::Stack { new, old } => {
+                let before = self.own_signals().stack;
+                self.own_signals().stack = new.read_optional().or(before).filter(|it| it.flags & libc::SS_DISABLE == 0);
+                old.write_optional(before.unwrap_or(SignalStack { flags: libc::SS_DISABLE, ..SignalStack::default() }));
+            }
+            SignalCall::Pending { into } => into.write(self.signals.pending | self.own_signals().pending)?,
+            SignalCall::Kill { signal: ..0 | 65.., .. } | SignalCall::KillThread { signal: ..0 | 65.., .. } => {
+                return errno(libc::EINVAL);
+            }
+            // A node has no other process.
+            SignalCall::Kill { process, .. }
+                if ![0, ThreadId::default().number()].contains(&process.unsigned_abs()) =>
+            {
+                return errno(libc::ESRCH);
+            }
+            SignalCall::Kill { signal, .. } => self.send_signal(signal, self.threads.current),
+            SignalCall::KillThread { thread, signal } => {
+                let thread = self.threads.living().find(|it| it.number() == thread as u32);
+                self.send_to_thread(signal, thread.ok_or(Stop::Errno(libc::ESRCH))?);
+            }
+            SignalCall::Alarm { seconds } => {
+                let left = self.alarm_left();
+                self.set_alarm(Duration::from_secs(seconds.into()), Duration::ZERO);
+                return Ok((left.as_secs_f64().round() as usize).max((!left.is_zero()).into()));
+            }
+            SignalCall::Timer { which: libc::ITIMER_REAL, new, old } => {
+                let before = [self.signals.interval, self.alarm_left()].map(to_timeval);
+                if let Some([interval, after]) = new.read_optional() {
+                    self.set_alarm(from_timeval(after)?, from_timeval(interval)?);
+                }
+                old.write_optional(before);
+            }
+            // Computing takes no virtual time, so the other timers never expire.
+            SignalCall::Timer { old, .. } => old.write_optional([to_timeval(Duration::ZERO); 2]),
+            SignalCall::Suspend { mask } => return self.suspend_with(mask.read()?),
+            SignalCall::Wait { set, info, timeout } => {
+                let until = timeout.read_optional().map(duration).transpose()?.map(|span| call.began + span);
+                let signal = self.await_signal(set.read()?, until)?;
+                info.write_optional(std::array::from_fn(|nth| if nth == 0 { signal } else { 0 }));
+                return Ok(signal as usize);
+            }
+        }
+        Ok(0)
+    }
+
+    fn suspend_with(&mut self, mask: u64) -> Reply {
+        let own = self.own_signals();
+        own.saved.get_or_insert(own.blocked);
+        self.set_blocked(mask);
+        Err(Stop::Wait { on: Wait::Signal, until: None })
+    }
+
+    fn await_signal(&mut self, set: u64, until: Option<Time>) -> Result<i32, Stop> {
+        match self.dequeue(set) {
+            Some(signal) => Ok(signal),
+            None if until.is_some_and(|until| until <= self.outside.now) => errno(libc::EAGAIN),
+            None => Err(Stop::Wait { on: Wait::Signal, until }),
+        }
+    }
+
+    fn alarm_left(&self) -> Duration {
+        self.signals.alarm.map_or(Duration::ZERO, |due| due.since(self.outside.now))
+    }
+
+    fn set_alarm(&mut self, after: Duration, interval: Duration) {
+        self.signals.alarm = (!after.is_zero()).then(|| self.outside.now + after);
+        self.signals.interval = interval;
+    }
+
+    #[inline]
+    pub(super) fn expire_alarm(&mut self) {
+        if self.signals.alarm.is_some_and(|due| due <= self.outside.now) {
+            self.set_alarm(self.signals.interval, self.signals.interval);
+            self.send_signal(libc::SIGALRM, ThreadId::default());
+        }
+    }
+
+    /// Whether the program has changed what the signal does.
+    pub(super) fn intercepts(&self, signal: i32) -> bool {
+        let is_blocked = self.threads.living().all(|thread| self.threads[thread].signals.blocked & bit(signal) != 0);
+        self.threads.count() > 0 && (is_blocked || self.signals.action(signal).handler != SIG_DFL)
+    }
+
+    /// Sends a signal to the process. The `preferred` thread gets it, unless it blocks it.
+    pub(super) fn send_signal(&mut self, signal: i32, preferred: ThreadId) {
+        let takes = |thread: &ThreadId| signal == 0 || self.threads[*thread].signals.blocked & bit(signal) == 0;
+        match self.threads.living().filter(takes).min_by_key(|thread| *thread != preferred) {
+            Some(thread) => self.send_to_thread(signal, thread),
+            None => {
+                self.signals.pending |= bit(signal);
+                self.threads.wake(|on, _| on == Wait::Signal);
+            }
+        }
+    }
+
+    fn send_to_thread(&mut self, signal: i32, thread: ThreadId) {
+        if signal == 0 {
+            return;
+        }
+        if self.threads[thread].signals.blocked & bit(signal) != 0 {
+            self.threads[thread].signals.pending |= bit(signal);
+            return self.threads.wake(|on, _| on == Wait::Signal);
+        }
+        match self.signals.action(signal).handler {
+            SIG_IGN => {}
+            SIG_DFL if HARMLESS.contains(&signal) => {}
+            SIG_DFL if signal == libc::SIGABRT => self.abort(),
+            SIG_DFL => self.end = Some(End::Failed(format!("killed by signal {signal}"))),
+            _ => {
+                self.threads[thread].signals.pending |= bit(signal);
+                self.threads.interrupt(thread);
+            }
+        }
+    }
+
+    /// Takes the lowest pending signal of a set.
+    fn dequeue(&mut self, set: u64) -> Option<i32> {
+        let due = (self.signals.pending | self.own_signals().pending) & set;
+        let signal = (due != 0).then(|| due.trailing_zeros() as i32 + 1)?;
+        self.signals.pending &= !bit(signal);
+        self.own_signals().pending &= !bit(signal);
+        Some(signal)
+    }
+
+    #[inline(never)]
+    pub fn set_blocked(&mut self, mask: u64) {
+        let mut freed = std::mem::replace(&mut self.own_signals().blocked, mask & !UNCATCHABLE) & !mask;
+        while let Some(signal) = self.dequeue(freed) {
+            freed &= !bit(signal);
+            self.send_to_thread(signal, self.threads.current);
+        }
+    }
+
+    /// Whether the running thread has a handler to run.
+    #[inline]
+    pub fn has_signal(&self) -> bool {
+        let own = &self.threads[self.threads.current].signals;
+        own.pending & !own.blocked != 0
+    }
+
+    /// Whether the next handler lets the call that it interrupts begin again.
+    pub(super) fn restarts_calls(&mut self) -> bool {
+        let ThreadSignals { pending, blocked, .. } = *self.own_signals();
+        self.signals.action((pending & !blocked).trailing_zeros() as i32 + 1).flags as i32 & libc::SA_RESTART != 0
+    }
+
+    /// Not inlined, because the gate changes the thread pointer around it.
+    #[inline(never)]
+    pub fn take_signal(&mut self) -> Option<Delivery> {
+        let blocked = self.own_signals().blocked;
+        let signal = self.dequeue(!blocked)?;
+        let action = self.signals.action(signal);
+        if action.handler <= SIG_IGN {
+            self.send_to_thread(signal, self.threads.current);
+            return self.take_signal();
+        } else if action.flags as i32 & libc::SA_RESETHAND != 0 {
+            self.signals.actions.remove(&signal);
+        }
+        self.outside.narrate(format_args!("handles signal {signal}"));
+        let own = self.own_signals();
+        own.blocked |=
+            action.mask & !UNCATCHABLE | if action.flags as i32 & libc::SA_NODEFER == 0 { bit(signal) } else { 0 };
+        Some(Delivery { signal, action, blocked: own.saved.take().unwrap_or(blocked) })
+    }
+}
+
+fn from_timeval(timeval { tv_sec, tv_usec }: timeval) -> Result<Duration, Stop> {
+    duration(libc::timespec { tv_sec, tv_nsec: tv_usec.saturating_mul(1_000) })
+}
+
+fn to_timeval(span: Duration) -> timeval {
+    timeval { tv_sec: span.as_secs() as i64, tv_usec: span.subsec_micros().into() }
+}
