@@ -8,7 +8,7 @@ cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build axum tonic actix bugs older ours)
+((${#steps[@]})) || steps=(build axum tonic actix web bugs older ours)
 out=../../target/hosted/check
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
@@ -31,7 +31,7 @@ compile() {
     cargo build --locked
     mkdir -p "$out/$1"
     cp -f ../../target/hosted/debug/programs "$out/$1"
-    echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|axum|reqwest|tokio|tonic) ' | xargs)"
+    echo "$1: $(cargo tree --locked --depth 1 --prefix none | grep -E '^(actix|actix-web|axum|reqwest|tokio|tonic) ' | xargs)"
 }
 
 build_locked() {
@@ -107,7 +107,7 @@ for step in "${steps[@]}"; do
     case $step in
         build) build ;;
         locked) build_locked ;;
-        axum | tonic | actix) repeats locked "$step" "$seeds" ;;
+        axum | tonic | actix | web) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
         ours)
@@ -116,6 +116,6 @@ for step in "${steps[@]}"; do
             cp -f ../../target/hosted/debug/ours "$out/ours/programs"
             for scenario in gateway front; do repeats ours $scenario "$seeds"; done
             ;;
-        *) fail "there is no step $step: name build, locked, axum, tonic, actix, bugs, older or ours" ;;
+        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, older or ours" ;;
     esac
 done

@@ -1,4 +1,4 @@
-//! The simulator's commands for three programs on libraries from the registry.
+//! The simulator's commands for four programs on libraries from the registry.
 //!
 //! In each folder, `mod.rs` registers the program and `judge.rs` checks its facts. The other files know nothing of the
 //! simulator: they use host names, ports and files, and report through `tracing`.
@@ -13,7 +13,7 @@ use std::ops::Range;
 use stormproof::prelude::{Judge, Registry, config, judge};
 
 fn main() -> std::process::ExitCode {
-    let roles = [shop::roles(), tickets::roles(), ids::roles()].concat();
+    let roles = [&shop::roles()[..], &tickets::roles(), &ids::roles()].concat();
     let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>()];
     let registry = Registry::of(roles, judges)
         .with_defect(Defect::BooksAgain, shop::Once::NAME, "scenarios/again.toml")

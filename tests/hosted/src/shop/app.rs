@@ -57,10 +57,10 @@ async fn deposit(State(shop): State<Arc<Shop>>, Path(key): Path<u64>) -> StatusC
     StatusCode::OK
 }
 
-pub async fn pay(keys: Range<u64>) -> reqwest::Result<()> {
+pub async fn pay(host: &str, keys: Range<u64>) -> reqwest::Result<()> {
     let client = reqwest::Client::builder().timeout(Duration::from_millis(300)).build()?;
     for key in keys {
-        let url = format!("http://shop:8080/deposit/{key}");
+        let url = format!("http://{host}:8080/deposit/{key}");
         while !client.post(&url).send().await.is_ok_and(|answer| answer.status().is_success()) {
             pause(100..600).await;
         }

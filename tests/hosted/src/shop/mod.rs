@@ -1,7 +1,8 @@
-//! axum, reqwest and `tokio::fs`, with three planted defects.
+//! axum, actix-web, reqwest and `tokio::fs`, with three planted defects.
 
 mod app;
 mod judge;
+mod web;
 
 pub use judge::Once;
 use stormproof::contract::plan::Role;
@@ -20,7 +21,7 @@ config! {
     }
 }
 
-pub fn roles() -> [Role; 2] {
+pub fn roles() -> [Role; 4] {
     let serve = |Shop { planted }| {
         app::serve(app::Bugs {
             books_again: planted.has(Defect::BooksAgain),
@@ -30,6 +31,8 @@ pub fn roles() -> [Role; 2] {
     };
     [
         system("shop", "an axum server with a ledger", serve),
-        client("payer", "a reqwest client that retries", |share: crate::Share| app::pay(share.keys())),
+        client("payer", "a reqwest client that retries", |share: crate::Share| app::pay("shop", share.keys())),
+        system("web", "an actix-web server with a ledger", web::main),
+        client("visitor", "the same client for that server", |share: crate::Share| app::pay("web", share.keys())),
     ]
 }
