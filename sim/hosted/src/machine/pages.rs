@@ -195,7 +195,7 @@ impl Pages {
     }
 
     fn check_limits(&mut self, new: &Mapping) -> Result<(), Errno> {
-        if self.all.len() >= MAPPINGS_MAX || self.uncounted > COUNT_EVERY && self.bytes_in_use() > HEAP_BYTES {
+        if self.all.len() >= MAPPINGS_MAX || self.uncounted > COUNT_EVERY && self.uses_too_much() {
             return Err(Errno(ENOMEM));
         } else if self.uncounted > COUNT_EVERY {
             self.uncounted = 0;
@@ -206,15 +206,19 @@ impl Pages {
         Ok(())
     }
 
-    fn bytes_in_use(&self) -> usize {
+    fn uses_too_much(&self) -> bool {
+        let usable = || self.all.iter().filter(|(_, it)| it.file.is_none() && it.protection != PROT_NONE);
+        if usable().map(|(_, it)| it.len).sum::<usize>() <= HEAP_BYTES {
+            return false;
+        }
         let mut pages = 0;
-        for (&start, mapping) in self.all.iter().filter(|(_, it)| it.file.is_none() && it.protection != PROT_NONE) {
+        for (&start, mapping) in usable() {
             let mut states = vec![0_u8; mapping.len.min(2 * HEAP_BYTES) / PAGE];
             // SAFETY: the vector has a byte for each page.
             unsafe { libc::mincore(start as *mut c_void, states.len() * PAGE, states.as_mut_ptr()) };
             pages += states.iter().filter(|state| *state & 1 == 1).count();
         }
-        pages * PAGE
+        pages * PAGE > HEAP_BYTES
     }
 
     pub fn unmap(&mut self, at: usize, len: usize) -> Result<usize, Errno> {

@@ -5,6 +5,7 @@
 
 /// A cycle counts once it has been seen so often. Even the parity of a counter never repeats three times.
 const ROUNDS: usize = 3;
+const USUAL_PERIOD_MAX: usize = 256;
 const STEPS_MAX: usize = 1 << 16;
 /// A step takes some microseconds, so a long computation loses about a tenth of its time.
 const STEPS_PER_TICK: usize = 32;
@@ -43,7 +44,9 @@ impl Default for Detector {
 impl Detector {
     /// Begins to look at a thread that has been silent for so many ticks.
     pub fn begin(&mut self, ticks: u32) {
-        self.begin_for(STEPS_PER_TICK * ticks as usize);
+        // A program tends to wait in the same loop again.
+        let for_last_loop = (ROUNDS + 1) * self.period.min(USUAL_PERIOD_MAX);
+        self.begin_for(for_last_loop.max(STEPS_PER_TICK * ticks as usize));
     }
 
     /// Begins to look at a thread that goes on in the loop that was found last.

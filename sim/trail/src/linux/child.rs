@@ -270,7 +270,7 @@ impl Tracee {
             match self.process.wait()? {
                 // A child with copies handles its own faults and single steps.
                 WaitStatus::Stopped(_, own @ (Signal::SIGSEGV | Signal::SIGTRAP)) if self.is_own(own)? => {
-                    signal = Some(own)
+                    signal = Some(own);
                 }
                 // The child has stopped after the breakpoint instruction, which is one byte long.
                 WaitStatus::Stopped(_, Signal::SIGTRAP) => {
