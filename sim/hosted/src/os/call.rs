@@ -18,12 +18,22 @@ pub(crate) struct Call {
     pub held: Option<Handle>,
     /// Whether its thread has waited for the disk in advance.
     pub is_prepaid: bool,
+    /// When its wait ends without a cause.
+    pub spurious_at: Option<Time>,
 }
 
 impl Call {
     #[inline]
     pub fn new(number: i64) -> Call {
-        Call { number, began: Time::ZERO, has_waited: false, progress: 0, held: None, is_prepaid: false }
+        Call {
+            number,
+            began: Time::ZERO,
+            has_waited: false,
+            progress: 0,
+            held: None,
+            is_prepaid: false,
+            spurious_at: None,
+        }
     }
 }
 

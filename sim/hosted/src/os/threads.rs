@@ -328,7 +328,10 @@ impl Os {
         });
         if call.has_waited && until.is_some_and(|until| until <= self.outside.now) {
             return errno(libc::ETIMEDOUT);
-        } else if call.has_waited && !self.has_signal() {
+        } else if call.has_waited && word.read()? != expected {
+            // The wake came while it was about to attempt the call again.
+            return Ok(0);
+        } else if call.spurious_at.is_some_and(|at| at <= self.outside.now) {
             self.outside.narrate(format_args!("a wait on a futex ends without a cause"));
             return Ok(0);
         }

@@ -36,13 +36,17 @@ impl Quirks {
         }
     }
 
-    /// When a wait really ends.
-    fn end(&mut self, now: Time, on: Wait, until: Option<Time>) -> Option<Time> {
+    fn lateness(&mut self) -> Duration {
         let is_late = self.is_loaded && self.random.one_in(ODD_ONE_IN);
-        let delay = 1 + self.random.below(if is_late { SLICE_NANOS } else { SLACK_NANOS });
-        let delay = Duration::from_nanos(delay as u64);
-        let is_spurious = self.wakes_spuriously && matches!(on, Wait::Futex { .. }) && self.random.one_in(ODD_ONE_IN);
-        if is_spurious { Some(now + delay) } else { until.map(|until| until + delay) }
+        Duration::from_nanos(1 + self.random.below(if is_late { SLICE_NANOS } else { SLACK_NANOS }) as u64)
+    }
+
+    /// After how long a wait on a futex ends without a cause, if it does: between microseconds and a second.
+    fn spurious_wake(&mut self) -> Option<Duration> {
+        (self.wakes_spuriously && self.random.one_in(ODD_ONE_IN)).then(|| {
+            let longest = 1 << (14 + self.random.below(17));
+            Duration::from_nanos(1 + self.random.below(longest) as u64)
+        })
     }
 }
 
@@ -58,7 +62,11 @@ impl Os {
         {
             return Some(next);
         } else if self.outside.conditions.has_quirks {
-            until = self.quirks.end(self.outside.now, on, until);
+            until = until.map(|until| until + self.quirks.lateness());
+            if let Wait::Futex { .. } = on {
+                call.spurious_at = self.quirks.spurious_wake().map(|after| self.outside.now + after);
+                until = until.into_iter().chain(call.spurious_at).min();
+            }
         }
         self.threads.suspend(on, until);
         None
