@@ -154,12 +154,12 @@ pub struct Outside {
     pub touched: Option<Vec<Touched>>,
 }
 
-pub struct Touched {
+pub(crate) struct Touched {
     pub file: File,
     pub change: Change,
 }
 
-pub enum Change {
+pub(crate) enum Change {
     Written(std::ops::Range<u64>),
     Appended,
     Resized,
@@ -228,6 +228,10 @@ impl Outside {
     pub fn send(&mut self, to: ProcessId, packet: Packet) {
         packet.hash(&mut self.tape.digest);
         if let Some(host) = self.host.get() {
+            // No window limits how many of these are on their way.
+            if let Body::Datagram { data, .. } = &packet.body {
+                self.tape.bytes += size_of::<Entry>() + data.len();
+            }
             host.send(to, Box::new(packet));
         }
     }

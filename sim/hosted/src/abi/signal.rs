@@ -101,3 +101,21 @@ pub(super) unsafe fn decode(&[number, a, b, c, ..]: &Registers) -> Option<Signal
         }
     })
 }
+
+/// The signal mask of `ppoll`, `pselect6` or `epoll_pwait`.
+///
+/// # Safety
+/// As for [`super::decode()`].
+#[inline]
+pub unsafe fn mask_of_wait(&[number, .., d, e, f]: &Registers) -> Option<u64> {
+    // SAFETY: each pointer is null or to a set. `pselect6` has a pointer to that pointer.
+    unsafe {
+        let at = match number as i64 {
+            libc::SYS_ppoll => d,
+            libc::SYS_epoll_pwait => e,
+            libc::SYS_pselect6 => In::new(f, 1).read_optional()?,
+            _ => return None,
+        };
+        In::new(at, 1).read_optional()
+    }
+}

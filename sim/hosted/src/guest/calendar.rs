@@ -88,7 +88,7 @@ pub(super) unsafe extern "C" fn strftime(into: usize, size: usize, format: *cons
             (Some(start), b's') => drop(plain.splice(start.., to_seconds(&date).to_string().into_bytes())),
             // SAFETY: for this conversion the zone must be null or a C string.
             (Some(_), b'Z') if date.tm_zone.is_null() || unsafe { *date.tm_zone } == 0 => {
-                date.tm_zone = c"UTC".as_ptr()
+                date.tm_zone = c"UTC".as_ptr();
             }
             _ => {}
         }

@@ -11,7 +11,7 @@ const ENTRY_BYTES: usize = ATOMIC_BYTES + 6;
 static mut TARGETS: [usize; JUMPS] = [1; JUMPS];
 
 /// Two addresses in the program itself.
-pub struct Jump {
+pub(crate) struct Jump {
     pub code: usize,
     /// The word that says where it leads.
     pub target: usize,

@@ -17,12 +17,12 @@ const CODE_SEGMENT: usize = 0x33;
 const STACK_SEGMENT: usize = 0x2b;
 
 /// The registers of an interrupted thread, by the constants `REG_*`.
-pub struct Context<'c>(pub &'c mut libc::mcontext_t);
+pub(crate) struct Context<'c>(pub &'c mut libc::mcontext_t);
 
 /// Where the result of a diverted call goes.
 #[derive(Clone, Copy)]
 #[repr(usize)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     Dropped,
     /// To `rax`.
     Returned,

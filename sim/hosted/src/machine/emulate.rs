@@ -53,7 +53,7 @@ pub unsafe fn emulate(context: &mut Context<'_>, image: &Image, os: &mut Os) -> 
         context.set(REG_RIP, next);
         match instruction {
             Instruction::Counter { .. } => {
-                context.divert([private::COUNTER as usize, 0, 0, 0, 0, 0, 0], Outcome::Split)
+                context.divert([private::COUNTER as usize, 0, 0, 0, 0, 0, 0], Outcome::Split);
             }
             Instruction::Pause if os.preemption.count_pause() => context.interrupt(private::PAUSE),
             _ => {}

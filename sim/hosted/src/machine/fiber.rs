@@ -94,7 +94,7 @@ pub struct Fiber {
 
 /// The addresses through which a thread reaches the host.
 #[derive(Clone, Copy)]
-pub struct Gate {
+pub(crate) struct Gate {
     pub port: usize,
     pub begin: usize,
     pub serve: usize,

@@ -145,6 +145,7 @@ unsafe fn answer(caller: &Caller, registers: &Registers) -> isize {
     // SAFETY: the program has made this call, which returns only after this function. The scheduler holds no reference to
     // the `Os` or the space while a thread runs, and resumes each thread once.
     unsafe {
+        call.mask = crate::abi::signal::mask_of_wait(registers);
         let mut syscall = if mapping::is_mapping(call.number) { Syscall::Other } else { decode(registers) };
         loop {
             let next = attempt(port, &mut call, registers, &mut syscall);

@@ -90,7 +90,7 @@ unsafe fn on_tick(watch: &Watch, context: &mut Context<'_>) {
             watch.note_progress();
             context.interrupt(private::SPIN);
         } else if ticks > 1 && ticks.is_power_of_two() && context.get(REG_EFL) & SINGLE_STEP == 0 {
-            (*watch.detector.get()).begin(ticks);
+            (*watch.detector.get()).begin(ticks, context.get(REG_RIP));
             context.set_flag(SINGLE_STEP, true);
         }
     }

@@ -30,7 +30,7 @@ struct Mapping {
 
 /// The part of a file that a mapping begins with.
 #[derive(Clone)]
-pub struct Backing {
+pub(crate) struct Backing {
     pub view: Arc<View>,
     pub offset: u64,
 }

@@ -10,6 +10,7 @@ use super::pages::Pages;
 use super::region::{self, checked};
 use contract::ProcessId;
 use scenario::program::COPIES;
+use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut, Range};
 use std::ptr::{NonNull, null_mut};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -24,8 +25,9 @@ const LANE_STRIDE: usize = 49;
 /// gives out if the stack is unlimited.
 const ASIDE: [Range<usize>; 2] = [0x2000_0000_0000..0x2a00_0000_0000, 0x5000_0000_0000..0x5500_0000_0000];
 /// A thread takes a lane that another one has not used for so long, or after so many such waits.
-const PATIENCE: Duration = Duration::from_millis(2);
-const WAITS_MAX: u32 = 50;
+const PATIENCE: Duration = Duration::from_millis(10);
+const WAITS_MAX: u32 = 500;
+const NOBODY: usize = 0;
 
 const _: () = assert!((LANE_COUNT * LANE_SPACES * SPACE_BYTES) as u64 <= COPIES.end - COPIES.start);
 
@@ -34,7 +36,7 @@ static LANES: [Lane; LANE_COUNT] = [const { Lane::new() }; LANE_COUNT];
 static POOL: Mutex<Pool> = Mutex::new(Pool { idle: Vec::new(), aside: Vec::new() });
 
 /// All memory of a process.
-pub struct Space {
+pub(crate) struct Space {
     pub image: Image,
     pub pages: Pages,
 }
@@ -42,15 +44,17 @@ pub struct Space {
 #[repr(align(128))]
 struct Lane {
     state: Mutex<Residents>,
-    vacated: Condvar,
+    changed: Condvar,
 }
 
 struct Residents {
     /// Null where no living process is.
     spaces: [*mut Space; LANE_SPACES],
-    /// The thread pointer of the real thread that used the lane last.
+    /// The thread pointer of the real thread whose turn it is. A turn ends with the lane's last process.
     user: usize,
     uses: u64,
+    /// The threads that wait for a turn.
+    queue: VecDeque<usize>,
 }
 
 // SAFETY: a space is used only by the thread that has locked its lane.
@@ -88,7 +92,10 @@ pub fn check_addresses() -> Result<(), Unsupported> {
 
 impl Lane {
     const fn new() -> Lane {
-        Lane { state: Mutex::new(Residents { spaces: [null_mut(); _], user: 0, uses: 0 }), vacated: Condvar::new() }
+        Lane {
+            state: Mutex::new(Residents { spaces: [null_mut(); _], user: NOBODY, uses: 0, queue: VecDeque::new() }),
+            changed: Condvar::new(),
+        }
     }
 
     #[inline]
@@ -96,7 +103,7 @@ impl Lane {
         let mut residents = lock(&self.state);
         let me = super::fiber::thread_pointer();
         if residents.user != me {
-            residents = self.wait_for_turn(residents);
+            residents = self.wait_for_turn(residents, me);
             residents.user = me;
         }
         residents.uses += 1;
@@ -105,14 +112,19 @@ impl Lane {
 
     /// Two threads that changed at every event would do little but move memory.
     #[cold]
-    fn wait_for_turn<'l>(&self, mut residents: MutexGuard<'l, Residents>) -> MutexGuard<'l, Residents> {
-        let mut seen = None;
+    fn wait_for_turn<'l>(&self, mut residents: MutexGuard<'l, Residents>, me: usize) -> MutexGuard<'l, Residents> {
+        residents.queue.push_back(me);
+        residents = self.changed.wait_while(residents, |it| it.queue[0] != me).unwrap_or_else(PoisonError::into_inner);
         for _ in 0..WAITS_MAX {
-            if residents.is_empty() || seen.replace(residents.uses) == Some(residents.uses) {
+            let seen = residents.uses;
+            let waited = self.changed.wait_timeout_while(residents, PATIENCE, |it| it.user != NOBODY);
+            residents = waited.unwrap_or_else(PoisonError::into_inner).0;
+            if residents.user == NOBODY || residents.uses == seen {
                 break;
             }
-            residents = self.vacated.wait_timeout(residents, PATIENCE).unwrap_or_else(PoisonError::into_inner).0;
         }
+        residents.queue.pop_front();
+        self.changed.notify_all();
         residents
     }
 }
@@ -164,7 +176,7 @@ pub struct Placed {
 }
 
 /// A process whose memory is at its own addresses, and stays there.
-pub struct Present {
+pub(crate) struct Present {
     space: NonNull<Space>,
     _lane: MutexGuard<'static, Residents>,
 }
@@ -238,7 +250,8 @@ impl Drop for Placed {
             lock(&POOL).idle.push(image);
         }
         if residents.is_empty() {
-            self.lane.vacated.notify_one();
+            residents.user = NOBODY;
+            self.lane.changed.notify_all();
         }
     }
 }

@@ -13,7 +13,7 @@ const REMEDY: &str = "use fewer nodes, threads or `--jobs`, or raise `vm.max_map
 
 /// What a new mapping shows.
 #[derive(Clone, Copy)]
-pub enum Content<'f> {
+pub(crate) enum Content<'f> {
     Zeros,
     File { file: &'f File, offset: u64, is_shared: bool },
 }

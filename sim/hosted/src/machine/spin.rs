@@ -5,14 +5,13 @@
 
 /// A cycle counts once it has been seen so often. Even the parity of a counter never repeats three times.
 const ROUNDS: usize = 3;
-const USUAL_PERIOD_MAX: usize = 256;
 const STEPS_MAX: usize = 1 << 16;
 /// A step takes some microseconds, so a long computation loses about a tenth of its time.
 const STEPS_PER_TICK: usize = 32;
 
 /// The least state of a cycle is in the loop's own function, and so never in the middle of `malloc`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct State {
+pub(crate) struct State {
     pub depth: std::cmp::Reverse<usize>,
     pub instruction: usize,
     /// A hash of all registers.
@@ -20,7 +19,7 @@ pub struct State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Finding {
+pub(crate) enum Finding {
     Unknown,
     Progress,
     /// The thread is at the least state of a cycle.
@@ -33,19 +32,27 @@ pub struct Detector {
     wanted: usize,
     period: usize,
     least: Option<State>,
+    /// The instructions of the last cycle, by their offsets in a copy.
+    known: Vec<u32>,
 }
 
 impl Default for Detector {
     fn default() -> Detector {
-        Detector { states: Vec::with_capacity(2 * STEPS_MAX), wanted: 0, period: 0, least: None }
+        Detector {
+            states: Vec::with_capacity(2 * STEPS_MAX),
+            wanted: 0,
+            period: 0,
+            least: None,
+            known: Vec::with_capacity(STEPS_MAX),
+        }
     }
 }
 
 impl Detector {
     /// Begins to look at a thread that has been silent for so many ticks.
-    pub fn begin(&mut self, ticks: u32) {
+    pub fn begin(&mut self, ticks: u32, instruction: usize) {
         // A program tends to wait in the same loop again.
-        let for_last_loop = (ROUNDS + 1) * self.period.min(USUAL_PERIOD_MAX);
+        let for_last_loop = if self.known.contains(&(instruction as u32)) { (ROUNDS + 1) * self.period } else { 0 };
         self.begin_for(for_last_loop.max(STEPS_PER_TICK * ticks as usize));
     }
 
@@ -68,6 +75,8 @@ impl Detector {
             let repeats = |period: &usize| recent[*period..] == recent[..recent.len() - period];
             let Some(period) = (1..=recent.len() / ROUNDS).find(repeats) else { return Finding::Progress };
             (self.period, self.least) = (period, recent[..period].iter().min().copied());
+            self.known.clear();
+            self.known.extend(recent[..period].iter().map(|state| state.instruction as u32));
         }
         match self.least {
             Some(_) if state != self.states[count - 1 - self.period] => Finding::Progress,
@@ -83,7 +92,7 @@ mod tests {
 
     fn watch(first: usize, registers: fn(usize) -> u64) -> (Finding, usize) {
         let mut detector = Detector::default();
-        detector.begin(2);
+        detector.begin(2, 9);
         let state = |step| State { depth: std::cmp::Reverse(0), instruction: step % 5, registers: registers(step / 5) };
         (first..9_999).map(|step| (detector.step(state(step)), step % 5)).find(|it| it.0 != Finding::Unknown).unwrap()
     }

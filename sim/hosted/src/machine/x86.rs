@@ -96,7 +96,7 @@ fn modrm_bytes(code: &[u8], at: usize) -> usize {
 
 /// An instruction that the simulator can intercept. Registers have the processor's numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Instruction {
+pub(crate) enum Instruction {
     /// Begins with `lock`.
     Locked,
     /// `xchg` with memory.
@@ -114,14 +114,14 @@ pub enum Instruction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Register {
+pub(crate) struct Register {
     pub number: u8,
     pub bytes: usize,
 }
 
 /// The operands of an instruction that writes a register to memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Access {
+pub(crate) struct Access {
     pub register: Register,
     pub base: Base,
     pub index: Option<u8>,
@@ -130,7 +130,7 @@ pub struct Access {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Base {
+pub(crate) enum Base {
     Register(u8),
     NextInstruction,
 }

@@ -18,6 +18,8 @@ pub(crate) struct Call {
     pub held: Option<Handle>,
     /// Whether its thread has waited for the disk in advance.
     pub is_prepaid: bool,
+    /// The signals that are blocked while it waits, if it names them.
+    pub mask: Option<u64>,
     /// When its wait ends without a cause.
     pub spurious_at: Option<Time>,
 }
@@ -32,6 +34,7 @@ impl Call {
             progress: 0,
             held: None,
             is_prepaid: false,
+            mask: None,
             spurious_at: None,
         }
     }

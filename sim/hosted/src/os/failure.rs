@@ -145,7 +145,9 @@ impl Os {
     #[cold]
     pub(super) fn exceed_history(&mut self) {
         let limit = HISTORY_MAX >> 30;
-        self.fail_here(format!("a process has received, read and reported more than {limit} GiB: give it less work"));
+        self.fail_here(format!(
+            "a process has transferred, read and reported more than {limit} GiB: give it less work"
+        ));
     }
 
     pub(super) fn crash(&mut self, cause: &str) {
@@ -193,7 +195,7 @@ impl Os {
     pub(super) fn examine_deadlock(&mut self) -> Option<ThreadId> {
         if self.failure.is_deadlocked {
             self.report_deadlock();
-        } else if self.threads.is_deadlocked() && self.signals.alarm.is_none() {
+        } else if self.threads.is_deadlocked() && !self.expects_signal() {
             self.ask_for_stacks();
             return self.threads.next(&mut self.outside.random);
         }

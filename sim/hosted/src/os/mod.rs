@@ -40,6 +40,8 @@ const FIRST_BACKOFF: Duration = Duration::from_micros(10);
 const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
 /// A thread also sleeps after so many calls of any kind in one turn.
 const TURN_CALLS: u32 = 20_000;
+/// A process that has so many such turns is in an endless loop, in which hardly any virtual time passes.
+const FULL_TURNS_MAX: u32 = 1_000;
 
 /// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
 /// together, and in an order that the seed chooses.
@@ -92,6 +94,7 @@ pub struct Os {
     step_label: Option<u64>,
     idle_calls: u32,
     turn_calls: u32,
+    full_turns: u32,
     backoff: Duration,
     busy_for: Duration,
     busy_until: Time,
@@ -139,6 +142,7 @@ impl Os {
             step_label: None,
             idle_calls: 0,
             turn_calls: 0,
+            full_turns: 0,
             backoff: FIRST_BACKOFF,
             outside,
         }
@@ -148,6 +152,7 @@ impl Os {
     #[inline]
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
+        self.full_turns += u32::from(self.turn_calls >= TURN_CALLS && self.outside.is_simulated);
         self.turn_calls = 0;
         self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
         match input {
@@ -183,7 +188,7 @@ impl Os {
         let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
         if self.threads.count() > 1 {
             self.preemption.offer();
-            self.threads.stir_spinners(|| self.outside.now + self.preemption.spin_time());
+            self.threads.stir_spinners(self.outside.now);
         }
         Some(thread)
     }
@@ -268,8 +273,16 @@ impl Os {
         }
         self.settle(before);
         self.threads.running_mut().was_stopped = false;
+        if call.mask.is_some() && !self.has_signal() {
+            self.restore_mask();
+        }
         if self.outside.is_overfull() {
             self.exceed_history();
+        } else if self.full_turns >= FULL_TURNS_MAX {
+            let millions = FULL_TURNS_MAX * TURN_CALLS / 1_000_000;
+            self.fail_here(format!(
+                "a process has made {millions} million system calls with hardly a pause: end the loop"
+            ));
         }
         if self.end.is_some() {
             Next::Retry
@@ -331,7 +344,7 @@ impl Os {
         }
         let pause = if !self.outside.owed.is_zero() {
             std::mem::take(&mut self.outside.owed)
-        } else if std::mem::take(&mut self.threads.running_mut().has_spun) && call.number == libc::SYS_futex {
+        } else if std::mem::take(&mut self.threads.running_mut().spins) > 0 && call.number == libc::SYS_futex {
             // It was stopped with a lock, and would take that again before the thread that it has just woken.
             LONGEST_BACKOFF
         } else if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {

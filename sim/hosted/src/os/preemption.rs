@@ -94,7 +94,7 @@ impl Preemption {
     }
 
     /// Grows with each spin, so that a long wait costs few.
-    pub(super) fn spin_time(&self) -> Duration {
+    fn spin_time(&self) -> Duration {
         LONGEST_SPIN.min(Duration::from_micros(1 + u64::from(self.spins).pow(2) / 4))
     }
 }
@@ -123,7 +123,7 @@ impl Os {
         } else if is_alone {
             return Next::Return(0);
         }
-        self.threads.running_mut().has_spun = true;
+        self.threads.running_mut().spins += 1;
         self.threads.suspend(Wait::Spin, (!is_cycle).then(|| self.outside.now + self.preemption.spin_time()));
         Next::Yield(0)
     }

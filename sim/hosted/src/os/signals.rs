@@ -4,6 +4,7 @@ use super::call::{Call, Reply, Stop, Wait, duration, errno};
 use super::threads::ThreadId;
 use super::{End, Os};
 use crate::abi::signal::{Action, SignalCall, SignalStack};
+use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
 use std::collections::BTreeMap;
@@ -42,14 +43,14 @@ pub struct Signals {
 pub struct ThreadSignals {
     pub blocked: u64,
     pending: u64,
-    /// The mask to restore after `sigsuspend`.
+    /// The mask to restore after a call such as `sigsuspend`.
     saved: Option<u64>,
     /// A hosted function's handlers do not run on it.
     stack: Option<SignalStack>,
 }
 
 /// A handler that is due.
-pub struct Delivery {
+pub(crate) struct Delivery {
     pub signal: i32,
     pub action: Action,
     /// The mask to restore when it returns.
@@ -127,7 +128,10 @@ impl Os {
             }
             // Computing takes no virtual time, so the other timers never expire.
             SignalCall::Timer { old, .. } => old.write_optional([to_timeval(Duration::ZERO); 2]),
-            SignalCall::Suspend { mask } => return self.suspend_with(mask.read()?),
+            SignalCall::Suspend { mask } => {
+                self.wait_with_mask(mask.read()?);
+                return Err(Stop::Wait { on: Wait::Signal, until: None });
+            }
             SignalCall::Wait { set, info, timeout } => {
                 let until = timeout.read_optional().map(duration).transpose()?.map(|span| call.began + span);
                 let signal = self.await_signal(set.read()?, until)?;
@@ -138,11 +142,17 @@ impl Os {
         Ok(0)
     }
 
-    fn suspend_with(&mut self, mask: u64) -> Reply {
+    /// Replaces the mask until the call ends, or until the handler returns that interrupts it.
+    pub(super) fn wait_with_mask(&mut self, mask: u64) {
         let own = self.own_signals();
         own.saved.get_or_insert(own.blocked);
         self.set_blocked(mask);
-        Err(Stop::Wait { on: Wait::Signal, until: None })
+    }
+
+    pub(super) fn restore_mask(&mut self) {
+        if let Some(saved) = self.own_signals().saved.take() {
+            self.set_blocked(saved);
+        }
     }
 
     fn await_signal(&mut self, set: u64, until: Option<Time>) -> Result<i32, Stop> {
@@ -168,6 +178,12 @@ impl Os {
             self.set_alarm(self.signals.interval, self.signals.interval);
             self.send_signal(libc::SIGALRM, ThreadId::default());
         }
+    }
+
+    /// Whether a handler may yet wake threads that all wait for each other, as that of the crate ctrlc does.
+    pub(super) fn expects_signal(&self) -> bool {
+        self.signals.alarm.is_some()
+            || self.setup.kind == RoleKind::System && !self.is_terminating && self.intercepts(libc::SIGTERM)
     }
 
     /// Whether the program has changed what the signal does.

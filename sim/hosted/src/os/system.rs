@@ -106,7 +106,7 @@ impl Os {
             SystemCall::SetNiceness { value } if value < self.priority().niceness => return errno(libc::EACCES),
             SystemCall::SetNiceness { value } => self.priority().niceness = value.min(19),
             SystemCall::SetPolicy { policy: policy @ (libc::SCHED_OTHER | libc::SCHED_BATCH | libc::SCHED_IDLE) } => {
-                self.priority().policy = policy
+                self.priority().policy = policy;
             }
             SystemCall::SetOwner { id: 1000 } => {}
             SystemCall::SetPolicy { .. } | SystemCall::SetOwner { .. } => return errno(libc::EPERM),

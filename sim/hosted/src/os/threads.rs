@@ -11,6 +11,8 @@ use std::fmt;
 
 /// The most threads of one process at a time.
 const THREADS_MAX: usize = 1024;
+/// How long after another thread has run a thread looks whether its loop can end.
+const FIRST_LOOK: Duration = Duration::from_micros(400);
 /// A new thread draws one of so many priorities.
 const PRIORITIES: usize = 1 << 20;
 
@@ -50,8 +52,8 @@ pub struct Thread {
     priority: i64,
     /// Whether the process was stopped and continued during its wait.
     pub was_stopped: bool,
-    /// Whether it has waited in a loop since its last call.
-    pub has_spun: bool,
+    /// How often it has waited in a loop since its last call.
+    pub spins: u32,
     pub signals: ThreadSignals,
 }
 
@@ -92,7 +94,7 @@ impl Threads {
             is_woken: false,
             priority: PRIORITIES as i64 / 2,
             was_stopped: false,
-            has_spun: false,
+            spins: 0,
             signals: ThreadSignals::default(),
         };
         self.count += 1;
@@ -160,15 +162,15 @@ impl Threads {
         }
     }
 
-    /// The running thread may change what others spin for, so they look again by `due`.
+    /// The running thread may change what others spin for, so they look again. That is slow, so they do it ever later.
     #[inline]
-    pub fn stir_spinners(&mut self, due: impl Fn() -> Time) {
+    pub fn stir_spinners(&mut self, now: Time) {
         if !self.has_spinners {
             return;
         }
         for thread in &mut self.all {
             if let State::Waiting { on: Wait::Spin, until } = &mut thread.state {
-                until.get_or_insert_with(&due);
+                until.get_or_insert(now + FIRST_LOOK * 4_u32.pow(thread.spins.clamp(1, 4) - 1));
             }
         }
     }

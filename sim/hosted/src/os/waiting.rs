@@ -55,6 +55,9 @@ impl Os {
     #[inline]
     pub(super) fn wait_in(&mut self, call: &mut Call, on: Wait, mut until: Option<Time>) -> Option<Next> {
         call.has_waited = true;
+        if let Some(mask) = call.mask {
+            self.wait_with_mask(mask);
+        }
         if self.threads.has_ended(self.threads.current) {
             return None;
         } else if (self.has_signal() || self.threads.running_mut().was_stopped)

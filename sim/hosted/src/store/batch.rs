@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 const VALUE_BYTES_MIN: usize = 16;
 
 /// A batch, and what the oracle learns about it.
-pub struct Planned {
+pub(crate) struct Planned {
     /// Random, because a process remembers nothing of its earlier incarnations.
     pub number: u64,
     pub puts: Vec<u64>,

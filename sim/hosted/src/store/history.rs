@@ -28,14 +28,14 @@ pub struct History {
 
 /// What batches survive that are not durable.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Buffered {
+pub(crate) struct Buffered {
     pub survives_close: bool,
     pub survives_crash: bool,
 }
 
 /// What may have cost a store its data, the gravest last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Upset {
+pub(crate) enum Upset {
     #[default]
     Nothing,
     Maintenance,

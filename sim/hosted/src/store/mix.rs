@@ -79,7 +79,7 @@ pub fn tag(words: &'static str) {
 
 /// A kind of step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     Commit { is_durable: Option<bool> },
     Read,
     Reopen,
@@ -109,7 +109,7 @@ const KINDS: [(Kind, &str, [usize; 4]); 11] = [
 ];
 
 /// How often each kind of step comes.
-pub enum Weights {
+pub(crate) enum Weights {
     Fixed,
     /// `urn` has each position in [`KINDS`] as often as its weight says.
     Mixed {

@@ -32,7 +32,9 @@ fn an_update_is_lost_between_a_load_and_a_store() {
     }));
 }
 
-fn two_lock_scopes() {
+/// The line of the second scope.
+pub const SECOND_SCOPE: u32 = line!() + 5;
+pub fn two_lock_scopes() {
     static TOTAL: Mutex<u64> = Mutex::new(0);
     on_two_threads(|| {
         let before = *TOTAL.lock().unwrap();

@@ -53,7 +53,10 @@ fn sim() -> Sim {
 fn a_seed_sees_the_same_in_any_order_thread_and_process() {
     let all = || (0..6).map(|seed| said(&sim(), seed).join(" ")).collect::<Vec<_>>();
     if std::env::var_os(IN_CHILD).is_some() {
-        return (0..6).rev().for_each(|seed| println!("{}", said(&sim(), seed).join(" ")));
+        for seed in (0..6).rev() {
+            println!("{}", said(&sim(), seed).join(" "));
+        }
+        return;
     }
     let others = [std::thread::spawn(all), std::thread::spawn(all)];
     let here = all();

@@ -67,6 +67,15 @@ fn awaited_signals(_: &Path, notes: &mut Notes) {
             notes.value("pending", libc::sigismember(&raw const pending, signal));
             notes.value("taken", libc::sigtimedwait(&raw const set, std::ptr::null_mut(), &raw const soon));
         }
+        handle(signal, libc::SA_RESTART);
+        let none: libc::sigset_t = std::mem::zeroed();
+        for _ in 0..2 {
+            libc::raise(signal);
+            notes.value(
+                "ppoll",
+                [(); 2].map(|()| libc::ppoll(std::ptr::null_mut(), 0, &raw const soon, &raw const none)),
+            );
+        }
     }
 }
 
@@ -164,4 +173,17 @@ fn waits_end_late_and_sometimes_without_a_cause() {
     let all = |sim: Sim| (0..20).flat_map(|seed| said(&sim, seed)).collect::<BTreeSet<_>>();
     assert_eq!(all(alone(program)), set(["Greater", "Less"]));
     assert_eq!(all(alone(program).with("swarm.quirks = false")), set(["Equal"]));
+}
+
+#[test]
+fn a_server_that_only_waits_for_its_handler_is_no_deadlock() {
+    fn server() {
+        handle(libc::SIGTERM, 0);
+        while HANDLED.load(SeqCst) == 0 {
+            // SAFETY: the word is a static, and there is no timeout.
+            unsafe { libc::syscall(libc::SYS_futex, HANDLED.as_ptr(), libc::FUTEX_WAIT, 0, 0_usize) };
+        }
+        say(&HANDLED);
+    }
+    assert_eq!(struck(server, "[[fault]]\nkind = 'process_crash'\nvariant = 'sigterm'"), set(["1"]));
 }

@@ -124,7 +124,11 @@ impl<'a> Trials<'a> {
     ) -> Option<Found> {
         // The limit is part of the hash, because a run that was cut short may fail with more events.
         let text = |candidate: &Scenario| format!("{events_max}\n{}", write(candidate, &Comments::default()));
-        self.search(events_max, &mut candidates.into_iter(), &|candidate| Some(xxh3_64(text(candidate).as_bytes())))
+        // Programs with one seed need the same addresses, so their runs would only wait for each other.
+        let jobs = if self.failure.has_programs { 1 } else { self.jobs };
+        self.search(jobs, events_max, &mut candidates.into_iter(), &|candidate| {
+            Some(xxh3_64(text(candidate).as_bytes()))
+        })
     }
 
     /// Like [`Trials::first_within`], for candidates that never come again. Remembering one costs a third of a short run.
@@ -133,18 +137,19 @@ impl<'a> Trials<'a> {
         events_max: u64,
         mut candidates: impl Iterator<Item = Scenario> + Send,
     ) -> Option<Found> {
-        self.search(events_max, &mut candidates, &|_| None)
+        self.search(self.jobs, events_max, &mut candidates, &|_| None)
     }
 
     fn search(
         &mut self,
+        jobs: usize,
         events_max: u64,
         candidates: &mut (dyn Iterator<Item = Scenario> + Send),
         hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
     ) -> Option<Found> {
         let mut attempts = Vec::new();
         parallel::in_order(
-            self.jobs,
+            jobs,
             candidates.enumerate(),
             |(index, candidate)| self.attempt(index, hash(&candidate), candidate, events_max),
             |attempt| {

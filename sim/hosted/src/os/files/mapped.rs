@@ -34,7 +34,7 @@ pub struct View {
 }
 
 /// A part of a mapped file.
-pub struct Extent {
+pub(crate) struct Extent {
     pub view: Arc<View>,
     pub range: Range<u64>,
 }

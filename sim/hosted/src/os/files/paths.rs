@@ -23,7 +23,7 @@ const LINKS_MAX: usize = 40;
 
 /// What a path means if its last component is a symbolic link.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Lookup {
+pub(crate) enum Lookup {
     Follow,
     /// The link itself, unless a slash follows.
     NoFollow,

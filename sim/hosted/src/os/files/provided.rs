@@ -10,7 +10,7 @@ const FIRST_INODE: u64 = 1 << 62;
 
 /// What the layer has at a path.
 #[derive(Clone)]
-pub enum Provided {
+pub(crate) enum Provided {
     File(Vec<u8>),
     Link(String),
     Directory(Vec<String>),

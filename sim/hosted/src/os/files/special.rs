@@ -17,7 +17,7 @@ const PART_BYTES: usize = 240;
 const SERIALS_MAX: u32 = 100_000;
 
 #[derive(Clone)]
-pub enum Special {
+pub(crate) enum Special {
     Link(String),
     Socket,
 }

@@ -42,7 +42,7 @@ impl Os {
             SocketCall::Connect { address } => return self.connect(call, target, address),
             SocketCall::Shutdown { how } => return self.shutdown(target, how),
             SocketCall::Bind { address } => {
-                self.net.bind_explicitly(id, self.address(id, address)?, &mut self.outside)?
+                self.net.bind_explicitly(id, self.address(id, address)?, &mut self.outside)?;
             }
             SocketCall::Listen { backlog } => self.net.listen(id, backlog, &mut self.outside.random)?,
             SocketCall::Address { is_local, into } => {

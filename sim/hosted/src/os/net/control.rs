@@ -18,7 +18,7 @@ const HOPS: i32 = 64;
 
 /// What the control messages of one call ask for.
 #[derive(Clone, Copy, Default)]
-pub struct Control {
+pub(crate) struct Control {
     pub class: Option<u8>,
     pub source: Option<IpAddr>,
     pub segment_bytes: Option<u16>,

@@ -179,7 +179,7 @@ impl Net {
         self.resets.clear();
         match packet.body {
             Body::Datagram { .. } | Body::Classed { .. } | Body::Unreachable(_) => {
-                self.receive_udp(from, packet, outside, changed)
+                self.receive_udp(from, packet, outside, changed);
             }
             _ => self.receive_tcp(from, packet, outside, changed),
         }

@@ -17,13 +17,13 @@ pub enum Style {
     Datagram,
 }
 
-pub enum Phase {
+pub(crate) enum Phase {
     Unconnected,
     Listening { backlog: usize },
     Connected { peer_name: Vec<u8> },
 }
 
-pub struct End {
+pub(crate) struct End {
     pub style: Style,
     /// The other end, until it is closed.
     pub other: Option<SocketId>,

@@ -70,14 +70,14 @@ pub struct Datagram {
 }
 
 #[derive(Clone)]
-pub enum Origin {
+pub(crate) enum Origin {
     /// The name of the sender, which may be empty.
     Unix(Vec<u8>),
     Udp(Envelope),
 }
 
 #[derive(Clone, Copy)]
-pub struct Envelope {
+pub(crate) struct Envelope {
     pub from: SocketAddr,
     pub to: IpAddr,
     /// The traffic class, with the bits of ECN.
