@@ -26,6 +26,20 @@ const UNLIMITED: usize = isize::MAX as usize;
 pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
     // SAFETY: each group has this function's precondition, and ties its result to the same borrow.
     unsafe {
+        // Nearly all calls of a server are these, for which the compiler then drops the other rows.
+        let frequent = match registers[0] as i64 {
+            SYS_epoll_wait => poll_call(registers),
+            SYS_sendto | SYS_recvfrom => socket_call(registers),
+            _ => return any_call(registers),
+        };
+        frequent.unwrap_or(Syscall::Other)
+    }
+}
+
+#[inline(never)]
+unsafe fn any_call(registers: &Registers) -> Syscall<'_> {
+    // SAFETY: as in `decode`.
+    unsafe {
         poll_call(registers)
             .or_else(|| socket_call(registers))
             .or_else(|| descriptor_call(registers))
@@ -46,7 +60,7 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
     }
 }
 
-#[inline]
+#[inline(always)]
 unsafe fn poll_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>> {
     use PollCall::*;
     // SAFETY: each array is followed by its length, and that of `poll` is both read and written. `epoll_ctl` has an
@@ -88,7 +102,7 @@ unsafe fn select_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Syscall
     })))
 }
 
-#[inline]
+#[inline(always)]
 unsafe fn socket_call(&[number, a, b, c, d, e, f]: &Registers) -> Option<Syscall<'_>> {
     use SocketCall::*;
     // SAFETY: data and input addresses are followed by their length, and output addresses by a pointer to it, which

@@ -42,7 +42,7 @@ pub fn import(name: &str) -> Import {
     let ordinary = name.strip_suffix("64").unwrap_or(name);
     match [system_call, function, utility, stdio, signals::function].iter().find_map(|table| table(ordinary)) {
         Some(address) => Import::Replaced(address),
-        None if SHARED.split_whitespace().any(matches) => Import::Shared,
+        None if SHARED.split_ascii_whitespace().any(matches) => Import::Shared,
         None => Import::Refused,
     }
 }
@@ -85,7 +85,7 @@ fn system_call(name: &str) -> Option<usize> {
         SYS_chown SYS_creat SYS_fchmodat SYS_fchown SYS_fchownat SYS_lchown SYS_symlinkat SYS_sync SYS_syncfs
         SYS_utimensat
     };
-    let found = all.iter().find(|(call, _)| call["SYS_".len()..].trim_end_matches("64") == name);
+    let found = all.iter().find(|(call, _)| &call.strip_suffix("64").unwrap_or(call)["SYS_".len()..] == name);
     found.map(|(_, address)| *address).or(table! { name;
         "_exit" | "exit" => plain::<{ libc::SYS_exit_group }>,
         "clock_nanosleep" => numbered::<{ libc::SYS_clock_nanosleep }>,

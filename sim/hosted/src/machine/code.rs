@@ -11,8 +11,9 @@ use std::sync::OnceLock;
 
 /// `hlt`, which a program may not execute. Debuggers keep `int3` for themselves.
 pub const TRAP: u8 = 0xf4;
-/// The opcodes of `pause`, `cpuid`, `rdtsc`, `rdtscp`, and of `rdrand` and `rdseed`.
-const OPCODES: [&[u8]; 5] = [&[0xf3, 0x90], &[0x0f, 0xa2], &[0x0f, 0x31], &[0x0f, 0x01, 0xf9], &[0x0f, 0xc7]];
+/// The first two bytes of `pause`, `cpuid`, `rdtsc`, `rdtscp`, and of `rdrand` and `rdseed`, each repeated to fill a block.
+const OPCODES: [[u16; BLOCK / 2]; 5] = [[0x90f3; _], [0xa20f; _], [0x310f; _], [0x010f; _], [0xc70f; _]];
+const BLOCK: usize = 16;
 /// Without optimisation, an atomic store is a function of at most so many bytes, with a branch for each ordering.
 const STORE_FUNCTION_MAX: usize = 512;
 /// The version and the encodings that every linker gives `.eh_frame_hdr`.
@@ -81,11 +82,7 @@ impl Code {
         };
         let functions = Functions { origin, code: base + offset, entries };
         let mut code = Code { offset, bytes, traps: Vec::new(), functions, armed: OnceLock::new() };
-        let mut suspects = Vec::new();
-        for opcode in OPCODES {
-            suspects.extend(find_all(bytes, opcode).into_iter().map(|at| code.functions.around(at)));
-        }
-        suspects.sort_by_key(|function| function.start);
+        let mut suspects: Vec<_> = find_opcodes(bytes).into_iter().map(|at| code.functions.around(at)).collect();
         suspects.dedup();
         for function in suspects {
             for Site { at, instruction } in code.sites(function, false) {
@@ -161,22 +158,61 @@ struct Site {
     instruction: Instruction,
 }
 
-/// Uses the C library's search, which is fast in any build. The last byte of each opcode is its rarest.
-fn find_all(bytes: &[u8], opcode: &[u8]) -> Vec<usize> {
-    let last = opcode.len() - 1;
+/// Where the bytes look like an instruction that is always intercepted.
+fn find_opcodes(bytes: &[u8]) -> Vec<usize> {
     let mut found = Vec::new();
-    let mut from = last;
+    let mut from = 0;
     while from < bytes.len() {
-        let start = bytes.as_ptr() as usize;
-        // SAFETY: the range is the end of the slice.
-        let hit = unsafe { libc::memchr((start + from) as *const _, opcode[last].into(), bytes.len() - from) } as usize;
-        if hit == 0 {
-            break;
+        from += skip_blocks(&bytes[from..]);
+        for at in from..bytes.len().min(from + BLOCK) {
+            if let [0xf3, 0x90, ..] | [0x0f, 0xa2 | 0x31, ..] | [0x0f, 0x01, 0xf9, ..] | [0x0f, 0xc7, 0xf0..=0xff, ..] =
+                bytes[at..]
+            {
+                found.push(at);
+            }
         }
-        from = hit - start + 1;
-        if bytes[from - 2] == opcode[last - 1] && bytes[..from].ends_with(opcode) {
-            found.push(from - opcode.len());
-        }
+        from += BLOCK;
     }
     found
+}
+
+/// The length of the first blocks in which none of [`OPCODES`] begins. Every test program runs this over all its code, also
+/// without optimisation.
+fn skip_blocks(bytes: &[u8]) -> usize {
+    let mut skipped = 0;
+    // SAFETY: it reads the opcodes, and a block and one byte only where the slice has them.
+    unsafe {
+        std::arch::asm!(
+            ".irp nth, 0, 1, 2, 3, 4",
+            "movdqu xmm1\\nth, [rdx + {BLOCK} * \\nth]",
+            ".endr",
+            "2: cmp rax, rsi; jae 3f",
+            "pxor xmm0, xmm0",
+            ".irp nth, 0, 1, 2, 3, 4",
+            "movdqu xmm1, [rdi + rax]; pcmpeqw xmm1, xmm1\\nth; por xmm0, xmm1",
+            "movdqu xmm1, [rdi + rax + 1]; pcmpeqw xmm1, xmm1\\nth; por xmm0, xmm1",
+            ".endr",
+            "pmovmskb ecx, xmm0; test ecx, ecx; jnz 3f",
+            "add rax, {BLOCK}; jmp 2b",
+            "3:",
+            BLOCK = const BLOCK,
+            inout("rax") skipped, in("rdi") bytes.as_ptr(), in("rsi") bytes.len().saturating_sub(BLOCK), in("rdx") &OPCODES,
+            clobber_abi("C"), options(nostack, readonly),
+        );
+    }
+    skipped
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_opcode_is_found_at_every_position() {
+        for opcode in [&[0xf3, 0x90][..], &[0x0f, 0xa2], &[0x0f, 0x31], &[0x0f, 0x01, 0xf9], &[0x0f, 0xc7, 0xf8]] {
+            for at in 0..=64 - opcode.len() {
+                let mut bytes = [0; 64];
+                bytes[at..at + opcode.len()].copy_from_slice(opcode);
+                assert_eq!(super::find_opcodes(&bytes), [at]);
+            }
+        }
+    }
 }

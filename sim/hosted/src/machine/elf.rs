@@ -35,6 +35,8 @@ pub struct Program {
     pub in_statics: Vec<Relative>,
     /// The functions of shared libraries that a copy calls, by the number of their jump.
     shared: Vec<usize>,
+    /// The addresses of the C library's mathematics, which only computes.
+    arithmetic: Range<usize>,
     /// The addresses of the constructors.
     pub constructors: Range<usize>,
     /// The initial values of its own thread-local variables, which need relocation.
@@ -67,9 +69,15 @@ struct Module {
     base: usize,
     headers: Vec<Elf64_Phdr>,
     tls: usize,
+    is_libm: bool,
 }
 
 impl Module {
+    fn end(&self) -> usize {
+        let segments = self.headers.iter().filter(|it| it.p_type == libc::PT_LOAD);
+        segments.map(|it| (it.p_vaddr + it.p_memsz) as usize).max().unwrap_or(0)
+    }
+
     fn header(&self, kind: u32) -> Option<&Elf64_Phdr> {
         self.headers.iter().find(|header| header.p_type == kind)
     }
@@ -90,7 +98,7 @@ fn read() -> Result<Program, &'static str> {
     let modules = modules();
     let own = &modules[0];
     let segments: Vec<Elf64_Phdr> = own.headers.iter().filter(|it| it.p_type == libc::PT_LOAD).copied().collect();
-    let end = segments.iter().map(|it| (it.p_vaddr + it.p_memsz) as usize).max().unwrap_or(0);
+    let end = own.end();
     let is_ours = (own.base..own.base + end).contains(&(read as *const () as usize));
     if own.base == 0 || own.header(libc::PT_INTERP).is_none() || !is_ours {
         return Err("the program must be linked as Cargo does by default: position-independent, with a shared glibc");
@@ -114,6 +122,7 @@ fn read() -> Result<Program, &'static str> {
         in_constants: Vec::new(),
         in_statics: Vec::new(),
         shared: Vec::new(),
+        arithmetic: modules.iter().find(|it| it.is_libm).map_or(0..0, |it| it.base..it.base + it.end()),
         constructors: tables.range(DT_INIT_ARRAY, DT_INIT_ARRAYSZ),
         tls_image: own.header(libc::PT_TLS).map_or(0..0, |it| span(it, it.p_filesz)),
         tls_at: tls.len() - (super::fiber::thread_pointer() - own.tls),
@@ -147,7 +156,8 @@ fn modules() -> Vec<Module> {
         unsafe {
             let info = &*info;
             let headers = std::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()).to_vec();
-            let module = Module { base: info.dlpi_addr as usize, headers, tls: info.dlpi_tls_data as usize };
+            let is_libm = CStr::from_ptr(info.dlpi_name).to_bytes().ends_with(b"/libm.so.6");
+            let module = Module { base: info.dlpi_addr as usize, headers, tls: info.dlpi_tls_data as usize, is_libm };
             (*all.cast::<Vec<Module>>()).push(module);
         }
         0
@@ -315,7 +325,9 @@ impl Program {
         let value = match imports::import(&text) {
             Import::Replaced(address) => return Fixup { at, value: address - self.base, is_relative: true },
             Import::Shared => real,
-            Import::Refused if real == 0 || symbol.st_info & 0xf == STT_OBJECT || is_arithmetic(real) => real,
+            Import::Refused if real == 0 || symbol.st_info & 0xf == STT_OBJECT || self.arithmetic.contains(&real) => {
+                real
+            }
             Import::Refused => {
                 let known = self.refused.iter().position(|other| *other == text);
                 let number = known.unwrap_or(self.refused.len());
@@ -329,15 +341,5 @@ impl Program {
             return self.call_through_jump(at, value, &text);
         }
         Fixup { at, value, is_relative: false }
-    }
-}
-
-/// Whether a function is in the C library's mathematics, which only computes.
-fn is_arithmetic(function: usize) -> bool {
-    // SAFETY: zero is a valid `Dl_info`, and the name of a loaded library stays valid.
-    unsafe {
-        let mut info: libc::Dl_info = std::mem::zeroed();
-        libc::dladdr(function as *const c_void, &raw mut info) != 0
-            && CStr::from_ptr(info.dli_fname).to_bytes().ends_with(b"/libm.so.6")
     }
 }

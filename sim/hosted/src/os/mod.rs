@@ -327,7 +327,9 @@ impl Os {
         if self.outside.now != before {
             self.expire();
         }
-        self.announce();
+        if !self.changed.is_empty() {
+            self.announce();
+        }
     }
 
     /// Decides whether the running thread lets others run after a call.
@@ -369,7 +371,7 @@ impl Os {
         true
     }
 
-    #[inline]
+    #[inline(always)]
     fn dispatch(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Reply {
         match *syscall {
             Syscall::Descriptor { descriptor, operation } => self.descriptor_call(call, descriptor, operation),

@@ -26,7 +26,7 @@ pub struct Target {
 }
 
 impl Os {
-    #[inline]
+    #[inline(always)]
     pub(in crate::os) fn socket_call(&mut self, call: &mut Call, descriptor: i32, operation: SocketCall<'_>) -> Reply {
         let target @ Target { handle, id } = self.socket_of(call, descriptor)?;
         let is_unix = self.net[id].family == libc::AF_UNIX;

@@ -49,7 +49,7 @@ impl Os {
         self.write_socket(call, Target { handle, id }, from, 0, None, Control::default())
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn receive_message(&mut self, call: &mut Call, target: Target, message: Incoming<'_>) -> Reply {
         let Incoming { into, flags, sender, control, control_len, result_flags } = message;
         let Received { count, origin, is_truncated } = self.read_socket(call, target, into?, flags)?;
@@ -71,7 +71,7 @@ impl Os {
         Ok(count)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn send_message(&mut self, call: &mut Call, target: Target, message: Outgoing<'_>) -> Reply {
         let Outgoing { from, flags, to, control } = message;
         let control = if control.len() == 0 { Control::default() } else { Control::decode(control)? };
