@@ -90,4 +90,6 @@ pub mod private {
     pub const CYCLE: i64 = 0x5013;
     /// Returns the time stamp counter.
     pub const COUNTER: i64 = 0x5014;
+    /// Does nothing, but the gate then stops trapping atomic instructions.
+    pub const DISARM: i64 = 0x5015;
 }

@@ -15,7 +15,7 @@ pub const TRAP: u8 = 0xf4;
 const OPCODES: [[u16; BLOCK / 2]; 5] = [[0x90f3; _], [0xa20f; _], [0x310f; _], [0x010f; _], [0xc70f; _]];
 const BLOCK: usize = 16;
 /// Without optimisation, an atomic store is a function of at most so many bytes, with a branch for each ordering.
-const STORE_FUNCTION_MAX: usize = 512;
+const STORE_FUNCTION_MAX: usize = 256;
 /// The version and the encodings that every linker gives `.eh_frame_hdr`.
 const TABLE_FORMAT: [u8; 4] = [1, 0x1b, 0x03, 0x3b];
 
@@ -111,14 +111,15 @@ impl Code {
         for entry in self.functions.entries {
             let function = self.functions.range(entry);
             let mut sites = self.sites(function.clone(), false);
-            let exchanges: Vec<Instruction> = sites.iter().map(|site| site.instruction).collect();
-            if function.len() <= STORE_FUNCTION_MAX && !sites.is_empty() {
-                // A store with a weaker ordering is a plain `mov`, with the same operands as the `xchg` beside it.
+            if let [Site { instruction: Instruction::Exchange(exchange), .. }] = sites[..]
+                && exchange.is_through_pointer()
+                && function.len() <= STORE_FUNCTION_MAX
+            {
+                // A store with a weaker ordering is a plain `mov` beside the `xchg`.
                 sites = self.sites(function, true);
-                sites.retain(|site| match site.instruction {
-                    Instruction::Store(access) => exchanges.contains(&Instruction::Exchange(access)),
-                    _ => true,
-                });
+                sites.retain(
+                    |site| !matches!(site.instruction, Instruction::Store(store) if !store.is_through_pointer()),
+                );
             }
             for site in sites {
                 bytes[site.at] = TRAP;

@@ -26,7 +26,11 @@ pub unsafe fn emulate(context: &mut Context<'_>, image: &Image, os: &mut Os) -> 
     unsafe {
         match instruction {
             _ if *(at as *const u8) != TRAP => return false,
-            Instruction::Locked | Instruction::Exchange(_) | Instruction::Store(_) if os.preemption.count_atomic() => {
+            Instruction::Locked | Instruction::Exchange(_) | Instruction::Store(_) if !os.preemption.is_counting() => {
+                context.interrupt(private::DISARM);
+                return true;
+            }
+            Instruction::Locked | Instruction::Exchange(_) | Instruction::Store(_) if os.count_atomic() => {
                 context.interrupt(private::PREEMPT);
                 return true;
             }

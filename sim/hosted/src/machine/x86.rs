@@ -135,6 +135,16 @@ pub(crate) enum Base {
     NextInstruction,
 }
 
+impl Access {
+    /// Whether the address is just a register, and not the stack pointer.
+    pub fn is_through_pointer(&self) -> bool {
+        const STACK_POINTER: u8 = 4;
+        matches!(self.base, Base::Register(base) if base != STACK_POINTER)
+            && self.index.is_none()
+            && self.displacement == 0
+    }
+}
+
 /// Recognises the bytes of exactly one instruction.
 pub fn classify(bytes: &[u8]) -> Option<Instruction> {
     let (size, rest) = match bytes {

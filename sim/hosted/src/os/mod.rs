@@ -110,7 +110,7 @@ impl Os {
         }
         // These streams take nothing from the main one, on which the runs of older shrunk files depend.
         let mut seeds = Random(!outside.random.0);
-        let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions);
+        let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup.kind);
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
         Os {
@@ -241,6 +241,7 @@ impl Os {
         }
         match (syscall, call.number) {
             (Syscall::Step(operation), _) => return self.step_call(*operation),
+            (_, private::DISARM) => return Next::Return(0),
             (_, private::PREEMPT) => return self.preempt(),
             (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
             _ => self.preemption.note_call(),

@@ -8,6 +8,7 @@ use super::{Next, Os};
 use crate::outside::Random;
 use contract::Duration;
 use contract::machine::PREEMPTED;
+use contract::plan::RoleKind;
 
 /// The number in `swarm.preempt` that stands for scheduling by priority. The others stand for preemptions.
 const PRIORITIES: u32 = 0;
@@ -16,6 +17,10 @@ const DENSITY: usize = 4;
 /// A step counts its chances from here, and no count goes beyond the second number.
 const CHANCES_OF_STEP: usize = 64;
 const CHANCES_MAX: usize = 1024;
+/// Some clients begin with a burst, since a small test may have its race far from any call: one in so many of their
+/// first atomic instructions is preempted.
+const BURST_ONE_IN: usize = 24;
+const BURST_ATOMICS: u32 = 1_000;
 /// The locks of std, parking_lot and crossbeam pause fewer times before they make a call.
 const PAUSES_MAX: u32 = 256;
 /// A process whose threads only spin so many times in a row will never do anything else.
@@ -32,19 +37,35 @@ pub struct Preemption {
     countdown: u32,
     /// Random bits that say how long it lasts.
     length: u64,
+    /// The atomic instructions that are left of the burst, which begins at the first chance.
+    burst: u32,
+    burst_seed: u64,
     /// Both count from the last system call.
     pauses: u32,
     spins: u32,
 }
 
 impl Preemption {
-    pub(super) fn new(mut random: Random, allowed: u32) -> Preemption {
+    pub(super) fn new(mut random: Random, allowed: u32, kind: RoleKind) -> Preemption {
         let allowed = match random.below(4) {
             0 => 0,
             1 => allowed & !(1 << PRIORITIES),
             _ => allowed,
         };
-        Preemption { random, allowed, chances: 0, countdown: 0, length: 0, pauses: 0, spins: 0 }
+        let mut burst_random = Random(!random.0);
+        let has_burst = kind == RoleKind::Workload && allowed >> 1 != 0 && burst_random.one_in(3);
+        let burst = if has_burst { BURST_ATOMICS } else { 0 };
+        Preemption {
+            random,
+            allowed,
+            chances: 0,
+            countdown: 0,
+            length: 0,
+            burst,
+            burst_seed: burst_random.bits(),
+            pauses: 0,
+            spins: 0,
+        }
     }
 
     pub(super) fn has_priorities(&self) -> bool {
@@ -52,7 +73,7 @@ impl Preemption {
     }
 
     pub(super) fn begin_step(&mut self, random: Random) {
-        (self.random, self.chances, self.countdown) = (random, CHANCES_OF_STEP, 0);
+        (self.random, self.chances, self.countdown, self.burst) = (random, CHANCES_OF_STEP, 0, 0);
     }
 
     /// Called where a thread goes on that is not the only one.
@@ -78,13 +99,7 @@ impl Preemption {
 
     #[inline]
     pub fn is_counting(&self) -> bool {
-        self.countdown > 0
-    }
-
-    /// Returns whether the thread is preempted before this instruction.
-    pub fn count_atomic(&mut self) -> bool {
-        self.countdown = self.countdown.saturating_sub(1);
-        self.countdown == 0
+        self.countdown > 0 || self.burst > 0 && self.chances > 0
     }
 
     /// Returns whether the thread has spun long enough.
@@ -100,6 +115,27 @@ impl Preemption {
 }
 
 impl Os {
+    /// Returns whether the running thread is preempted before this atomic instruction.
+    pub fn count_atomic(&mut self) -> bool {
+        let number = u64::from(self.threads.current.number());
+        let (it, thread) = (&mut self.preemption, self.threads.running_mut());
+        let is_due = it.countdown == 1;
+        it.countdown = it.countdown.saturating_sub(1);
+        // Each thread counts for itself, and each instruction once. So a preemption stays in place without the others.
+        if it.burst == 0 || std::mem::take(&mut thread.repeats_atomic) {
+            return is_due;
+        }
+        it.burst -= 1;
+        thread.atomics += 1;
+        let mut random = Random(it.burst_seed ^ number << 32 ^ thread.atomics);
+        let is_picked = random.one_in(BURST_ONE_IN) && it.allowed & 2 << random.below(31) != 0;
+        if is_picked {
+            it.length = random.bits();
+        }
+        thread.repeats_atomic = is_due || is_picked;
+        is_due || is_picked
+    }
+
     #[cold]
     pub(super) fn preempt(&mut self) -> Next {
         let thread = self.threads.name(self.threads.current);

@@ -42,8 +42,7 @@ const NAMES: &[(i64, &str)] = {
     }
     names! {
         SYS_brk SYS_clone SYS_clone3 SYS_execve SYS_fork SYS_inotify_init SYS_inotify_init1
-        SYS_kill SYS_mount SYS_msync SYS_pidfd_open
-        SYS_signalfd4 SYS_tgkill SYS_timer_create SYS_vfork SYS_wait4 SYS_waitid
+        SYS_mount SYS_pidfd_open SYS_signalfd4 SYS_timer_create SYS_vfork SYS_wait4 SYS_waitid
     }
 };
 
@@ -62,6 +61,8 @@ pub fn remedy(name: &str) -> &'static str {
         "log to the standard error instead"
     } else if is(&["scanf"]) {
         "read with `fgets`, and parse with `strtol` or `strtod`"
+    } else if is(&["signalfd"]) {
+        "install a handler, or wait with `sigwait`"
     } else if is(&["timer_"]) {
         "use a `timerfd`, or a thread that sleeps"
     } else if is(&["io_uring", "aio_"]) {

@@ -54,6 +54,9 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
+    /// Its atomic instructions in a burst of preemptions, and whether it has yet to execute the last one.
+    pub atomics: u64,
+    pub repeats_atomic: bool,
     pub signals: ThreadSignals,
 }
 
@@ -95,6 +98,8 @@ impl Threads {
             priority: PRIORITIES as i64 / 2,
             was_stopped: false,
             spins: 0,
+            atomics: 0,
+            repeats_atomic: false,
             signals: ThreadSignals::default(),
         };
         self.count += 1;

@@ -32,6 +32,26 @@ fn an_update_is_lost_between_a_load_and_a_store() {
     }));
 }
 
+#[test]
+fn so_it_is_once_and_far_from_any_call() {
+    static NOISE: AtomicU64 = AtomicU64::new(0);
+    static TOTAL: AtomicU64 = AtomicU64::new(0);
+    fn work() {
+        for _ in 0..150 {
+            NOISE.fetch_add(1, Relaxed);
+        }
+        let before = TOTAL.load(SeqCst);
+        for _ in 0..8 {
+            NOISE.fetch_add(1, Relaxed);
+        }
+        TOTAL.store(before + 1, SeqCst);
+    }
+    finds(alone(|| {
+        std::thread::scope(|scope| _ = [(); 4].map(|()| scope.spawn(work)));
+        assert_eq!(TOTAL.load(SeqCst), 4, "raced");
+    }));
+}
+
 /// The line of the second scope.
 pub const SECOND_SCOPE: u32 = line!() + 5;
 pub fn two_lock_scopes() {
