@@ -6,25 +6,16 @@ It fails if a program with threads does not repeat its runs, or a file in `found
 import argparse
 import shutil
 import sys
-import tomllib
 
 from programs import HERE, OUT, build, seeds_of
 
-STORES = ["stores/reopen.toml", "stores/crashes.toml", "stores/power.toml"]
-# Only for stores that promise to return an I/O error. The others panic on purpose.
-ERRORS = ["stores/errors.toml"]
-SCENARIOS = {
-    "chitchat": ["chitchat/network.toml"],
-    "fjall": STORES + ERRORS,
-    "hyper": ["hyper/requests.toml"],
-    "okaywal": STORES,
-    "openraft": [f"openraft/{name}.toml" for name in ("seven", "silent", "slow_disks", "snapshots")],
-    "raft-engine": STORES,
-    "redb": STORES + ERRORS,
-    "rumqttc": [f"rumqttc/{name}.toml" for name in ("at_least_once", "exactly_once", "no_queue")],
-    "surrealkv": STORES + ERRORS,
-    # It no longer reads the wall clock, so clocks.toml would be vacuous.
-    "tarpc": ["tarpc/network.toml"],
+OWN_SCENARIO = ["cacache", "chitchat", "hyper", "openraft", "quinn", "rumqttc", "tarpc"]
+SCENARIOS = {crate: f"{crate}/general.toml" for crate in OWN_SCENARIO} | {
+    "fjall": "stores/general.toml",
+    "okaywal": "stores/power.toml",
+    "raft-engine": "stores/power.toml",
+    "redb": "stores/general.toml",
+    "surrealkv": "stores/general.toml",
 }
 THREADS = "threads/threads.toml"
 
@@ -48,15 +39,13 @@ def check_threads() -> None:
 def check_found(crate: str) -> None:
     file = HERE / "found" / f"{crate}.toml"
     if file.exists():
-        signature = build(crate).run("run", file).lines[-1]["signature"]
-        if signature != tomllib.loads(file.read_text())["expect"]["signature"]:
-            sys.exit(f"{file} no longer shows its failure: it ends with {signature}")
+        build(crate).check_failure(file)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="name", help=f"only these of: threads, {', '.join(SCENARIOS)}")
-    parser.add_argument("--seeds", type=int, default=100, help="how many for each scenario of a crate")
+    parser.add_argument("--seeds", type=int, default=40, help="how many for each crate")
     args = parser.parse_args()
     for name in args.names or ["threads", *SCENARIOS]:
         if name == "threads":
@@ -65,11 +54,11 @@ def main() -> None:
         if name not in SCENARIOS:
             parser.error(f"there is no harness for {name}")
         check_found(name)
-        for scenario in SCENARIOS[name]:
-            failures = build(name).sweep(scenario, range(args.seeds)).lines[-1]["scenarios"][0]["failures"]
-            print(f"{name}, {scenario}: {sum(it['count'] for it in failures)} of {args.seeds} seeds fail", flush=True)
-            for it in failures:
-                print(f"  {it['count']}, first seed {it['first_seed']}: {it['signature']}", flush=True)
+        scenario = SCENARIOS[name]
+        failures = build(name).sweep(scenario, range(args.seeds)).lines[-1]["scenarios"][0]["failures"]
+        print(f"{name}, {scenario}: {sum(it['count'] for it in failures)} of {args.seeds} seeds fail", flush=True)
+        for it in failures:
+            print(f"  {it['count']}, first seed {it['first_seed']}: {it['signature']}", flush=True)
 
 
 if __name__ == "__main__":

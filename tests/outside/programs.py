@@ -19,7 +19,9 @@ TARGET = HERE.parent.parent / "target"
 COPY = TARGET / "outside-pinned"
 OUT = TARGET / "outside" / "bench"
 # These harnesses need their feature `older` below this version.
-NEW_INTERFACE = {"chitchat": (0, 11), "redb": (5,), "tarpc": (0, 30)}
+NEW_INTERFACE = {"chitchat": (0, 11), "redb": (5,), "rumqttc": (0, 23), "tarpc": (0, 30)}
+# Old versions that do not compile with the newest release of a dependency.
+COMPANIONS = {("quinn", "0.11.1"): ("quinn-proto", "0.11.3"), ("quinn", "0.11.2"): ("quinn-proto", "0.11.3")}
 # The exit codes of a run that violates an invariant, does not converge or panics.
 FAILURES = (1, 3, 4)
 # A fixed version may never meet the fault of a shrunk file.
@@ -58,6 +60,12 @@ class Program:
             sys.exit(f"{' '.join(map(str, command))} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
         return Output([json.loads(line) for line in done.stdout.splitlines()], processor_seconds() - before)
 
+    def check_failure(self, file: Path) -> None:
+        """Ends the script unless a shrunk file still shows its failure."""
+        signature = self.run("run", file).lines[-1]["signature"]
+        if signature != tomllib.loads(file.read_text())["expect"]["signature"]:
+            sys.exit(f"{file} no longer shows its failure: it ends with {signature}")
+
     def sweep(self, scenario: str, seeds: range, *options: str) -> Output:
         return self.run("sweep", scenario, "--seeds", f"{seeds.start}..{seeds.stop}", "--jobs", "1", *options)
 
@@ -86,6 +94,8 @@ def build(crate: str, version: str | None = None) -> Program:
     features = []
     if version:
         cargo("update", "--quiet", crate, "--precise", version)
+        if companion := COMPANIONS.get((crate, version)):
+            cargo("update", "--quiet", companion[0], "--precise", companion[1])
         if tuple(map(int, version.split("."))) < NEW_INTERFACE.get(crate, ()):
             features = ["--features", f"{crate}-harness/older"]
     # With `--workspace` all harnesses use the same features of the framework's dependencies, so it is built only once.

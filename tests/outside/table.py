@@ -1,7 +1,7 @@
 """`make outside-bugs`: looks for each bug of bugs.toml in both of its versions, and prints the book's table.
 
-It fails if a bug is not found although no reason is given, or if a good version fails in any way but through a bug
-that `also` names. A shrunk file must fail on the bad version and pass on the good one.
+It fails if a bug is not found although no reason is given, or if a good version fails with the bug's signature, or with
+one that bugs.toml does not list for it. A shrunk file must fail on the bad version and pass on the good one.
 """
 
 import argparse
@@ -10,16 +10,16 @@ import json
 import re
 import sys
 import tomllib
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from programs import HERE, OUT, Json, Program, build, seeds_of
 
+LISTS = tomllib.loads((HERE / "bugs.toml").read_text())
 SHRINK_TIME = "5s"
 FOUND = """\
-| bug | bad | good | seeds to failure | seconds | good passes | steps | shrunk | events | shrunk | file shown | aimed |
-|---|---|---|--:|--:|--:|--:|--:|--:|--:|---|---|"""
+| bug | bad | good | scenario | show it | first | seconds | good passes | steps | shrunk | file shown | aimed |
+|---|---|---|---|--:|--:|--:|--:|--:|--:|---|---|"""
 MISSED = """| missed | bad | good | seeds | reason |
 |---|---|---|--:|---|"""
 
@@ -36,8 +36,6 @@ class Bug:
     scenario: str | None = None
     failure: str = ""
     aimed: str = "no"
-    also: Sequence[str] = ()
-    also_seeds: Sequence[int] = ()
     fix: Json | None = None
     miss: str | None = None
 
@@ -46,38 +44,49 @@ class Bug:
         return f"| {' | '.join(map(str, first + cells))} |"
 
 
-def first_failure(program: Program, scenario: str, signature: str) -> int | None:
-    """The first of the scenario's seeds that fails with a matching signature."""
-    seeds = seeds_of(scenario)
-    while seeds:
-        swept = program.sweep(scenario, seeds, "--stop-after-failures", "8").lines[-1]
-        failures = swept["scenarios"][0]["failures"]
-        if matching := [it["first_seed"] for it in failures if re.search(signature, it["signature"])]:
-            return int(min(matching))
-        seeds = seeds[swept["runs"] :]
-    return None
+@dataclass(frozen=True)
+class Swept:
+    """The failures of all seeds of a scenario, one entry for each signature."""
+
+    failures: list[Json]
+    seeds: int
+    seconds: float
+
+    def matching(self, pattern: str) -> list[Json]:
+        return [it for it in self.failures if re.search(pattern, it["signature"])]
+
+    def count(self, pattern: str = "") -> int:
+        return sum(it["count"] for it in self.matching(pattern))
 
 
 @functools.cache
-def failures_of(program: Program, scenario: str) -> list[Json]:
-    return list(program.sweep(scenario, seeds_of(scenario)).lines[-1]["scenarios"][0]["failures"])
+def sweep(crate: str, version: str, scenario: str, factor: int = 1) -> Swept:
+    own = seeds_of(scenario)
+    seeds = range(own.start, own.start + factor * len(own))
+    output = build(crate, version).sweep(scenario, seeds)
+    if (runs := output.lines[-1]["runs"]) != len(seeds):
+        sys.exit(f"{crate} {version} ran only {runs} seeds of {scenario}")
+    return Swept(output.lines[-1]["scenarios"][0]["failures"], runs, output.seconds)
 
 
-def unexplained_failures(bug: Bug, scenario: str) -> list[Json]:
-    """The failures of the good version, except those of `also_seeds` with the signature of a file in `also`."""
-    good = build(bug.crate, bug.good)
-    others = set()
-    for file in bug.also:
-        signature = good.run("run", file).lines[-1]["signature"]
-        if signature is None or re.search(bug.failure, signature):
-            sys.exit(f"{file} must show another failure than {bug.link} on {bug.good}, but shows {signature}")
-        others.add(signature)
-    # A signature may be as general as "a batch is lost", so it excuses only one seed whose cause is known.
-    return [
-        it
-        for it in failures_of(good, scenario)
-        if it["signature"] not in others or it["count"] > 1 or it["first_seed"] not in bug.also_seeds
-    ]
+def search(bug: Bug, scenario: str) -> Swept:
+    """Sweeps the bad version. Which seeds show a rare bug depends on the build, so it may take more of them."""
+    swept = sweep(bug.crate, bug.bad, scenario)
+    return swept if bug.miss or swept.matching(bug.failure) else sweep(bug.crate, bug.bad, scenario, 6)
+
+
+def unexplained_failures(bug: Bug, scenario: str) -> list[str]:
+    """The failures of the good version that have this bug's signature, or that of no other known one."""
+    others = [it for it in LISTS["other"] if (it["crate"], it["version"]) == (bug.crate, bug.good)]
+    for other in others:
+        if "file" in other:
+            build(bug.crate, bug.good).check_failure(HERE / other["file"])
+    unexplained = []
+    for failure in sweep(bug.crate, bug.good, scenario).failures:
+        signature = failure["signature"]
+        if re.search(bug.failure, signature) or not any(re.search(it["failure"], signature) for it in others):
+            unexplained.append(f"seed {failure['first_seed']}: {signature}")
+    return unexplained
 
 
 def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:
@@ -89,12 +98,11 @@ def shows_fixed_file(program: Program, shrunk: Path, fix: Json | None) -> bool:
     return any(place["file"].endswith(fix["file"]) for place in places)
 
 
-def measure(bug: Bug, scenario: str, seed: int, problems: list[str]) -> str:
-    """The row of a bug that this seed shows first."""
-    bad, seeds = build(bug.crate, bug.bad), seeds_of(scenario)
-    tried = seeds[: seeds.index(seed) + 1]
-    seconds = bad.sweep(scenario, tried).seconds
-    file = OUT / f"{bug.crate}-{bug.link.rsplit('/', 1)[1]}.toml"
+def measure(bug: Bug, scenario: str, problems: list[str]) -> str:
+    """The row of a bug that the bad version shows."""
+    bad, swept = build(bug.crate, bug.bad), search(bug, scenario)
+    seed = min(it["first_seed"] for it in swept.matching(bug.failure))
+    file = OUT / f"{bug.crate}-{re.sub('[^a-z]+', '-', bug.about.lower()).strip('-')}.toml"
     options = ["--seed", str(seed), "--time", SHRINK_TIME, "--jobs", "1"]
     shrunk = bad.run("shrink", scenario, *options, "--out", file).lines[-1]
     if bad.run("run", file).lines[-1]["signature"] != shrunk["signature"]:
@@ -102,17 +110,17 @@ def measure(bug: Bug, scenario: str, seed: int, problems: list[str]) -> str:
     if signature := build(bug.crate, bug.good).run("run", file).lines[-1]["signature"]:
         problems.append(f"{file} fails on {bug.good}: {signature}")
     steps = f"{shrunk['steps']['before']:,} | {shrunk['steps']['after']:,}"
-    events = f"{shrunk['before']['events']:,} | {shrunk['after']['events']:,}"
     shown = "yes" if shows_fixed_file(bad, file, bug.fix) else "no"
-    failing = sum(it["count"] for it in failures_of(build(bug.crate, bug.good), scenario))
-    passes = f"{len(seeds) - failing:,} of {len(seeds):,}" if failing else f"{len(seeds):,}"
-    return bug.row(len(tried), f"{seconds:.1f}", passes, steps, events, shown, bug.aimed)
+    good = sweep(bug.crate, bug.good, scenario)
+    passes = f"{good.seeds - good.count()} of {good.seeds}"
+    showing = f"{swept.count(bug.failure)} of {swept.seeds}"
+    return bug.row(Path(scenario).stem, showing, seed, f"{swept.seconds:.0f}", passes, steps, shown, bug.aimed)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("crates", nargs="*", help="only the bugs of these")
-    bugs = [Bug(**entry) for entry in tomllib.loads((HERE / "bugs.toml").read_text())["bug"]]
+    bugs = [Bug(**entry) for entry in LISTS["bug"]]
     known = sorted({bug.crate for bug in bugs})
     crates = parser.parse_args().crates or known
     if unknown := set(crates) - set(known):
@@ -123,15 +131,15 @@ def main() -> None:
     for bug in (bug for bug in bugs if bug.crate in crates):
         if bug.scenario is None:
             missed.append(bug.row("not run", bug.miss))
-        elif (seed := first_failure(build(bug.crate, bug.bad), bug.scenario, bug.failure)) is None:
-            missed.append(bug.row(len(seeds_of(bug.scenario)), bug.miss or "unknown"))
+        elif not (swept := search(bug, bug.scenario)).matching(bug.failure):
+            missed.append(bug.row(swept.seeds, bug.miss or "unknown"))
             if bug.miss is None:
                 problems.append(f"{bug.link} was not found in {bug.bad}")
         elif failures := unexplained_failures(bug, bug.scenario):
-            missed.append(bug.row(len(seeds_of(bug.scenario)), "both versions fail"))
+            missed.append(bug.row(swept.seeds, "both versions fail"))
             problems.append(f"{bug.crate} {bug.good} fails {bug.scenario}: {failures}")
         else:
-            print(measure(bug, bug.scenario, seed, problems), flush=True)
+            print(measure(bug, bug.scenario, problems), flush=True)
     print("", MISSED, *missed, sep="\n")
     if problems:
         sys.exit("\n".join(problems))

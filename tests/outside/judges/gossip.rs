@@ -7,7 +7,7 @@ facts! {
     pub enum Fact {
         /// The node changes its keys no more, and this is their digest.
         Settled { node: u64, digest: u64 } = "gossip.settled",
-        /// What the reporting process now has of a node's keys.
+        /// What the reporting process now has of a node's keys; 0 if it takes that node for dead.
         Sees { node: u64, digest: u64 } = "gossip.sees",
     }
 }
@@ -49,6 +49,9 @@ impl Judge for Gossip {
         }
         let is_stale = |node, digest| self.views.values().any(|view| view.get(node) != Some(digest));
         let (node, _) = self.settled.iter().find(|(node, digest)| is_stale(*node, *digest))?;
+        if self.views.values().any(|view| view.get(node).is_none_or(|digest| *digest == 0)) {
+            return Some(format!("a node does not know that node {node} is alive"));
+        }
         Some(format!("a node has other keys of node {node} than that node itself"))
     }
 }
@@ -65,6 +68,8 @@ fn bad_histories_are_rejected() {
          b gossip.sees node=1 digest=8
          a gossip.sees node=1 digest=8
          pending other keys of node 0
+         b gossip.sees node=0 digest=0
+         pending node 0 is alive
          b gossip.sees node=0 digest=7
          pending nothing",
     );

@@ -13,7 +13,13 @@ facts! {
         Written { index: u64, value: u64 } = "raft.written",
         /// The state machine has applied this index, or installed a snapshot of it.
         Reached { index: u64, digest: u64 } = "raft.reached",
-        /// The leader took longer for a write than the scenario allows.
+        /// A member has removed its log up to this index.
+        Purged { index: u64 } = "raft.purged",
+        /// A client begins a linearizable read.
+        Reading {} = "raft.reading",
+        /// That read has seen the state at this index.
+        Read { index: u64 } = "raft.read",
+        /// A member's main loop was blocked for longer than the scenario allows, and not by its disk.
         Stalled { millis: u64 } = "raft.stalled",
         /// The member exits because of this error.
         Failed { why: Option<String> } = "raft.failed",
@@ -43,6 +49,12 @@ pub struct Quorum {
     /// By index.
     digests: BTreeMap<u64, u64>,
     reached: BTreeMap<ProcessId, u64>,
+    /// The highest index that any member has purged.
+    purged: u64,
+    /// The highest index that any client was told.
+    confirmed: u64,
+    /// What that was when each client began its read.
+    reads: BTreeMap<ProcessId, u64>,
     last_errors: BTreeMap<ProcessId, String>,
 }
 
@@ -50,7 +62,7 @@ impl Judge for Quorum {
     type Fact = Fact;
     const NAME: &'static str = "quorum";
     const ABOUT: &'static str = "an applied entry is durable on a majority, and is the same everywhere";
-    const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", "Q4", "Q5", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["Q1", "Q2", "Q3", "Q4", "Q5", "Q6", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
@@ -66,7 +78,7 @@ impl Judge for Quorum {
             }
             Fact::Failed { why } => self.last_errors.extend(why.map(|why| (seen.process, why))),
             Fact::Stalled { millis } => {
-                return Err(Self::broken("Q5", "a write stalled beside a healthy quorum", format!("for {millis} ms")));
+                return Err(Self::broken("Q5", "a member's main loop waits for a peer", format!("for {millis} ms")));
             }
             Fact::Stored { index, term, leader } => {
                 self.holders.entry(Id { index, term, leader }).or_default().insert(seen.process);
@@ -82,7 +94,18 @@ impl Judge for Quorum {
                     return Err(Self::broken("Q2", "two entries were applied at one index", format!("index {index}")));
                 }
             }
+            Fact::Purged { index } => self.purged = self.purged.max(index),
+            Fact::Reading {} => drop(self.reads.insert(seen.process, self.confirmed)),
+            Fact::Read { index } => {
+                let least =
+                    self.reads.remove(&seen.process).ok_or_else(|| Self::invalid_mark(seen, "no read has begun"))?;
+                if index < least {
+                    return Err(Self::broken("Q6", "a read is stale", format!("index {index} after {least}")));
+                }
+                self.confirmed = self.confirmed.max(index);
+            }
             Fact::Written { index, value } => {
+                self.confirmed = self.confirmed.max(index);
                 if self.applied.get(&index).and_then(|entry| entry.value) != Some(value) {
                     let facts = format!("value {value} at index {index}");
                     return Err(Self::broken("Q3", "a write was confirmed but not applied", facts));
@@ -97,6 +120,12 @@ impl Judge for Quorum {
         let most = self.digests.keys().next_back()?;
         (least < most).then(|| match self.last_errors.get(member) {
             Some(error) => format!("a member keeps failing: {error}"),
+            None if self.purged == *most => {
+                format!("a member is at index {least} of {most}, behind a fully purged log")
+            }
+            None if self.purged > *least => {
+                format!("a member is at index {least} of {most}, behind a partly purged log")
+            }
             None => format!("a member is at index {least} of {most}"),
         })
     }
@@ -130,9 +159,19 @@ fn bad_histories_are_rejected() {
         "member0 raft.started voters=2
          member1 raft.reached index=1 digest=7
          pending at index 0 of 1
+         member1 raft.purged index=1
+         pending fully purged
          member0 raft.failed why=corrupt
          pending keeps failing: corrupt
          member0 raft.reached index=1 digest=8 <- Q4",
     );
     check("member0 raft.stalled millis=900 <- Q5");
+    check(
+        "a raft.reading
+         b raft.reading
+         a raft.read index=2
+         b raft.read index=1
+         b raft.reading
+         b raft.read index=1 <- Q6",
+    );
 }

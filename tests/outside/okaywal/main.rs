@@ -8,8 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
-use stormproof::contract::plan::Role;
-use stormproof::hosted::store::{self, Batch, Change, Store};
+use stormproof::hosted::store::{Batch, Change, Store, setting, tag};
 use stormproof::hosted::{Result, Sim, choose};
 
 /// A change. Of two for one key, the one with the higher version counts, so replaying an entry again is harmless.
@@ -67,6 +66,7 @@ impl LogManager for Table {
     }
 
     fn checkpoint_to(&mut self, _: EntryId, entries: &mut SegmentReader, _: &WriteAheadLog) -> io::Result<()> {
+        tag("checkpoint");
         // The writer may not have applied its last entry yet.
         while let Some(mut entry) = entries.read_entry()? {
             self.recover(&mut entry)?;
@@ -84,14 +84,13 @@ impl LogManager for Table {
     }
 }
 
-/// A `PLAIN` one has the default configuration, asks for no checkpoint, and rolls back only empty entries.
-struct Okaywal<const PLAIN: bool> {
+struct Okaywal {
     log: WriteAheadLog,
     table: Table,
     version: u64,
 }
 
-impl<const PLAIN: bool> Okaywal<PLAIN> {
+impl Okaywal {
     fn encode(&mut self, batch: &Batch) -> Vec<Vec<u8>> {
         self.version += 1;
         batch.changes.iter().map(|change| Record { version: self.version, change: change.clone() }.encode()).collect()
@@ -104,7 +103,7 @@ impl<const PLAIN: bool> Okaywal<PLAIN> {
     }
 }
 
-impl<const PLAIN: bool> Store for Okaywal<PLAIN> {
+impl Store for Okaywal {
     fn open(directory: &Path) -> Result<Self> {
         let table = Table { directory: directory.to_owned(), records: Arc::default() };
         let path = directory.join("table");
@@ -115,11 +114,12 @@ impl<const PLAIN: bool> Store for Okaywal<PLAIN> {
             table.apply(&[record.to_vec()])?;
             rest = after;
         }
-        let mut config = Configuration::default_for(directory.join("log"));
-        if !PLAIN {
-            config = config.preallocate_bytes(1 << 17).checkpoint_after_bytes(choose([1 << 15, 3 << 15]));
-        }
-        let log = config.open(table.clone())?;
+        let shift = setting("files", [3, 0, 6]);
+        let log = Configuration::default_for(directory.join("log"))
+            .preallocate_bytes(1 << 20 >> shift)
+            .checkpoint_after_bytes(choose([1 << 18, 3 << 18]) >> shift)
+            .buffer_bytes(setting("buffer", [1 << 14, 1 << 8, 1 << 17]))
+            .open(table.clone())?;
         let version = table.records().values().map(|record| record.version).max().unwrap_or(0);
         Ok(Okaywal { log, table, version })
     }
@@ -135,12 +135,15 @@ impl<const PLAIN: bool> Store for Okaywal<PLAIN> {
     }
 
     fn abandon(&mut self, batch: &Batch) -> Result {
-        let chunks = if PLAIN { Vec::new() } else { self.encode(batch) };
+        let mut chunks = self.encode(batch);
+        chunks.truncate(setting("chunks before a rollback", [usize::MAX, 1, 0]));
+        tag(if chunks.is_empty() { "empty rollback" } else { "rollback" });
         Ok(self.write(&chunks)?.rollback()?)
     }
 
     fn maintain(&mut self) -> Result {
-        if PLAIN { Ok(()) } else { Ok(self.log.checkpoint_active()?) }
+        tag("checkpoint");
+        Ok(self.log.checkpoint_active()?)
     }
 
     fn close(self) -> Result {
@@ -149,6 +152,5 @@ impl<const PLAIN: bool> Store for Okaywal<PLAIN> {
 }
 
 fn main() -> std::process::ExitCode {
-    let plain = Role { name: "plain", ..store::role::<Okaywal<true>>() };
-    stormproof::main(&Sim::new().store::<Okaywal<false>>().nodes(1, plain).registry())
+    stormproof::main(&Sim::new().store::<Okaywal>().registry())
 }

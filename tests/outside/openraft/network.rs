@@ -2,14 +2,14 @@
 
 use crate::store::Types;
 use openraft::error::{Infallible, InstallSnapshotError, NetworkError, RPCError, RaftError};
+use openraft::error::{PayloadTooLarge, RemoteError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
 use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse};
 use openraft::{BasicNode, RaftNetwork, RaftNetworkFactory};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::error::Error;
-use std::io;
-use std::time::Duration;
+use std::io::{self, ErrorKind};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -22,7 +22,22 @@ pub enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<u64>),
     Install(InstallSnapshotRequest<Types>),
+    Client(Command),
+}
+
+/// The answer is a log index, or the leader's id if the member knows it.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Command {
     Write(u64),
+    Read,
+    /// Takes a snapshot, and purges the log that it covers.
+    Compact,
+    Elect,
+    /// Makes all others voters. This member stays a learner, or is removed until the leader adds it again.
+    Demote {
+        member: u64,
+        stays: bool,
+    },
 }
 
 pub struct Link {
@@ -44,27 +59,43 @@ impl Link {
         stream.write_all((serde_json::to_string(&request)? + "\n").as_bytes()).await?;
         let mut line = String::new();
         stream.read_line(&mut line).await?;
-        let answer = serde_json::from_str::<Option<T>>(&line)?;
+        let answer = serde_json::from_str::<T>(&line)?;
         self.idle = Some(stream);
-        answer.ok_or_else(|| io::Error::other("refused"))
-    }
-
-    async fn rpc<T: DeserializeOwned, E: Error>(&mut self, request: Request) -> Sent<T, E> {
-        let answer = self.call(request).await;
-        if answer.is_err() {
-            // openraft retries at once.
-            tokio::time::sleep(Duration::from_millis(150)).await;
-        }
-        answer.map_err(|error| RPCError::Network(NetworkError::new(&error)))
+        Ok(answer)
     }
 }
 
-impl RaftNetwork<Types> for Link {
+pub struct Peer {
+    id: u64,
+    link: Link,
+    entries_max: u64,
+}
+
+impl Peer {
+    async fn rpc<T: DeserializeOwned, E: Error + DeserializeOwned>(&mut self, request: Request) -> Sent<T, E> {
+        let error = match self.link.call::<Result<T, RaftError<u64, E>>>(request).await {
+            Ok(answer) => return answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.id, error))),
+            Err(error) => error,
+        };
+        // openraft backs off only from a peer that is unreachable.
+        Err(match error.kind() {
+            ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::UnexpectedEof => {
+                RPCError::Network(NetworkError::new(&error))
+            }
+            _ => RPCError::Unreachable(Unreachable::new(&error)),
+        })
+    }
+}
+
+impl RaftNetwork<Types> for Peer {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Sent<AppendEntriesResponse<u64>> {
+        if request.entries.len() as u64 > self.entries_max {
+            return Err(RPCError::PayloadTooLarge(PayloadTooLarge::new_entries_hint(self.entries_max)));
+        }
         self.rpc(Request::Append(request)).await
     }
 
@@ -81,12 +112,15 @@ impl RaftNetwork<Types> for Link {
     }
 }
 
-pub struct Links;
+pub struct Links {
+    /// The most entries that one message can carry.
+    pub entries_max: u64,
+}
 
 impl RaftNetworkFactory<Types> for Links {
-    type Network = Link;
+    type Network = Peer;
 
-    async fn new_client(&mut self, _: u64, node: &BasicNode) -> Link {
-        Link::to(&node.addr)
+    async fn new_client(&mut self, id: u64, node: &BasicNode) -> Peer {
+        Peer { id, link: Link::to(&node.addr), entries_max: self.entries_max }
     }
 }

@@ -1,6 +1,7 @@
 //! openraft's log and snapshots in one file, and a state machine that is a digest of its values.
 
 use judges::quorum::Fact;
+use judges::work::content;
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{BasicNode, Entry, EntryPayload, LogId, LogState, RaftLogReader, RaftSnapshotBuilder};
 use openraft::{Snapshot, SnapshotMeta, StorageError, StoredMembership, Vote};
@@ -10,6 +11,7 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Write};
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
 use stormproof::hosted::report;
 
 openraft::declare_raft_types!(pub Types: D = u64, R = ());
@@ -20,6 +22,7 @@ type Stored<T> = Result<T, StorageError<u64>>;
 enum Record {
     Vote(Vote<u64>),
     Entry(Entry<Types>),
+    Committed(Option<LogId<u64>>),
     Cut(u64),
     Purge(LogId<u64>),
     Snapshot(State),
@@ -30,17 +33,21 @@ struct Log {
     vote: Option<Vote<u64>>,
     entries: BTreeMap<u64, Entry<Types>>,
     purged: Option<LogId<u64>>,
+    committed: Option<LogId<u64>>,
     snapshot: State,
+    disk_time: Duration,
 }
 
 impl Log {
     fn apply(&mut self, record: Record) {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
+            Record::Committed(last) => self.committed = last,
             Record::Cut(index) => self.entries.retain(|at, _| *at < index),
             Record::Purge(last) => {
                 self.entries.retain(|at, _| *at > last.index);
                 self.purged = Some(last);
+                report(Fact::Purged { index: last.index });
             }
             // One that was built may be saved after a later one was installed.
             Record::Snapshot(state) if state.applied < self.snapshot.applied => {}
@@ -56,7 +63,9 @@ impl Log {
     fn write(&mut self, records: Vec<Record>) {
         let line = |record| serde_json::to_string(record).expect("a record is JSON") + "\n";
         let text: String = records.iter().map(line).collect();
+        let began = Instant::now();
         self.file.write_all(text.as_bytes()).and_then(|()| self.file.sync_data()).expect("the disk works");
+        self.disk_time += began.elapsed();
         records.into_iter().for_each(|record| self.apply(record));
     }
 }
@@ -79,9 +88,22 @@ impl Store {
         file.set_len(length)?;
         file.sync_all()?;
         File::open(".")?.sync_all()?;
-        let mut log = Log { file, vote: None, entries: BTreeMap::new(), purged: None, snapshot: State::default() };
+        let mut log = Log {
+            file,
+            vote: None,
+            entries: BTreeMap::new(),
+            purged: None,
+            committed: None,
+            snapshot: State::default(),
+            disk_time: Duration::ZERO,
+        };
         records.into_iter().for_each(|record| log.apply(record));
         Ok(Store(Arc::new(Mutex::new(log))))
+    }
+
+    /// How long its writes have blocked the member so far.
+    pub fn disk_time(&self) -> Duration {
+        self.log().disk_time
     }
 
     fn log(&self) -> MutexGuard<'_, Log> {
@@ -117,6 +139,15 @@ impl RaftLogStorage<Types> for Store {
         Ok(self.log().vote)
     }
 
+    async fn save_committed(&mut self, last: Option<LogId<u64>>) -> Stored<()> {
+        self.log().write(vec![Record::Committed(last)]);
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> Stored<Option<LogId<u64>>> {
+        Ok(self.log().committed)
+    }
+
     async fn append<I: IntoIterator<Item = Entry<Types>>>(&mut self, all: I, flushed: LogFlushed<Types>) -> Stored<()> {
         self.log().write(all.into_iter().map(Record::Entry).collect());
         flushed.log_io_completed(Ok(()));
@@ -148,10 +179,10 @@ impl State {
         }
     }
 
-    fn snapshot(&self) -> Snapshot<Types> {
+    fn snapshot(&self, padding: usize) -> Snapshot<Types> {
         let snapshot_id = format!("{:?}", self.applied);
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone(), snapshot_id };
-        Snapshot { meta, snapshot: Box::new(Cursor::new(self.digest.to_le_bytes().to_vec())) }
+        Snapshot { meta, snapshot: Box::new(Cursor::new([&self.digest.to_le_bytes()[..], &content(padding)].concat())) }
     }
 }
 
@@ -160,13 +191,15 @@ impl State {
 pub struct Machine {
     store: Store,
     state: State,
+    /// The bytes of a snapshot after the digest.
+    padding: usize,
 }
 
 impl Machine {
-    pub fn restore(store: Store) -> Machine {
+    pub fn restore(store: Store, padding: usize) -> Machine {
         let state = store.log().snapshot.clone();
         state.report();
-        Machine { store, state }
+        Machine { store, state, padding }
     }
 
     fn save(&self) {
@@ -177,7 +210,7 @@ impl Machine {
 impl RaftSnapshotBuilder<Types> for Machine {
     async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
         self.save();
-        Ok(self.state.snapshot())
+        Ok(self.state.snapshot(self.padding))
     }
 }
 
@@ -218,7 +251,9 @@ impl RaftStateMachine<Types> for Machine {
         meta: &SnapshotMeta<u64, BasicNode>,
         data: Box<Cursor<Vec<u8>>>,
     ) -> Stored<()> {
-        let digest = u64::from_le_bytes(data.into_inner().try_into().expect("a snapshot has eight bytes"));
+        let (digest, rest) = data.get_ref().split_first_chunk().expect("a snapshot has a digest");
+        assert!(rest == content(self.padding), "a snapshot has other bytes than were sent");
+        let digest = u64::from_le_bytes(*digest);
         self.state = State { applied: meta.last_log_id, membership: meta.last_membership.clone(), digest };
         self.save();
         self.state.report();
@@ -227,6 +262,6 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
         let saved = self.store.log().snapshot.clone();
-        Ok(saved.applied.map(|_| saved.snapshot()))
+        Ok(saved.applied.map(|_| saved.snapshot(self.padding)))
     }
 }

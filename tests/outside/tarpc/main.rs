@@ -1,34 +1,47 @@
-//! tarpc promises each call its own response, or an error by its deadline of ten seconds.
+//! tarpc promises each call its own response, or an error by its deadline. The server learns that deadline.
 
-use std::time::Duration;
+use futures_util::future::join_all;
+use judges::work::{operation, size};
+#[cfg(not(feature = "older"))]
+use std::time::Instant as Clock;
+#[cfg(feature = "older")]
+use std::time::SystemTime as Clock;
+use std::time::{Duration, SystemTime};
 use stormproof::hosted::{Result, Sim, choose, client, steps};
 use stormproof::prelude::config;
-use tarpc::client::Channel;
-use tarpc::context;
+use tarpc::context::{self, Context};
 use tarpc::serde_transport::Transport;
 use tarpc::server::{BaseChannel, Channel as _};
 use tarpc::tokio_serde::formats::Json;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-/// The deadline, and a second for the timers.
-const TIMEOUT: Duration = Duration::from_secs(11);
+/// For late timers.
+const SLACK: Duration = Duration::from_secs(1);
 
-async fn negate(number: u64) -> u64 {
+/// The text of the request, and the time that was left until its deadline.
+type Echo = (String, Duration);
+type Channel = tarpc::client::Channel<String, Echo>;
+
+async fn echo(context: Context, text: String) -> Echo {
+    let left = context.deadline.duration_since(Clock::now());
+    #[cfg(feature = "older")]
+    let left = left.unwrap_or_default();
     sleep(Duration::from_millis(choose([0, 10, 500]))).await;
-    !number
+    (text, left)
 }
 
 async fn server() -> Result {
     let listener = TcpListener::bind("0.0.0.0:80").await?;
     loop {
         let transport = Transport::from((listener.accept().await?.0, Json::default()));
-        let channel = BaseChannel::<u64, u64, _>::with_defaults(transport);
+        let config = tarpc::server::Config { pending_response_buffer: choose([100, 1, 2]) };
+        let channel = BaseChannel::<String, Echo, _>::new(config, transport);
         #[cfg(feature = "older")]
-        tokio::spawn(channel.execute(|_, number| negate(number)));
+        tokio::spawn(channel.execute(echo));
         #[cfg(not(feature = "older"))]
         tokio::spawn(futures_util::StreamExt::for_each_concurrent(
-            channel.execute(tarpc::server::serve(|_, number| async move { Ok(negate(number).await) })),
+            channel.execute(tarpc::server::serve(|context, text| async move { Ok(echo(context, text).await) })),
             None,
             |response| response,
         ));
@@ -38,46 +51,70 @@ async fn server() -> Result {
 config! {
     struct Caller {
         requests: u64 = share(),
-        may_fail: bool = flag(true, "whether the scenario has faults that excuse an error"),
+        index: u64 = index(),
+        calls: usize = count(2, 1..=1_000, "the most calls at a time"),
+        in_flight: usize = count(1_000, 1..=1_000, "the most calls that the client sends before it has a response"),
+        queue: usize = count(100, 1..=1_000, "calls that may wait to be sent"),
+        text_bytes: usize = bytes(100, 0..=1 << 22, "the longest request"),
+        deadline: Duration = millis(10_000, 1..=600_000, "the time for the first attempt of a call; each further one has twice as much"),
     }
 }
 
-async fn caller(caller: Caller) -> Result {
-    let mut channel = connect().await;
+async fn caller(caller: Caller) {
+    let mut channel = connect(&caller).await;
     let mut steps = steps(caller.requests);
     while let Some(step) = steps.next_async().await {
-        step.describe("make two calls");
-        let round = step.id;
-        let (first, second) = tokio::join!(call(&channel, 2 * round), call(&channel, 2 * round + 1));
-        if let Err(error) = first.and(second) {
-            assert!(caller.may_fail, "a call failed on a healthy network: {error}");
-            channel = connect().await;
-        }
+        let text = |nth| format!("{}.{nth}{}", step.id, "x".repeat(size(caller.text_bytes)));
+        let texts: Vec<String> = (0..=choose(0..caller.calls)).map(text).collect();
+        let patience = choose([None, None, None, Some(Duration::from_millis(5))]);
+        step.describe(format_args!("make {} calls{}", texts.len(), patience.map_or("", |_| ", and cancel them")));
+        let attempts = async {
+            let mut time = caller.deadline;
+            while join_all(texts.iter().map(|text| call(&channel, text, time))).await.contains(&false) {
+                time = (2 * time).min(caller.deadline.max(Duration::from_secs(60)));
+                channel = connect(&caller).await;
+            }
+        };
+        operation(caller.index, &step, timeout(patience.unwrap_or(Duration::MAX), attempts)).await.ok();
     }
-    Ok(())
 }
 
-async fn call(channel: &Channel<u64, u64>, number: u64) -> Result {
+/// Returns whether it has succeeded.
+async fn call(channel: &Channel, text: &str, time: Duration) -> bool {
+    let (began, wall) = (Instant::now(), SystemTime::now());
+    let mut context = context::current();
+    context.deadline = Clock::now() + time;
     #[cfg(feature = "older")]
-    let response = channel.call(context::current(), "negate", number);
+    let response = channel.call(context, "echo", text.to_owned());
     #[cfg(not(feature = "older"))]
-    let response = channel.call(context::current(), number);
-    let response = timeout(TIMEOUT, response).await.expect("a call ends by its deadline")?;
-    assert!(response == !number, "a call got the response to another");
-    Ok(())
+    let response = channel.call(context, text.to_owned());
+    let response = timeout(time + SLACK, response).await;
+    // A deadline on the caller's own wall clock moves when that clock is set.
+    let was_set = !wall.elapsed().is_ok_and(|elapsed| elapsed.abs_diff(began.elapsed()) < SLACK / 2);
+    let has_moved = cfg!(feature = "older") && was_set;
+    assert!(response.is_ok() || has_moved, "a call outlasts its deadline");
+    let Ok(Ok((echoed, left))) = response else { return false };
+    assert!(echoed == text, "a call got the response to another");
+    assert!(
+        left.abs_diff(time) < began.elapsed() + SLACK || has_moved,
+        "the server has another deadline than the caller"
+    );
+    true
 }
 
-async fn connect() -> Channel<u64, u64> {
+async fn connect(caller: &Caller) -> Channel {
+    let mut config = tarpc::client::Config::default();
+    config.max_in_flight_requests = caller.in_flight;
+    config.pending_request_buffer = caller.queue;
     loop {
         if let Ok(stream) = TcpStream::connect("server:80").await {
-            let transport = Transport::from((stream, Json::default()));
-            return tarpc::client::new(tarpc::client::Config::default(), transport).spawn();
+            return tarpc::client::new(config, Transport::from((stream, Json::default()))).spawn();
         }
         sleep(Duration::from_millis(100)).await;
     }
 }
 
 fn main() -> std::process::ExitCode {
-    let caller = client("caller", "makes two calls at a time", caller);
+    let caller = client("caller", "makes several calls at a time, and repeats those that fail", caller);
     stormproof::main(&Sim::new().server("server", server).nodes(1, caller).registry())
 }
