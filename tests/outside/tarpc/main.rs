@@ -56,7 +56,7 @@ config! {
         in_flight: usize = count(1_000, 1..=1_000, "the most calls that the client sends before it has a response"),
         queue: usize = count(100, 1..=1_000, "calls that may wait to be sent"),
         text_bytes: usize = bytes(100, 0..=1 << 22, "the longest request"),
-        deadline: Duration = millis(10_000, 1..=600_000, "the time for the first attempt of a call; each further one has twice as much"),
+        deadline: Duration = millis(10_000, 1..=600_000, "the time for a call; it doubles with each attempt"),
     }
 }
 
