@@ -146,6 +146,7 @@ pub struct Outside {
     /// The largest message that the host carries.
     pub message_bytes: usize,
     pub conditions: Conditions,
+    /// Whether the host has a [`Machine`].
     pub is_simulated: bool,
     pub timing: DiskTiming,
     /// The time of deferred disk calls, for which the running thread has yet to wait.
@@ -181,7 +182,7 @@ impl Outside {
             random: Random(seed),
             message_bytes,
             conditions: Conditions::default(),
-            is_simulated: true,
+            is_simulated: false,
             timing: DiskTiming::Blocking,
             owed: Duration::ZERO,
             touched: None,
@@ -281,6 +282,9 @@ impl Outside {
 
     /// Asks the simulated machine. A real host answers 0.
     pub fn ask_machine(&mut self, ask: impl FnOnce(&mut dyn Machine) -> u64) -> u64 {
+        if !self.is_simulated {
+            return 0;
+        }
         self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
     }
 
