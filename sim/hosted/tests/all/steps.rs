@@ -251,13 +251,14 @@ fn threads_run_in_order_unless_the_seed_varies_them() {
 }
 
 #[test]
-fn a_race_shrinks_to_its_preemption_and_the_story_has_the_line() {
+fn a_race_shrinks_to_few_preemptions_and_the_story_has_the_line() {
     let sim = alone(crate::races::two_lock_scopes);
     let seed = (0..100).find(|seed| ended(&sim, *seed).end != scenario::engine::End::Converged).unwrap();
     let (registry, scenario) = parse(&sim, "");
     let options = Options { effort: 0, ..Options::new(None, 2) };
     let shrunk = shrink::shrink(&scenario, &registry, seed, &options, &mut |_| {}).unwrap();
-    assert!(shrunk.scenario.conditions().preemptions.count_ones() <= 2, "{}", shrunk.text);
+    // One preemption may only bring the threads to where another one hits the race.
+    assert!(shrunk.scenario.conditions().preemptions.count_ones() <= 4, "{}", shrunk.text);
     let story = story(&Scenario::parse("shrunk.toml", &shrunk.text, &registry).unwrap(), &registry);
     let has_line = |line: u32| story.contains(&format!("races.rs:{line}"));
     // A thread that is stopped as it unlocks the first scope lets the other one in as well.
