@@ -52,18 +52,20 @@ fn sigterm() -> Shown {
     run.shown(format!("the program shut down in order {drained} times"))
 }
 
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+struct Knock;
+contract::message!(Knock = "probe.knock/1");
+
 fn unreachable() -> Shown {
     let script = Scripted(|_, host| {
+        host.send(ProcessId(0), Box::new(Knock));
         let is_reported = host.machine().is_some_and(|machine| machine.is_cut_off(ProcessId(0)));
         host.mark(if is_reported { mark!("route.missing") } else { mark!("route.found") });
         set_timer(host, 50);
         Ok(())
     });
-    let marked = run(FaultVariant::Unreachable, script);
-    let missing = marked.marks(1, "route.missing").count();
-    assert!(missing > 0 && marked.marks(1, "route.found").count() > missing);
-    // The probes send messages, which the fault counts as it drops them.
-    let run =
-        Run::on(probe::plan(4), FaultKind::Partition, 1, |spec| spec.set_variant(FaultVariant::Unreachable), |_| {});
+    let run = run(FaultVariant::Unreachable, script);
+    let missing = run.marks(1, "route.missing").count();
+    assert!(missing > 0 && run.marks(1, "route.found").count() > missing);
     run.shown(format!("a peer had no route to the node {missing} times"))
 }
