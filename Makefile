@@ -16,6 +16,9 @@ COVER_SEEDS := 0..16
 # The program without real networking, which builds sooner.
 SIMULATED := -p stormproof-scenarios --no-default-features --features planted
 SIMULATOR := cargo run --quiet --locked $(SIMULATED) --
+# With the program's features, the crate `tests` shares its release build.
+RELEASE_TESTS := --release --locked -p stormproof-tests --features scenarios/default
+DECODERS := $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
@@ -141,7 +144,7 @@ compat: ## Compares the Rust API with that of RELEASE; needs cargo-semver-checks
 	cargo run --quiet --locked -p stormproof-compat -- thorough $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
-	STORMPROOF_REWRITE=1 cargo test --release --locked -p stormproof-tests --test all determinism::
+	STORMPROOF_REWRITE=1 cargo test $(RELEASE_TESTS) --test all determinism::
 
 new: ## Creates both projects of `stormproof new` and tests each from a clean build.
 	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
@@ -170,13 +173,14 @@ book: ## Builds the book into target/book; needs `cargo install mdbook` and Pyth
 	mdbook build book
 
 picture: run ## Takes the README's screenshot of a report; needs Chromium.
-	chromium --headless --no-sandbox --disable-gpu --hide-scrollbars --window-size=1400,900 --virtual-time-budget=1500 \
+	chromium --headless $(if $(filter 0,$(shell id -u)),--no-sandbox) --disable-gpu --no-first-run --disable-background-networking \
+		--disable-component-update --disable-sync --hide-scrollbars --window-size=1400,900 --virtual-time-budget=1500 \
 		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
 
 ##@ Long simulations and other checks
 
 sweep: ## Checks regressions and crash points, and sweeps scenarios/fast over SEEDS (0..10000).
-	cargo test --release --locked -p stormproof-tests --test all determinism::
+	cargo test $(RELEASE_TESTS) --test all determinism::
 	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
 	$(STORMPROOF) sweep scenarios/regress
 	$(STORMPROOF) crash-points scenarios/fast/archive_seals.toml --second 4000
@@ -214,8 +218,12 @@ loom: ## Model-checks the archive's shared tables with loom, and finds their pla
 miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs nightly Rust with the component miri.
 	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
 
-fuzz: ## Fuzzes the decoders for a minute each; needs nightly Rust and `cargo install cargo-fuzz`.
-	cd tests && for target in $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs))); do cargo +nightly fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || exit 1; done
+# The address sanitizer enforces the limit on allocations. Its flag is unstable, but the pinned toolchain has it.
+fuzz: export RUSTC_BOOTSTRAP = 1
+fuzz: export CARGO_PROFILE_RELEASE_OPT_LEVEL = s
+fuzz: ## Fuzzes each decoder, or only DECODERS, for a minute; needs a C++ compiler and `cargo install cargo-fuzz`.
+	cd tests && for target in $(DECODERS); do cargo fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || failed="$$failed $$target"; done; \
+		test -z "$$failed" || { echo "These fuzz targets failed:$$failed"; exit 1; }
 
 ##@ Fault tests on real processes
 
@@ -325,7 +333,7 @@ false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred ti
 	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
 
 reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
-	cargo run --quiet --release --locked -p stormproof-tests --example reproductions
+	cargo run --quiet $(RELEASE_TESTS) --example reproductions
 
 deciding: ## Compares the deciding event that `explain` names in twenty failures with a model-written baseline.
 	cargo build --quiet --release --locked && tests/bench/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
@@ -364,7 +372,7 @@ faults-cost: ## Measures what each fault costs the kernel per event, alone and w
 	$(TARGET)/release/bench-kernel faults
 
 million: ## Sweeps up to a million quick seeds and prints the peak memory use.
-	cargo run --quiet --release --locked -p stormproof-tests --example million
+	cargo run --quiet $(RELEASE_TESTS) --example million
 
 bench-net: ## Measures messages a second and round trips beside raw tokio TCP, in one run.
 	cargo bench --quiet --locked -p stormproof-net --bench wire
@@ -428,7 +436,7 @@ bench-relay: ## Runs a relay and its archive with 1 and 10 million known account
 	$(TARGET)/release/examples/scale $(TARGET)/release/stormproof $(SCALE)
 
 audit-table: ## Measures how well the audit detects events that an AT Protocol relay omits, over a thousand runs.
-	cargo run --quiet --release --locked -p stormproof-tests --example audit-table
+	cargo run --quiet $(RELEASE_TESTS) --example audit-table
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(firstword $(MAKEFILE_LIST)))
