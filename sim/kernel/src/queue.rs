@@ -25,11 +25,11 @@ const CACHED: usize = 1024;
 /// The end of a list.
 const NONE: u32 = u32::MAX;
 
-/// A day: the number of slots in this line, the slots, and the head of the list of all others, plus one. An
+/// A day: its first slots, and the head of the list of all others, plus one. An
 /// empty day is all zeros, so that a new calendar is zeroed memory, which costs nothing until it is used.
 type Day = [u32; 16];
 /// Slots that fit into the line itself.
-const NAMED: usize = 14;
+const NAMED: usize = 15;
 
 /// An event that can be brought into the CPU cache before it is handled.
 pub trait Touch {
@@ -69,6 +69,8 @@ pub struct Queue<E> {
     day: u64,
     shift: u32,
     days: Vec<Day>,
+    /// How many slots each day's line holds. These stay in the cache, so a push never waits for a line.
+    counts: Vec<u8>,
     occupied: Vec<u64>,
     eras: BTreeMap<u64, u32>,
     sequence: u64,
@@ -87,6 +89,7 @@ impl<E> Default for Queue<E> {
             day: 0,
             shift: FIRST_SHIFT,
             days: vec![[0; 16]; DAYS_FEW],
+            counts: vec![0; DAYS_FEW],
             occupied: vec![0; DAYS_FEW / 64],
             eras: BTreeMap::new(),
             sequence: 0,
@@ -144,11 +147,10 @@ impl<E: Touch> Queue<E> {
     fn name_in(&mut self, day: u64, slot: u32) -> bool {
         let bucket = self.bucket(day);
         self.occupied[bucket / 64] |= 1 << (bucket % 64);
-        let line = &mut self.days[bucket];
-        let named = line[0] as usize;
+        let named = usize::from(self.counts[bucket]);
         if named < NAMED {
-            line[0] += 1;
-            line[1 + named] = slot;
+            self.counts[bucket] += 1;
+            self.days[bucket][named] = slot;
         }
         named < NAMED
     }
@@ -221,7 +223,7 @@ impl<E: Touch> Queue<E> {
         } else if day - self.day < self.days.len() as u64 {
             if !self.name_in(day, slot) {
                 let bucket = self.bucket(day);
-                let head = std::mem::replace(&mut self.days[bucket][15], slot + 1);
+                let head = std::mem::replace(&mut self.days[bucket][NAMED], slot + 1);
                 self.dates[slot as usize].next = head.wrapping_sub(1);
             }
         } else {
@@ -270,26 +272,32 @@ impl<E: Touch> Queue<E> {
         let bucket = self.bucket(self.day);
         let line = std::mem::take(&mut self.days[bucket]);
         self.occupied[bucket / 64] &= !(1 << (bucket % 64));
+        let named = &line[..usize::from(std::mem::take(&mut self.counts[bucket]))];
+        let is_cached = self.len < CACHED;
+        if !is_cached {
+            for &slot in named {
+                std::hint::black_box(self.events[slot as usize].0.is_some());
+            }
+        }
         // Later pushes tend to be due later, so this leaves less to sort.
-        self.today.extend(line[1..=line[0] as usize].iter().rev().map(|&slot| {
+        self.today.extend(named.iter().rev().map(|&slot| {
             let Date { time, sequence, .. } = self.dates[slot as usize];
             Entry { time, sequence, slot }
         }));
-        let mut slot = line[15].wrapping_sub(1);
+        let mut slot = line[NAMED].wrapping_sub(1);
         while slot != NONE {
             let Date { time, sequence, next } = self.dates[slot as usize];
             self.today.push(Entry { time, sequence, slot });
             slot = next;
         }
-        self.today.sort_unstable_by(|a, b| b.cmp(a));
-        if self.len < CACHED {
-            return;
-        }
-        for entry in &self.today {
-            if let Some(event) = &self.events[entry.slot as usize].0 {
-                event.touch();
+        if !is_cached {
+            for entry in &self.today {
+                if let Some(event) = &self.events[entry.slot as usize].0 {
+                    event.touch();
+                }
             }
         }
+        self.today.sort_unstable_by(|a, b| b.cmp(a));
     }
 
     /// The next day within reach that has events.
@@ -330,6 +338,7 @@ impl<E: Touch> Queue<E> {
         if (shift, days) != (self.shift, self.days.len()) {
             let all = self.unlink_all();
             self.days.resize(days, [0; 16]);
+            self.counts.resize(days, 0);
             self.occupied.resize(days / 64, 0);
             self.shift = shift;
             self.day = all.iter().map(|slot| self.dates[*slot as usize].time).min().unwrap_or(0) >> shift;
@@ -343,9 +352,12 @@ impl<E: Touch> Queue<E> {
     fn unlink_all(&mut self) -> Vec<u32> {
         let mut all: Vec<u32> = std::mem::take(&mut self.today).into_iter().map(|entry| entry.slot).collect();
         let mut lists: Vec<u32> = std::mem::take(&mut self.eras).into_values().collect();
-        for line in self.days.iter_mut().filter(|line| line[0] > 0) {
-            all.extend_from_slice(&line[1..=line[0] as usize]);
-            lists.push(line[15].wrapping_sub(1));
+        for (line, count) in self.days.iter_mut().zip(&mut self.counts) {
+            if *count == 0 {
+                continue;
+            }
+            all.extend_from_slice(&line[..usize::from(std::mem::take(count))]);
+            lists.push(line[NAMED].wrapping_sub(1));
             *line = [0; 16];
         }
         for mut slot in lists {

@@ -141,7 +141,7 @@ impl Trace {
     }
 
     /// Records an event that happens at time `at`, and returns its number.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, at: u64, record: Record) -> u64 {
         let Record { what, cause, digest, subject, other, tag, .. } = record;
         self.written += 1;
@@ -165,7 +165,7 @@ impl Trace {
     }
 
     /// Mixes an effect of the current handler (a disk call, a mark) into the fingerprint.
-    #[inline]
+    #[inline(always)]
     pub fn absorb(&mut self, number: u64, bytes: &[u8]) {
         self.fingerprint = crate::draw::fold(self.fingerprint ^ xxh3_64(bytes), number | 1);
     }

@@ -98,9 +98,10 @@ impl Image {
     /// Writes `bytes` at `offset`; a gap after the old end reads as zeros.
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
-        if end > self.len {
+        if end > self.pages.len() * PAGE {
             self.resize(end);
         }
+        self.len = self.len.max(end);
         let mut done = 0;
         while done < bytes.len() {
             let page = (offset + done) / PAGE;

@@ -468,7 +468,7 @@ impl Inode {
 
     /// Drops the undo data of durable changes, but only from the front of the list: a durable
     /// change behind an abandoned one must be redone when that one is undone.
-    #[inline]
+    #[inline(always)]
     fn settle(&mut self, event: u64) {
         let durable = self.pending.iter().take_while(|pending| pending.is_durable(event)).count();
         if durable == 0 {
