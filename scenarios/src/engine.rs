@@ -76,6 +76,10 @@ impl Engines for External {
         };
         Ok(StandIn { blueprint, door: handle })
     }
+
+    fn stores_data(&self, role: &str) -> bool {
+        !matches!(role, atmosphere::SERVERS | atmosphere::DIRECTORY | atmosphere::RELAY)
+    }
 }
 
 /// Why this build cannot replace `role`.

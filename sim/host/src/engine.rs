@@ -22,6 +22,11 @@ pub trait Engines: Sync {
     /// # Errors
     /// What is wrong with the URL, or that this build has no such gateway.
     fn stand_in(&self, url: &str, replaced: &Replaced<'_>) -> Result<StandIn, String>;
+
+    /// Whether the role's service stores data of the cluster, which must be backed up and restored with the nodes.
+    fn stores_data(&self, _role: &str) -> bool {
+        true
+    }
 }
 
 /// A process that is replaced.

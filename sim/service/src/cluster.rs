@@ -61,7 +61,7 @@ pub struct Cluster {
     pub(crate) engines: BTreeMap<&'static str, String>,
     /// Where the nodes serve other protocols.
     pub(crate) frontends: Vec<(Frontend, Addresses)>,
-    stand_ins: Option<&'static dyn Engines>,
+    pub(crate) stand_ins: Option<&'static dyn Engines>,
     /// Makes the handles of processes that the embedding program talks to directly.
     pub(crate) handles: BTreeMap<ProcessId, Box<dyn Fn() -> ProcessHandle + Send + Sync>>,
 }

@@ -23,7 +23,7 @@ pub(super) struct RestoreArgs {
     /// Accepts an `--at` that is far from the clock, after a restore whose clock was ahead.
     #[arg(long, requires = "at")]
     ignore_clock: bool,
-    /// Confirms that the services under `[engines]` were restored to the same moment, or hold no data of the cluster.
+    /// Confirms that the services under `[engines]` that store the cluster's data were restored to the same moment.
     #[arg(long)]
     engines_restored: bool,
     /// Accepts a copy of nodes that had not stopped cleanly, or replaces another cluster of the same name.
@@ -37,14 +37,14 @@ pub(super) struct RestoreArgs {
 pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<()> {
     backup::back_up(cluster, nodes, folder)?;
     output::say(format_args!("{} has {} of {} nodes", folder.display(), nodes.len(), cluster.nodes.len()));
-    for role in cluster.engines.keys() {
+    for role in stored_outside(cluster) {
         eprintln!("warning: the backup lacks the data of the engine for `{role}`: back it up before any node starts");
     }
     Ok(())
 }
 
 pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) -> Result<()> {
-    if let Some(role) = cluster.engines.keys().next().filter(|_| !args.engines_restored) {
+    if let Some(role) = stored_outside(cluster).next().filter(|_| !args.engines_restored) {
         let mut remedy = "restore it to the same moment, then add --engines-restored".to_owned();
         if cluster.engines.values().any(|url| url.starts_with("etcd:")) {
             remedy += "\n  restore etcd with --bump-revision and --mark-compacted, or fencing tokens will repeat";
@@ -72,6 +72,11 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
     Ok(())
 }
 
+/// The roles whose data is in an engine, and so not in a backup.
+fn stored_outside(cluster: &Cluster) -> impl Iterator<Item = &'static str> {
+    cluster.engines.keys().copied().filter(|role| cluster.stand_ins.is_none_or(|engines| engines.stores_data(role)))
+}
+
 fn time(args: &RestoreArgs) -> Result<Wall> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let at = args.at.map_or(now, Duration::from_secs);
@@ -80,4 +85,57 @@ fn time(args: &RestoreArgs) -> Result<Wall> {
     }
     let nanos = i64::try_from(at.as_nanos()).ok().filter(|_| !at.is_zero() && at < AT_MAX);
     nanos.map(Wall).context("the time is not between 1970 and 2200: correct the clock or --at")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::folder::Folder;
+    use host::engine::{Engines, Replaced, StandIn};
+
+    struct Services;
+
+    impl Engines for Services {
+        fn check(&self, _: &str, _: &str) -> Result<(), String> {
+            Ok(())
+        }
+
+        fn stand_in(&self, _: &str, _: &Replaced<'_>) -> Result<StandIn, String> {
+            unreachable!("no node runs")
+        }
+
+        fn stores_data(&self, role: &str) -> bool {
+            role == "store"
+        }
+    }
+
+    #[test]
+    fn only_an_engine_with_data_needs_a_confirmation() {
+        for (role, engines_restored) in [("gate", false), ("gate", true), ("store", false), ("store", true)] {
+            let root = tempfile::TempDir::new().unwrap();
+            let port = host::ReservedPort::on_loopback().unwrap();
+            let text = format!("name = 'n'\n[nodes]\nstore-0 = '{}'", port.address());
+            let mut cluster = crate::cluster::tests::parse(&text).unwrap();
+            cluster.data = root.path().join("data");
+            cluster.stand_ins = Some(&Services);
+            cluster.engines.insert(role, String::new());
+            let nodes = [&cluster.nodes[0]];
+            let path = cluster.folder(nodes[0]);
+            Folder::claim(&path, "n", "store-0").unwrap().begin().unwrap();
+            std::fs::create_dir_all(path.join("disk")).unwrap();
+            let folder = root.path().join("backup");
+            back_up(&cluster, &nodes, &folder).unwrap();
+
+            let args = RestoreArgs {
+                folder,
+                at: None,
+                ignore_clock: false,
+                engines_restored,
+                force: false,
+                without: Vec::new(),
+            };
+            let restored = restore(&cluster, &nodes, &args);
+            assert_eq!(restored.is_ok(), role == "gate" || engines_restored, "{role}: {restored:?}");
+        }
+    }
 }
