@@ -31,6 +31,8 @@ pub struct Segment {
     pub(super) preset: Option<Preset>,
     indexes: Vec<Option<Arc<Index>>>,
     messages: Option<Arc<MessagePlaces>>,
+    /// The length of the files that `indexes` and `messages` were read from.
+    loaded_bytes: usize,
 }
 
 /// A cluster of a segment.
@@ -69,6 +71,7 @@ impl Segment {
             preset: None,
             indexes,
             messages: None,
+            loaded_bytes: 0,
         })
     }
 
@@ -138,6 +141,13 @@ impl Segment {
     pub(crate) fn unload(&mut self) {
         self.indexes = vec![None; self.manifest.shards.len()];
         self.messages = None;
+        self.preset = None;
+        self.loaded_bytes = 0;
+    }
+
+    /// The size of the indexes in memory, by the length of their files.
+    pub(crate) fn loaded_bytes(&self) -> usize {
+        self.loaded_bytes
     }
 
     /// Whether a message is the archived one, belongs to that account, and has the paths that the index says. Of a message
@@ -165,6 +175,7 @@ impl Segment {
         let index = index.filter(|index| index.records.len() == sums.records as usize);
         let index = Arc::new(index.ok_or_else(|| self.damaged(Part::Index(shard)))?);
         self.indexes[shard] = Some(Arc::clone(&index));
+        self.loaded_bytes += file.len();
         Ok(index)
     }
 
@@ -177,6 +188,7 @@ impl Segment {
         let messages = MessagePlaces::read(&file).filter(|file| file.leaves.len() as u64 == self.manifest.count());
         let messages = Arc::new(messages.ok_or_else(|| self.damaged(Part::Messages))?);
         self.messages = Some(Arc::clone(&messages));
+        self.loaded_bytes += file.len();
         Ok(messages)
     }
 

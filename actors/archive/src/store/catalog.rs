@@ -18,6 +18,11 @@ const TRIES: usize = 3;
 pub struct Catalog {
     slots: Vec<Slot>,
     news: Vec<News>,
+    /// The sum of [`Slot::loaded_bytes`].
+    loaded_bytes: usize,
+    loaded_bytes_max: usize,
+    /// No segment before this one has an index in memory.
+    first_loaded: usize,
 }
 
 /// A segment's entry in the catalog.
@@ -50,6 +55,10 @@ pub struct Loss {
 }
 
 impl Slot {
+    fn loaded_bytes(&self) -> usize {
+        self.segment.as_ref().map_or(0, Segment::loaded_bytes)
+    }
+
     fn loss(&self) -> Option<Loss> {
         let since = self.lost.as_ref()?.since;
         Some(Loss { first_seq: self.id.first_seq, since, shards: self.segment.as_ref().map(|it| it.excluded.clone()) })
@@ -70,9 +79,16 @@ impl Catalog {
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn open(folder: &Folder, ids: &[SegmentId], end: u64, disk: &mut Disk<'_>) -> Result<Catalog, SegmentError> {
+    pub fn open(
+        folder: &Folder,
+        ids: &[SegmentId],
+        end: u64,
+        loaded_bytes_max: usize,
+        disk: &mut Disk<'_>,
+    ) -> Result<Catalog, SegmentError> {
         let ends = ids.iter().skip(1).map(|next| next.first_seq).chain([end]);
-        let mut catalog = Catalog { slots: Vec::new(), news: Vec::new() };
+        let mut catalog =
+            Catalog { slots: Vec::new(), news: Vec::new(), loaded_bytes: 0, loaded_bytes_max, first_loaded: 0 };
         for (id, next) in ids.iter().zip(ends) {
             let segment = retry_read(|| Segment::open(folder, *id, disk))?.map_err(|why| catalog.lose(why, end));
             let last = segment.as_ref().map_or(next.saturating_sub(1), |segment| segment.manifest().seqs.1);
@@ -161,35 +177,68 @@ impl Catalog {
         disk: &mut Disk<'_>,
         mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
     ) -> Result<Option<T>, SegmentError> {
+        self.with_slot(index, |slot, news| {
+            while let Some(segment) = &mut slot.segment {
+                let why = match retry_read(|| read(segment, disk))? {
+                    Ok(found) => return Ok(Some(found)),
+                    Err(why) => why,
+                };
+                let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
+                news.push(News::Lost(why.clone()));
+                slot.quarantine(shard.map(|shard| BTreeSet::from([shard])), why, now);
+            }
+            Ok(None)
+        })
+    }
+
+    /// Every use of a segment goes through here, which keeps the indexes in memory within their limit.
+    fn with_slot<T>(&mut self, index: usize, change: impl FnOnce(&mut Slot, &mut Vec<News>) -> T) -> T {
         let slot = &mut self.slots[index];
-        while let Some(segment) = &mut slot.segment {
-            let why = match retry_read(|| read(segment, disk))? {
-                Ok(found) => return Ok(Some(found)),
-                Err(why) => why,
-            };
-            let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
-            self.news.push(News::Lost(why.clone()));
-            slot.quarantine(shard.map(|shard| BTreeSet::from([shard])), why, now);
+        let before = slot.loaded_bytes();
+        let result = change(slot, &mut self.news);
+        let after = slot.loaded_bytes();
+        self.loaded_bytes = self.loaded_bytes - before + after;
+        if after > before {
+            self.unload_others(index);
         }
-        Ok(None)
+        result
+    }
+
+    /// Unloads the oldest segments. A lookup by account visits all segments in order, so it would never hit an LRU cache.
+    fn unload_others(&mut self, in_use: usize) {
+        while self.loaded_bytes > self.loaded_bytes_max
+            && let Some(slot) = self.slots.get_mut(self.first_loaded)
+        {
+            if self.first_loaded != in_use
+                && let Some(segment) = slot.segment.as_mut().filter(|segment| segment.loaded_bytes() > 0)
+            {
+                self.loaded_bytes -= segment.loaded_bytes();
+                segment.unload();
+            }
+            self.first_loaded += 1;
+        }
+        self.first_loaded = self.first_loaded.min(in_use);
     }
 
     /// Adds the next segment.
     pub fn push(&mut self, segment: Segment) {
         let id = segment.manifest().id;
         let seqs = segment.manifest().seqs;
-        self.slots.push(Slot { id, seqs, segment: Some(segment), lost: None });
+        self.slots.push(Slot { id, seqs, segment: None, lost: None });
+        self.replace(self.len() - 1, segment);
     }
 
     /// Removes the last segment.
     pub fn pop(&mut self) -> Option<SegmentId> {
-        self.slots.pop().map(|slot| slot.id)
+        let slot = self.slots.pop()?;
+        self.loaded_bytes -= slot.loaded_bytes();
+        Some(slot.id)
     }
 
     /// Puts another edition in a segment's place.
     pub fn replace(&mut self, index: usize, segment: Segment) {
-        self.slots[index] =
-            Slot { id: segment.manifest().id, seqs: self.seqs(index), segment: Some(segment), lost: None };
+        let new = Slot { id: segment.manifest().id, seqs: self.seqs(index), segment: Some(segment), lost: None };
+        self.with_slot(index, |slot, _| *slot = new);
     }
 
     /// Why a segment was quarantined, if it was.
@@ -211,11 +260,8 @@ impl Catalog {
     /// Quarantines a segment or shards that lack deletions.
     pub fn quarantine(&mut self, Loss { first_seq, since, shards }: Loss) {
         if let Some(index) = self.find(first_seq) {
-            self.slots[index].quarantine(
-                shards,
-                SegmentError::Damaged(format!("the segment of message {first_seq}")),
-                since,
-            );
+            let why = SegmentError::Damaged(format!("the segment of message {first_seq}"));
+            self.with_slot(index, |slot, _| slot.quarantine(shards, why, since));
         }
     }
 
@@ -238,9 +284,8 @@ impl Catalog {
         match read? {
             Ok(segment) => {
                 let loss = slot.loss();
-                slot.segment = Some(segment);
-                slot.lost = None;
                 self.news.push(News::Back(slot.id));
+                self.replace(index, segment);
                 Ok(loss)
             }
             Err(why) => {
@@ -266,5 +311,36 @@ pub fn retry_read<T>(
     match last {
         Err(error) if !error.is_loss() => Err(error),
         read => Ok(read),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::planted::Planted;
+    use crate::segment::Segment;
+    use crate::store::{Limits, Store};
+    use atproto::wire::Frame;
+    use atproto::wire::frame::IdentityEvent;
+    use contract::Disk;
+
+    #[test]
+    fn indexes_in_memory_stay_within_their_limit() {
+        let mut fake = kit::FakeDisk::default();
+        let disk = &mut Disk::new(&mut fake);
+        let config = component::config::defaults().unwrap();
+        let limits = Limits { index_bytes_max: 500, ..Limits::default() };
+        let (mut store, _) = Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap();
+        for seq in 1..=20 {
+            let event = IdentityEvent { seq, did: "did:web:a.test", time: "", handle: None };
+            store.add(0, vec![Frame::Identity(event).encode().into()], disk).unwrap();
+            store.seal(disk).unwrap();
+        }
+        for after in (0..20).chain((0..20).rev()) {
+            store.verify(after as usize * 7 % 20, disk).unwrap();
+            assert_eq!(store.messages(after, 1, disk).unwrap().0[0].seq, after + 1);
+            let loaded: usize = store.catalog.readable().map(Segment::loaded_bytes).sum();
+            assert!((1..=500).contains(&loaded), "{loaded} bytes");
+            assert_eq!(store.catalog.loaded_bytes, loaded);
+        }
     }
 }

@@ -10,6 +10,8 @@ const SPARE_ENTRIES: u64 = 1_000;
 const CHECKS_MAX: usize = 8;
 /// Marked accounts that are active, at most. A survey finds the others later.
 const MARKED_MAX: usize = 100_000;
+/// Bytes of index files that stay in memory.
+const INDEX_BYTES_MAX: usize = 512 << 20;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +20,7 @@ pub(crate) struct Limits {
     pub(super) spare_entries: u64,
     pub(super) checks_max: usize,
     pub(super) marked_max: usize,
+    pub(super) index_bytes_max: usize,
 }
 
 impl Default for Limits {
@@ -27,6 +30,7 @@ impl Default for Limits {
             spare_entries: SPARE_ENTRIES,
             checks_max: CHECKS_MAX,
             marked_max: MARKED_MAX,
+            index_bytes_max: INDEX_BYTES_MAX,
         }
     }
 }
@@ -39,6 +43,7 @@ impl Limits {
             checks_max: limit!(ctx, CHECKS_MAX, 2),
             // Half of the room is for urgent marks, and a mark in the other half must not crowd it by itself.
             marked_max: limit!(ctx, MARKED_MAX, 4),
+            index_bytes_max: limit!(ctx, INDEX_BYTES_MAX, 1 << 10),
         }
     }
 }
