@@ -16,6 +16,9 @@ pub const METRICS: &[Role; 2] = &[
     },
     Role {
         role: "purse",
-        metrics: &[count("purse_write_errors", "writes that the disk refused", &["purse.write_failed"])],
+        metrics: &[
+            count("purse_write_errors", "writes that the disk refused", &["purse.write_failed"]),
+            count("purse_unknown_jobs", "fetches of a job whose start the purse does not know", &["purse.job_unknown"]),
+        ],
     },
 ];

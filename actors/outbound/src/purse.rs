@@ -11,6 +11,7 @@ use super::evidence::Job;
 use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
 use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Ask, Call, Ctx, Service};
+use contract::mark::Meaning;
 use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,7 @@ pub use crate::compat::purse::{Heard, Purse};
 component::config! {
     /// Configuration of a purse.
     pub struct Config {
-        remembered: usize = count(10_000, 1..=1_000_000, "ended transmissions, and jobs, that are kept; requests that are older are not granted"),
+        remembered: usize = count(10_000, 1..=1_000_000, "ended transmissions, running jobs and reported jobs that are kept, each; requests that are older are not granted"),
     }
 }
 
@@ -69,7 +70,7 @@ enum Entry {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct JobState {
-    /// Counts up, so that the oldest job can be forgotten. It then keeps its last charge.
+    /// Counts up with each use, so that the least recently used job can be forgotten. It then keeps its last charge.
     number: u64,
     /// The reservation that started it, with the amount that is charged now.
     payer: Option<Reserve>,
@@ -97,8 +98,10 @@ pub struct PurseV2 {
     forgotten: BTreeMap<u64, u64>,
     balances: BTreeMap<String, (Account, Amount)>,
     jobs: BTreeMap<u64, JobState>,
-    /// The keys of the jobs, by their numbers.
-    job_order: BTreeMap<u64, u64>,
+    /// The keys of the jobs without reported usage, by their numbers. Jobs that are already charged must not displace them.
+    running_jobs: BTreeMap<u64, u64>,
+    /// The same for the other jobs. A session reports more usage with each fetch.
+    reported_jobs: BTreeMap<u64, u64>,
     unwritten: Vec<Entry>,
     /// Where the log must end once all changes so far are written.
     due: u64,
@@ -123,7 +126,8 @@ impl Service for PurseV2 {
             forgotten: BTreeMap::new(),
             balances: BTreeMap::new(),
             jobs: BTreeMap::new(),
-            job_order: BTreeMap::new(),
+            running_jobs: BTreeMap::new(),
+            reported_jobs: BTreeMap::new(),
             unwritten: Vec::new(),
             held: Vec::new(),
         };
@@ -152,7 +156,7 @@ impl Service for PurseV2 {
             }
             Input::SettleJobs(Ask { call, question: SettleJobs(all) }) => {
                 for settlement in all {
-                    self.settle_job(settlement);
+                    self.settle_job(settlement, ctx);
                 }
                 Held::SettleJobs(call)
             }
@@ -243,12 +247,14 @@ impl PurseV2 {
         self.change(Entry::State(transmission, end));
     }
 
-    fn settle_job(&mut self, Settlement { transmission, cost, job }: Settlement) {
+    fn settle_job(&mut self, Settlement { transmission, cost, job }: Settlement, ctx: &mut Ctx<'_, Self>) {
         let Some(State::Reserved(reserved)) = self.states.get(&transmission).cloned() else { return };
         self.settle(transmission, cost, State::Spent);
         let Some(job @ (Job::Started { key } | Job::Reported { key, .. })) = job else { return };
-        let number = self.job_order.last_key_value().map_or(0, |(last, _)| last + 1);
+        let last = self.running_jobs.keys().next_back().max(self.reported_jobs.keys().next_back());
+        let number = last.map_or(0, |last| last + 1);
         let mut state = self.jobs.get(&key).cloned().unwrap_or(JobState { number, payer: None, reported: None });
+        state.number = number;
         match job {
             Job::Started { .. } => _ = state.payer.get_or_insert(Reserve { amount: cost, ..reserved }),
             Job::Reported { cost, .. } => state.reported = Some(cost.greatest(state.reported.unwrap_or_default())),
@@ -257,6 +263,11 @@ impl PurseV2 {
             let cost = Amount { bytes: payer.amount.bytes, ..reported };
             self.recharge(payer, cost);
             payer.amount = cost;
+        }
+        if let (None, Some(Amount { tokens, money, .. })) = (&state.payer, state.reported) {
+            // Charging the fetch instead would count the job twice if its start is forgotten or arrives later.
+            let unknown = mark!("purse.job_unknown", transmission = transmission, tokens = tokens, money = money);
+            ctx.mark(unknown.with_meaning(Meaning::Notice));
         }
         self.change(Entry::Job(key, state));
     }
@@ -279,13 +290,15 @@ impl PurseV2 {
         match entry {
             Entry::Balance(account, spent) => _ = self.balances.insert(account.name.clone(), (account, spent)),
             Entry::Job(key, state) => {
-                let number = state.number;
+                let JobState { number, reported, .. } = state;
                 if let Some(before) = self.jobs.insert(key, state) {
-                    self.job_order.remove(&before.number);
+                    self.running_jobs.remove(&before.number);
+                    self.reported_jobs.remove(&before.number);
                 }
-                self.job_order.insert(number, key);
-                if self.jobs.len() > self.config.remembered
-                    && let Some((_, oldest)) = self.job_order.pop_first()
+                let order = if reported.is_some() { &mut self.reported_jobs } else { &mut self.running_jobs };
+                order.insert(number, key);
+                if order.len() > self.config.remembered
+                    && let Some((_, oldest)) = order.pop_first()
                 {
                     self.jobs.remove(&oldest);
                 }

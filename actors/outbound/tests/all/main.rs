@@ -4,5 +4,6 @@
 mod charges;
 mod content;
 mod detection;
+mod jobs;
 mod policy;
 mod restore;
