@@ -19,8 +19,8 @@ pub(crate) use run::Row;
 pub use run::rows;
 
 use contract::{Disk, Halt};
-use journal::Log;
-use run::{Extent, Run, Scan, Writer};
+use journal::{Failure, Log};
+use run::{Extent, REMEDY, Run, Scan, Writer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -70,11 +70,15 @@ impl Store {
         let log = Log::recover(LOG, random, disk, |_, entry| match entry {
             Entry::Manifest(newer) => (manifest, memtable) = (newer, BTreeMap::new()),
             Entry::Row(row) => _ = memtable.insert(row.key, row.value),
+        });
+        let log = log.map_err(|failure| match failure {
+            Failure::Damaged { file, entry } => Halt::new(format!("{file} is damaged at entry {entry}: {REMEDY}")),
+            other => other.into(),
         })?;
         let runs = manifest.runs.iter().map(|extent| Run::open(*extent, disk)).collect::<Result<_, _>>()?;
         for path in disk.list(".")?.iter().filter(|path| path.starts_with(run::PREFIX)) {
             if log.next() == 1 {
-                return Err(Halt::new(format!("accounts.log is missing beside {path}: restore the node's directory")));
+                return Err(Halt::new(format!("accounts.log is missing beside {path}: {REMEDY}")));
             }
             if manifest.runs.iter().all(|live| live.path() != *path) {
                 // If the removal fails, the next start repeats it.

@@ -10,7 +10,7 @@
 
 use contract::codec::{self, RecordAt};
 use contract::disk::File;
-use contract::{Disk, Halt, Open};
+use contract::{Disk, DiskError, Halt, Open};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::fmt;
@@ -18,6 +18,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub(super) const PREFIX: &str = "accounts.run-";
+/// A backup has other runs than the node, and its rows would not match the node's logs.
+pub(super) const REMEDY: &str = "restore all nodes from a backup with `cluster restore`";
 const BLOCK_BYTES: usize = if cfg!(test) { 64 } else { 4_096 };
 const WRITE_BYTES: usize = 64 * BLOCK_BYTES;
 /// A misdirected read looks like damage, but does not repeat.
@@ -81,10 +83,17 @@ pub fn rows(mut block: &[u8], mut each: impl FnMut(&[u8], &[u8])) -> Option<()> 
     Some(())
 }
 
+fn unreadable(path: &str, error: DiskError) -> Halt {
+    match error {
+        DiskError::NotFound | DiskError::Io => Halt::new(format!("{path}: {error}; if this persists, {REMEDY}")),
+        _ => Halt::new(format!("{path}: {error}")),
+    }
+}
+
 impl Run {
     pub fn open(extent: Extent, disk: &mut Disk<'_>) -> Result<Run, Halt> {
         let path = extent.path();
-        let file = disk.open(&path, Open::Read).map_err(|error| Halt::new(format!("{path}: {error}")))?;
+        let file = disk.open(&path, Open::Read).map_err(|error| unreadable(&path, error))?;
         let run = Run { extent, file, index: Arc::default() };
         let index = run.read(extent.index_at..extent.len, disk, |last, end| {
             Some(Block { last: last.into(), end: u64::from_le_bytes(end.try_into().ok()?) })
@@ -116,7 +125,7 @@ impl Run {
         let len = span.end.saturating_sub(span.start) as usize;
         for _ in 0..READS {
             let bytes = disk.read_range(self.file, span.start, len);
-            let bytes = bytes.map_err(|error| Halt::new(format!("{}: {error}", self.extent.path())))?;
+            let bytes = bytes.map_err(|error| unreadable(&self.extent.path(), error))?;
             let mut picked = Vec::new();
             let mut at = 0;
             while let RecordAt::Record(block, next) = codec::read_record_at(self.extent.place(span.start), &bytes, at)
@@ -128,7 +137,8 @@ impl Run {
                 return Ok(picked);
             }
         }
-        Err(Halt::new(format!("{} is damaged at byte {}: restore it", self.extent.path(), span.start)))
+        // Skipping the block would expose the rows of older runs, such as a key that was revoked since.
+        Err(Halt::new(format!("{} is damaged at byte {}: {REMEDY}", self.extent.path(), span.start)))
     }
 }
 

@@ -117,7 +117,9 @@ fn damage_and_lost_files_are_reported() {
     let path = store.runs[0].extent.path();
     let failure = |mut disk: FakeDisk| {
         let disk = &mut Disk::new(&mut disk);
-        Store::open(100, disk).and_then(|store| contents(&store, disk)).unwrap_err().reason
+        let reason = Store::open(100, disk).and_then(|store| contents(&store, disk)).unwrap_err().reason;
+        assert!(reason.ends_with("`cluster restore`"), "{reason}");
+        reason
     };
     for at in 0..disk.bytes(&path).len() {
         let mut disk = disk.clone();
