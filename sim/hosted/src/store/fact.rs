@@ -39,5 +39,7 @@ component::facts! {
         ColdStart {} = "hosted.cold_start",
         /// From the host: the process has ended.
         Exited { reason: Option<String> } = "system.exit",
+        /// A call that writes has failed.
+        Unwritable { call: String, why: Option<String> } = "commits.unwritable",
     }
 }

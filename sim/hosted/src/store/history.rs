@@ -18,7 +18,7 @@ pub struct History {
     /// The last batch may still be acknowledged.
     is_committing: bool,
     pub is_closed: bool,
-    has_disk_failed: bool,
+    pub has_disk_failed: bool,
     /// A disk call has failed since the store was last opened.
     pub is_disk_suspect: bool,
     pub tags: BTreeSet<String>,

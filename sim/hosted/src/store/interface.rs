@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 use std::path::Path;
 
-/// A key-value store under test. Any call may fail while a fault lasts.
+/// A key-value store under test. Any call may fail after a disk call has failed.
 pub trait Store: Sized + 'static {
     /// What a batch that is not durable survives. Only runs with the knob `mix` check this.
     const BUFFERED: Survives = Survives::Nothing;

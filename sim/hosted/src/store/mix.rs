@@ -22,6 +22,8 @@ component::config! {
         pause: Duration = millis(10, 0..=10_000, "the longest time between two steps"),
         persists: bool = flag(true, "whether the workload may continue after an error, instead of always exiting"),
         damaged: bool = shortcut("whether faults damage stored data, so that a read may fail although no disk call did"),
+        refuses: bool = shortcut("whether the store may refuse a write although no disk call has failed"),
+        creation: bool = shortcut("whether the store must recover from an interrupted creation, which is otherwise wiped"),
         mix: Mix = part(),
     }
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// The oracle `commits`: a store keeps what it acknowledged (C1), returns only what was committed (C2), and shows all of a
 /// batch or none (C3). Once healed, it opens. With the knob `mix`, reads succeed on a healthy disk (C4), and scans,
-/// snapshots and backups agree with them (C5).
+/// snapshots and backups agree with them (C5). Writes succeed until a disk call fails (C6).
 ///
 /// A batch that failed or was interrupted may appear and disappear at any time, as a whole.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +22,7 @@ impl Judge for Commits {
     type Fact = Fact;
     const NAME: &'static str = ORACLE;
     const ABOUT: &'static str = "a store keeps each acknowledged batch, whole, and nothing else";
-    const INVARIANTS: &'static [&'static str] = &["C1", "C2", "C3", "C4", "C5", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["C1", "C2", "C3", "C4", "C5", "C6", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         if matches!(fact, Fact::Done {} | Fact::Exited { .. } | Fact::DiskFailed {} | Fact::ColdStart {})
@@ -62,6 +62,12 @@ impl Judge for Commits {
             Fact::Unreadable { call, why } => {
                 let facts = format!("{call} fails on a healthy disk: {}", why.unwrap_or_default());
                 return Err(Self::broken("C4", &without_numbers(&facts), facts));
+            }
+            // A store may stay read-only after an error, even if it is opened again.
+            Fact::Unwritable { .. } if history.has_disk_failed => {}
+            Fact::Unwritable { call, why } => {
+                let facts = format!("{call} fails on a healthy disk: {}", why.unwrap_or_default());
+                return Err(Self::broken("C6", &without_numbers(&facts), facts));
             }
             Fact::Differs { view, key } => {
                 let shape = format!("{view} differs from reads of single keys");

@@ -4,9 +4,10 @@
 
 use super::batch::{Planned, name, source};
 use super::fact::Fact;
-use super::interface::{Pair, Store, Unsupported};
+use super::interface::{Change, Pair, Store, Unsupported};
 use super::mix::Config;
 use crate::{Result, Step, choose, report};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
 
@@ -18,10 +19,15 @@ const CREATED: &str = "/created";
 pub struct Session<'c, S> {
     config: &'c Config,
     store: S,
-    /// What the store held when it took its snapshot.
-    snapshot: Option<Vec<Pair>>,
-    /// A commit has failed. Its batch may come and go, so two reads need not agree.
-    is_in_doubt: bool,
+    snapshot: Option<Snapshot>,
+    /// The changes of failed commits that no later commit has replaced. They may come and go between two reads.
+    in_doubt: Vec<Change>,
+}
+
+/// What the store held when it took its snapshot.
+struct Snapshot {
+    pairs: Vec<Pair>,
+    in_doubt: Vec<Change>,
 }
 
 impl<'c, S: Store> Session<'c, S> {
@@ -29,10 +35,12 @@ impl<'c, S: Store> Session<'c, S> {
         report(Fact::Opening {});
         let is_new = !fs::exists(CREATED)?;
         if is_new {
-            if fs::exists(DIRECTORY)? {
+            if !config.creation && fs::exists(DIRECTORY)? {
                 fs::remove_dir_all(DIRECTORY)?;
             }
-            fs::create_dir(DIRECTORY)?;
+            if !config.creation || !fs::exists(DIRECTORY)? {
+                fs::create_dir(DIRECTORY)?;
+            }
         }
         let store = S::open(Path::new(DIRECTORY))?;
         if is_new {
@@ -43,13 +51,13 @@ impl<'c, S: Store> Session<'c, S> {
         }
         // Also if the file was there: an earlier incarnation may have died before this.
         File::open("/")?.sync_all()?;
-        let mut session = Session { config, store, snapshot: None, is_in_doubt: false };
+        let mut session = Session { config, store, snapshot: None, in_doubt: Vec::new() };
         session.read_back()?;
         Ok(session)
     }
 
     pub fn close(self) -> Result {
-        self.store.close()?;
+        writing(self.config, "closing the store", self.store.close())?;
         if self.config.mix.is_on() {
             report(Fact::Closed {});
         }
@@ -62,7 +70,9 @@ impl<'c, S: Store> Session<'c, S> {
         step.describe(format_args!("commit a {kind} batch: {}", planned.words()));
         let Planned { number, puts, deletes, batch } = planned;
         report(Fact::Began { batch: number, puts, deletes });
-        self.store.commit(&batch).inspect_err(|_| self.is_in_doubt = true)?;
+        let committed = writing(self.config, "a commit", self.store.commit(&batch));
+        committed.inspect_err(|_| self.in_doubt.extend_from_slice(&batch.changes))?;
+        self.in_doubt.retain(|old| batch.changes.iter().all(|new| new.key != old.key));
         report(Fact::Committed { batch: number, durable: batch.is_durable });
         Ok(())
     }
@@ -76,7 +86,7 @@ impl<'c, S: Store> Session<'c, S> {
     pub fn abandon(&mut self, step: &Step) -> Result {
         let planned = Planned::draw(self.config, step, None);
         step.describe(format_args!("roll back a batch: {}", planned.words()));
-        self.store.abandon(&planned.batch)
+        writing(self.config, "a rollback", self.store.abandon(&planned.batch))
     }
 
     pub fn maintain(&mut self, step: &Step) -> Result {
@@ -84,12 +94,12 @@ impl<'c, S: Store> Session<'c, S> {
         if self.config.mix.is_on() {
             report(Fact::Maintaining {});
         }
-        self.store.maintain()
+        writing(self.config, "maintenance", self.store.maintain())
     }
 
     pub fn sync(&mut self, step: &Step) -> Result {
         step.describe("sync the store");
-        self.store.sync_commits()?;
+        writing(self.config, "a sync", self.store.sync_commits())?;
         report(Fact::Synced {});
         Ok(())
     }
@@ -109,7 +119,7 @@ impl<'c, S: Store> Session<'c, S> {
         }
         let mut expected = self.read_back()?;
         expected.retain(|(key, _)| range.contains(key));
-        self.compare("a scan", &found, &expected);
+        compare("a scan", &found, &expected, &self.in_doubt);
         Ok(())
     }
 
@@ -125,7 +135,7 @@ impl<'c, S: Store> Session<'c, S> {
         if fs::exists(BACKUP)? {
             fs::remove_dir_all(BACKUP)?;
         }
-        self.store.back_up(Path::new(BACKUP))?;
+        writing(self.config, "a backup", self.store.back_up(Path::new(BACKUP)))?;
         let expected = self.read_back()?;
         let mut copy = reading(self.config, "opening a backup", S::open(Path::new(BACKUP)))?;
         let mut found = Vec::new();
@@ -133,33 +143,25 @@ impl<'c, S: Store> Session<'c, S> {
             let value = reading(self.config, "a read of a backup", copy.get(&key))?;
             found.extend(value.map(|value| (key, value)));
         }
-        self.compare("a backup", &found, &expected);
-        copy.close()
+        compare("a backup", &found, &expected, &self.in_doubt);
+        writing(self.config, "closing a backup", copy.close())
     }
 
     pub fn snapshot(&mut self, step: &Step) -> Result {
         step.describe("read the snapshot, and take a new one");
         self.compare_snapshot()?;
         self.snapshot = None;
-        self.store.take_snapshot()?;
-        self.snapshot = Some(self.read_back()?);
+        writing(self.config, "taking a snapshot", self.store.take_snapshot())?;
+        self.snapshot = Some(Snapshot { pairs: self.read_back()?, in_doubt: self.in_doubt.clone() });
         Ok(())
     }
 
     fn compare_snapshot(&mut self) -> Result {
         let Some(expected) = &self.snapshot else { return Ok(()) };
         if let Some(found) = reading(self.config, "a read of a snapshot", self.store.read_snapshot())? {
-            self.compare("a snapshot", &found, expected);
+            compare("a snapshot", &found, &expected.pairs, &expected.in_doubt);
         }
         Ok(())
-    }
-
-    fn compare(&self, view: &str, found: &[Pair], expected: &[Pair]) {
-        let same = found.iter().zip(expected).take_while(|(one, other)| one == other).count();
-        let differing = found.get(same).into_iter().chain(expected.get(same)).min();
-        if let (Some((key, _)), false) = (differing, self.is_in_doubt) {
-            report(Fact::Differs { view: view.to_owned(), key: format!("`{}`", key.escape_ascii()) });
-        }
     }
 
     /// Reads every key, and tells the oracle.
@@ -180,6 +182,32 @@ impl<'c, S: Store> Session<'c, S> {
         report(Fact::Found { keys, batches });
         Ok(pairs)
     }
+}
+
+/// Reports the first difference, except at keys where one side shows a change that is in doubt.
+fn compare(view: &str, found: &[Pair], expected: &[Pair], in_doubt: &[Change]) {
+    let mut excused = BTreeSet::new();
+    for Change { key, value } in in_doubt {
+        let shows = |pairs: &[Pair]| pairs.iter().find(|(other, _)| other == key).map(|(_, it)| it) == value.as_ref();
+        if shows(found) != shows(expected) {
+            excused.insert(key);
+        }
+    }
+    let [found, expected] =
+        [found, expected].map(|pairs| Vec::from_iter(pairs.iter().filter(|(key, _)| !excused.contains(key))));
+    let same = found.iter().zip(&expected).take_while(|(one, other)| one == other).count();
+    if let Some((key, _)) = found.get(same).into_iter().chain(expected.get(same)).min() {
+        report(Fact::Differs { view: view.to_owned(), key: format!("`{}`", key.escape_ascii()) });
+    }
+}
+
+/// Reports the error of a call that writes, unless the knobs allow it.
+fn writing(config: &Config, call: &str, result: Result) -> Result {
+    result.inspect_err(|error| {
+        if config.mix.is_on() && !config.damaged && !config.refuses && !error.is::<Unsupported>() {
+            report(Fact::Unwritable { call: call.to_owned(), why: Some(error.to_string()) });
+        }
+    })
 }
 
 /// Reports the error of a call that only a failing disk excuses.

@@ -267,3 +267,89 @@ fn a_power_loss_counts_although_the_process_is_down() {
         lasts = "10ms""#;
     assert_eq!(first_signature::<Cached>(&[], &format!("{MIX}{faults}"), 30), None);
 }
+
+/// Fails every commit of two changes that begins with one of the first two keys.
+/// Scans then show that batch, and reads do not.
+struct Refusing<const MISTAKE: u8> {
+    read: Full<SOUND>,
+    scanned: Full<SOUND>,
+}
+
+const LOSES_INDEX: u8 = 13;
+
+impl<const MISTAKE: u8> Store for Refusing<MISTAKE> {
+    fn open(directory: &Path) -> Result<Self> {
+        Ok(Refusing { read: Full::open(directory)?, scanned: Full::open(directory)? })
+    }
+
+    fn commit(&mut self, batch: &Batch) -> Result {
+        self.scanned.commit(&Batch::new(batch.changes.clone(), false))?;
+        if batch.changes.len() != 2 || *batch.changes[0].key > b"key0001"[..] {
+            return self.read.commit(batch);
+        }
+        if MISTAKE == LOSES_INDEX {
+            self.scanned.toy.values.clear();
+        }
+        Err("busy".into())
+    }
+
+    fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.read.get(key)
+    }
+
+    fn scan_range(&mut self, keys: Range<&[u8]>, is_reverse: bool) -> Result<Vec<Pair>> {
+        self.scanned.scan_range(keys, is_reverse)
+    }
+}
+
+#[test]
+fn a_write_may_not_fail_on_a_healthy_disk() {
+    let signature = first_signature::<Refusing<SOUND>>(&[], MIX, 10);
+    assert_eq!(signature.as_deref(), Some("commits/C6: a commit fails on a healthy disk: busy"));
+}
+
+#[test]
+fn a_failed_commit_excuses_only_its_own_changes() {
+    let knobs = format!("{MIX}\nrefuses = true");
+    assert_eq!(first_signature::<Refusing<SOUND>>(&[], &knobs, 20), None);
+    let signature = first_signature::<Refusing<LOSES_INDEX>>(&[], &knobs, 20);
+    assert_eq!(signature.as_deref(), Some("commits/C5: a scan differs from reads of single keys"));
+}
+
+/// Takes a second between creating its header and writing it.
+struct Headed<const MISTAKE: u8>(Toy<SOUND>);
+
+const REJECTS_EMPTY_HEADER: u8 = 14;
+
+impl<const MISTAKE: u8> Store for Headed<MISTAKE> {
+    fn open(directory: &Path) -> Result<Self> {
+        match fs::read(directory.join("header")) {
+            Ok(header) if !header.is_empty() => {}
+            Ok(_) if MISTAKE == REJECTS_EMPTY_HEADER => return Err("bad header".into()),
+            _ => {
+                let mut file = File::create(directory.join("header"))?;
+                std::thread::sleep(std::time::Duration::from_secs(1));
+                file.write_all(b"toy")?;
+            }
+        }
+        Toy::open(directory).map(Headed)
+    }
+
+    fn commit(&mut self, batch: &Batch) -> Result {
+        self.0.commit(batch)
+    }
+
+    fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.0.get(key)
+    }
+}
+
+#[test]
+fn an_interrupted_creation_is_tested_on_request() {
+    let crash = "[[fault]]\nkind = 'process_crash'\nat = '500ms'\nlasts = '10ms'";
+    let knobs = format!("creation = true\n{crash}");
+    assert_eq!(first_signature::<Headed<REJECTS_EMPTY_HEADER>>(&[], crash, 5), None);
+    assert_eq!(first_signature::<Headed<SOUND>>(&[], &knobs, 5), None);
+    let signature = first_signature::<Headed<REJECTS_EMPTY_HEADER>>(&[], &knobs, 5);
+    assert_eq!(signature.as_deref(), Some("commits/LIVE: the store keeps failing: bad header"));
+}
