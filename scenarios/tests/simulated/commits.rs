@@ -120,6 +120,11 @@ fn prove_demands_evidence() {
     fs::remove_file(project.0.path().join("src/once.rs")).unwrap();
     project.check(prove, 6, &["add --reviewed src/once.rs", "Not proven"]);
     project.check(&format!("{prove} --reviewed src/once.rs"), 0, &["Fixed"]);
+
+    project.commit("src/once.rs", "impl Judge for Once { fn see() { is_fair() } }", "call a helper");
+    project.commit("src/sums.rs", "fn is_fair() -> bool { 1 < 2 }", "helper");
+    fs::write(project.0.path().join("src/sums.rs"), "fn is_fair() -> bool { true }").unwrap();
+    project.check(prove, 6, &["add --reviewed src/sums.rs", "Not proven"]);
 }
 
 #[test]

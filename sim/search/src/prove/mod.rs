@@ -2,9 +2,12 @@
 //!
 //! That one seed passes says little: almost any change moves a run's timing, and so does not meet the defect any more.
 
+mod helpers;
+
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background, Base, Subject};
 use contract::Time;
+use helpers::Helpers;
 use scenario::explore::lessons;
 use scenario::file::{Fork, Strategy};
 use scenario::run::{self, Keep};
@@ -13,7 +16,8 @@ use scenario::verdict::Verdict;
 use scenario::{Exit, Registry, Scenario, parallel, program};
 use serde::Serialize;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
 pub struct Claim<'a> {
@@ -119,6 +123,7 @@ impl Claim<'_> {
     /// Whether a change makes an oracle weaker cannot be computed, so every change needs a person's word.
     fn oracles(&self) -> Checked {
         let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", "--diff-filter=MD", &self.before])?;
+        let helpers = self.changed_helpers(&changed)?;
         let mut doubtful = Vec::new();
         for file in changed.iter().filter(|file| !self.reviewed.contains(file)) {
             let signs: &[&str] = match file.rsplit('.').next() {
@@ -128,8 +133,8 @@ impl Claim<'_> {
             };
             let text = if signs.is_empty() { Vec::new() } else { git(&["show", &format!("{}:{file}", self.before)])? };
             let is_named_so = ["judge", "oracle", "reach.txt"].iter().any(|word| file.contains(word));
-            if is_named_so && !file.ends_with(".md") || text.iter().any(|line| signs.iter().any(|it| line.contains(it)))
-            {
+            let has_sign = text.iter().any(|line| signs.iter().any(|it| line.contains(it)));
+            if is_named_so && !file.ends_with(".md") || has_sign || helpers.contains(file) {
                 doubtful.push(format!("--reviewed {file}"));
             }
         }
@@ -138,9 +143,32 @@ impl Claim<'_> {
             (true, false) => (Exit::Passed, format!("unchanged, apart from {}", self.reviewed.join(", "))),
             _ => (
                 Exit::Vacuous,
-                format!("oracles or scenarios have changed; if none is weaker, add {}", doubtful.join(" ")),
+                format!(
+                    "oracles, their inputs or scenarios have changed; if none is weaker, add {}",
+                    doubtful.join(" ")
+                ),
             ),
         })
+    }
+
+    /// The changed files with code that an oracle depended on before the fix.
+    fn changed_helpers(&self, changed: &[String]) -> Result<Vec<String>, String> {
+        let top = git(&["rev-parse", "--show-toplevel"])?.concat();
+        // A deleted file counts as empty.
+        let current = |file: &str| input::read(Path::new(&top).join(file)).unwrap_or_default();
+        let mut before = BTreeMap::new();
+        let files = git(&["ls-tree", "-r", "--name-only", "--full-tree", &self.before])?;
+        for file in files.iter().filter(|file| file.ends_with(".rs")) {
+            let text = if changed.contains(file) {
+                git(&["show", &format!("{}:{file}", self.before)])?.join("\n")
+            } else {
+                current(file)
+            };
+            before.insert(file, text);
+        }
+        let helpers = Helpers::of(before.values().map(String::as_str));
+        let may_weaken = |file: &&String| before.get(file).is_some_and(|text| helpers.may_weaken(text, &current(file)));
+        Ok(changed.iter().filter(may_weaken).cloned().collect())
     }
 
     /// The run itself, with new timing from moments all over its safety phase.
