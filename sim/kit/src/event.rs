@@ -1,6 +1,7 @@
 //! What can happen to a process, and the host that it sees meanwhile.
 
 use crate::FakeDisk;
+use crate::process_table::ProcessTable;
 use contract::cell::{Cell, Stop};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
@@ -67,7 +68,7 @@ impl Event {
     }
 
     /// Runs the handler. Returns the process, or `None` if it has halted.
-    pub fn happen(&self, plan: &Plan, cell: Option<Rc<dyn Cell>>, desk: &mut Desk<'_>) -> Option<Box<dyn Cell>> {
+    pub(crate) fn happen(&self, plan: &Plan, cell: Option<Rc<dyn Cell>>, desk: &mut Desk<'_>) -> Option<Box<dyn Cell>> {
         let blueprint = |process: ProcessId| &plan.processes[process.0 as usize].blueprint;
         let mut cell = match (self, cell) {
             (Event::Boot(_), _) | (_, None) => return blueprint(self.process()).boot(desk).ok(),
@@ -85,13 +86,15 @@ impl Event {
 }
 
 /// The host of a process for one event.
-pub struct Desk<'d> {
+pub(crate) struct Desk<'d> {
     /// The process.
     pub me: ProcessId,
     /// The time.
     pub now: Time,
     /// Random numbers that the process has drawn.
     pub draws: &'d mut u64,
+    /// The processes of its node.
+    pub table: &'d ProcessTable,
     /// The disk of its node.
     pub disk: &'d mut FakeDisk,
     /// Messages that it sent, each with the number of disk calls before it.
@@ -107,10 +110,10 @@ impl Host for Desk<'_> {
         self.me
     }
     fn identity(&self) -> Identity {
-        Identity { pid: Pid(self.me.0 + 1), started: *self.draws, boot: 0, host: 0 }
+        self.table.identity()
     }
-    fn liveness(&self, _: Pid) -> Liveness {
-        Liveness::Dead
+    fn liveness(&self, pid: Pid) -> Liveness {
+        self.table.liveness(pid)
     }
     fn now(&self) -> Time {
         self.now

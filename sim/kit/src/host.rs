@@ -61,8 +61,9 @@ impl Host for FakeHost {
     fn identity(&self) -> Identity {
         Identity { pid: Pid(1), started: 0, boot: 1, host: 0 }
     }
-    fn liveness(&self, _: Pid) -> Liveness {
-        Liveness::Dead
+    fn liveness(&self, pid: Pid) -> Liveness {
+        let me = self.identity();
+        if pid == me.pid { Liveness::Alive { started: me.started } } else { Liveness::Dead }
     }
     fn now(&self) -> Time {
         self.now

@@ -15,6 +15,7 @@ pub mod disk;
 mod event;
 pub mod explorer;
 pub mod host;
+mod process_table;
 pub mod rig;
 pub mod stepper;
 

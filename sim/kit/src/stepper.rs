@@ -5,6 +5,7 @@
 
 use crate::FakeDisk;
 use crate::event::{Desk, Event, Timer};
+use crate::process_table::{Entry, ProcessTable};
 use contract::cell::Cell;
 use contract::plan::{Plan, RoleKind};
 use contract::{Duration, Mark, Message, NodeId, Observed, Payload, ProcessId, Time, mark};
@@ -209,9 +210,14 @@ impl Stepper {
             return Ok(());
         }
         let node = self.node_of(me).0 as usize;
+        let table = &ProcessTable::new(&self.plan, me, |id| {
+            let process = &self.processes[id.0 as usize];
+            Entry { is_up: process.cell.is_some(), started: process.incarnation.into() }
+        });
         let Process { cell, draws, .. } = &mut self.processes[me.0 as usize];
         let disk = &mut self.disks[node];
-        let mut desk = Desk { me, now: self.now, draws, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
+        let mut desk =
+            Desk { me, now: self.now, draws, table, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
         *cell = event.happen(&self.plan, cell.take(), &mut desk).map(Rc::from);
         let has_halted = cell.is_none();
         let Desk { sent, set, marks, .. } = desk;

@@ -3,6 +3,7 @@
 use super::Bounds;
 use crate::FakeDisk;
 use crate::event::{Desk, Event, Timer, hash};
+use crate::process_table::{Entry, ProcessTable};
 use contract::cell::Cell;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Mark, Observed, ProcessId, Time};
@@ -15,6 +16,8 @@ use std::rc::Rc;
 pub struct State {
     /// Whether events may be late, and processes may crash.
     is_free: bool,
+    /// Whether a process has read a process table. Until then, counting restarts would only split equal states.
+    counts_restarts: bool,
     /// What may still happen.
     left: Bounds,
     now: Time,
@@ -43,6 +46,8 @@ struct Process {
     key: u64,
     /// Random numbers that it has drawn.
     draws: u64,
+    /// Tells its incarnations apart.
+    started: u64,
 }
 
 /// How a state follows from the one before.
@@ -87,9 +92,10 @@ impl State {
     /// All processes are about to boot.
     pub fn new(plan: &Plan, oracles: &[OracleKind], bounds: Bounds) -> State {
         let works = |process: &&ProcessPlan| is_workload(plan, process.node.0 as usize);
-        let down = Process { cell: None, key: 0, draws: 0 };
+        let down = Process { cell: None, key: 0, draws: 0, started: 0 };
         State {
             is_free: false,
+            counts_restarts: false,
             left: bounds,
             now: Time::ZERO,
             processes: vec![down; plan.processes.len()],
@@ -111,11 +117,12 @@ impl State {
             keys.sort_unstable();
             keys
         };
-        let processes: Vec<_> = self.processes.iter().map(|process| (process.key, process.draws)).collect();
+        let processes: Vec<_> = self.processes.iter().map(|it| (it.key, it.draws, it.started)).collect();
         let queue: Vec<u64> = self.queue.iter().map(Event::key).collect();
         let late = sorted(self.late.iter().map(Event::key).collect());
         let timers = sorted(self.timers.iter().map(Timer::key).collect());
-        hash(&(self.is_free, self.left, self.now, self.told, processes, &self.disks, queue, late, timers))
+        let flags = [self.is_free, self.counts_restarts];
+        hash(&(flags, self.left, self.now, self.told, processes, &self.disks, queue, late, timers))
     }
 
     /// Whether the workloads are done.
@@ -173,12 +180,16 @@ impl State {
     fn run(&mut self, plan: &Plan, event: &Event, cut: Option<Cut>) -> Effects {
         let me = event.process();
         let node = plan.processes[me.0 as usize].node.0 as usize;
+        let table = &ProcessTable::new(plan, me, |id| {
+            let process = &self.processes[id.0 as usize];
+            Entry { is_up: process.cell.is_some(), started: process.started }
+        });
         let process = &mut self.processes[me.0 as usize];
         let disk = Rc::make_mut(&mut self.disks[node]);
         disk.fuel = cut.map(|cut| cut.calls as u32);
         let now = self.now;
         let draws = &mut process.draws;
-        let mut desk = Desk { me, now, draws, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
+        let mut desk = Desk { me, now, draws, table, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
         let mut cell = event.happen(plan, process.cell.take(), &mut desk);
         let Desk { mut sent, set, marks, .. } = desk;
         let calls = std::mem::take(&mut disk.calls).len();
@@ -196,7 +207,9 @@ impl State {
         } else if is_workload(plan, node) {
             self.marks.extend(marks.into_iter().map(|mark| (me, mark)));
         }
-        process.key = if cell.is_some() { hash(&(process.key, event.key(), now)) } else { 0 };
+        self.counts_restarts |= table.observed().is_some();
+        process.started += u64::from(cell.is_none() && self.counts_restarts);
+        process.key = if cell.is_some() { hash(&(process.key, event.key(), now, table.observed())) } else { 0 };
         process.cell = cell.map(Rc::from);
         self.queue.extend(sent.into_iter().map(|(_, message)| message));
         self.set_timers(me, set);
