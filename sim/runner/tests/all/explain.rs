@@ -400,6 +400,19 @@ fn the_first_screen_has_the_story_and_a_click_shows_state_and_source() {
     assert_eq!([names, code, state], [0, 1, 1], "{}", seen.root);
 }
 
+#[test]
+fn the_step_that_sent_the_last_message_is_ranked_beside_the_failure() {
+    // The teller panics on its 21st number. Each client also sends numbers that lead to nothing.
+    let (folder, report) = report("explain-sender", &crate::fixture::planted("T02", "caught_by = \"promise\""));
+    let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap();
+    let drawn = draw::draw(&scenario, report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
+    let story = Story::new(&report, &scenario, &registry(), &drawn).json(&report);
+    let events = &report.failing.events;
+    let failure = &events[*report.slice.evidence.iter().max().unwrap()];
+    let sender = &events[failure.cause.unwrap()];
+    assert_eq!(story["ranked"].as_array().unwrap()[..2], [failure.number, sender.number]);
+}
+
 fn number(root: &str, name: &str) -> f64 {
     let value = root.split(&format!("data-{name}=\"")).nth(1).and_then(|rest| rest.split('"').next());
     value.and_then(|value| value.parse().ok()).unwrap_or_else(|| panic!("the page says no {name}: {root}"))
