@@ -117,6 +117,9 @@ impl<'r> Test<'r> {
         }
         program::is_called("cargo run --");
         warn_if_unoptimised();
+        for warning in scenario.fallback_warnings() {
+            let _ = writeln!(std::io::stderr(), "warning: {warning}");
+        }
         let options = Options {
             seeds: one.map(|seed| seed..seed + 1).or(variable("STORMPROOF_SEEDS", units::seeds)?).or(seeds),
             time: variable("STORMPROOF_TIME", units::duration)?.or(time).filter(|_| one.is_none()),

@@ -443,6 +443,9 @@ impl Session<'_, '_> {
             LoadError::Wrong(errors) => Error::Scenario(*errors),
         })?;
         self.protect(&scenario)?;
+        for warning in scenario.fallback_warnings() {
+            self.console.note(format!("warning: {warning}"));
+        }
         Ok(scenario)
     }
 

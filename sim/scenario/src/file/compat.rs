@@ -23,6 +23,7 @@ use contract::machine::{Conditions, DiskGuarantees};
 use contract::program::ProgramSpec;
 use contract::{NodeId, Wall};
 use kernel::{FaultKind, FaultSpec, FaultVariant};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Each distinct `[program.ROLE]` that this process has read. Entries never change, and no run depends on their order.
@@ -33,6 +34,8 @@ struct Program {
     spec: Arc<ProgramSpec>,
     /// It has paths of this machine, which the contract knows nothing about.
     executable: Option<Arc<Executable>>,
+    /// The `from` of each file whose `fallback` is used.
+    missing: Vec<String>,
 }
 
 /// The executable of the very table that a role was built with.
@@ -201,8 +204,8 @@ impl Group {
         PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner).get(index).map(|program| Arc::clone(&program.spec))
     }
 
-    pub(super) fn set_program(&mut self, spec: ProgramSpec, executable: Option<Executable>) {
-        let program = Program { spec: Arc::new(spec), executable: executable.map(Arc::new) };
+    pub(super) fn set_program(&mut self, spec: ProgramSpec, executable: Option<Executable>, missing: Vec<String>) {
+        let program = Program { spec: Arc::new(spec), executable: executable.map(Arc::new), missing };
         let mut programs = PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
         let index = programs.iter().position(|known| *known == program).unwrap_or(programs.len());
         if index == programs.len() {
@@ -284,6 +287,12 @@ impl Scenario {
         self.executables().fold(self.hash, |hash, executable| executable.add_to(hash))
     }
 
+    /// The files that [`Scenario::sweep_hash`] reads.
+    #[doc(hidden)]
+    pub fn executable_files(&self) -> Vec<PathBuf> {
+        self.executables().flat_map(|it| [it.path.clone()].into_iter().chain(it.other_path.clone())).collect()
+    }
+
     #[doc(hidden)]
     pub fn has_executables(&self) -> bool {
         self.executables().next().is_some()
@@ -291,6 +300,18 @@ impl Scenario {
 
     fn executables(&self) -> impl Iterator<Item = Arc<Executable>> {
         self.groups.iter().filter_map(|group| executable_of(&*group.program()?))
+    }
+
+    /// A warning for each file that was not found, so that its `fallback` is used.
+    #[doc(hidden)]
+    pub fn fallback_warnings(&self) -> Vec<String> {
+        let programs = PROGRAMS.lock().unwrap_or_else(PoisonError::into_inner);
+        let own = self.groups.iter().filter_map(|group| programs.get(group.set.get(reserved::PROGRAM)?.least as usize));
+        let path = &self.path;
+        let warn = |file| {
+            format!("{path}: `{file}` is missing, so its `fallback` copy is used; if it has moved, correct `from`")
+        };
+        own.flat_map(|program| &program.missing).map(warn).collect()
     }
 
     /// Whether its text names other files, so that it cannot be read in another folder.

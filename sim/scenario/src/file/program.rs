@@ -20,7 +20,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     let Some(tables) = top.get("program").and_then(|value| top.open("program", value, &[])) else { return };
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
-    let mut reader = Reader { top, scenario, nodes, room: FILES_MAX };
+    let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new() };
     for (role, place, value) in tables.entries() {
         let Some(group) = roles.iter().position(|known| *known == role) else {
             top.sink.push(unknown("role of this scenario", role, place, &roles));
@@ -37,7 +37,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
         if executable.is_some() {
             reader.scenario.note_other_file();
         }
-        reader.scenario.groups[group].set_program(program, executable);
+        reader.scenario.groups[group].set_program(program, executable, std::mem::take(&mut reader.missing));
     }
 }
 
@@ -48,6 +48,8 @@ struct Reader<'r, 'a> {
     nodes: Vec<Node>,
     /// The bytes that further files may have.
     room: usize,
+    /// The files of the current program whose `fallback` is used.
+    missing: Vec<String>,
 }
 
 impl<'a> Reader<'_, 'a> {
@@ -118,7 +120,10 @@ impl<'a> Reader<'_, 'a> {
         let beside = || Path::new(&self.scenario.path).parent().unwrap_or(Path::new("")).join(name);
         let path = source.cloned().unwrap_or_else(beside);
         let bytes = match section.name("fallback") {
-            Some((text, _)) if !path.exists() => text.into(),
+            Some((text, _)) if !path.exists() => {
+                self.missing.push(name.to_owned());
+                text.into()
+            }
             _ => self.load(&path, place)?,
         };
         Some(if is_raw { Contents::Bytes(bytes.into()) } else { contents_of(&bytes) })

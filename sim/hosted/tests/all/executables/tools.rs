@@ -155,11 +155,13 @@ fn script(text: &str) -> Project {
 fn a_shrunk_file_runs_the_fixed_script_and_its_own_copy_only_without_that() {
     let project = script("kill -ABRT $$\n");
     project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --effort 0 --out @/small.toml");
-    project.expect(Exit::Panicked, "replay @/small.toml");
+    assert!(!project.expect(Exit::Panicked, "replay @/small.toml").contains("`fallback`"));
     fs::write(project.0.path().join("main.sh"), "kill -SEGV $$\n").unwrap();
     assert!(project.expect(Exit::Panicked, "replay @/small.toml").contains("segmentation fault"));
     fs::remove_file(project.0.path().join("main.sh")).unwrap();
-    assert!(project.expect(Exit::Panicked, "replay @/small.toml").contains("it still fails the same way"));
+    let said = project.expect(Exit::Panicked, "replay @/small.toml");
+    assert!(said.contains("it still fails the same way"), "{said}");
+    assert!(said.contains("main.sh` is missing, so its `fallback` copy is used"), "{said}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use contract::time::Duration;
 use scenario::Scenario;
-use scenario::verdict::{Verdict, hex};
+use scenario::verdict::Verdict;
 use serde::{Deserialize, Serialize};
 
 /// Why a message in the queue cannot be used.
@@ -37,7 +37,7 @@ impl Range {
         Range {
             number,
             scenario: scenario.path.clone(),
-            hash: hex(scenario.sweep_hash()),
+            hash: super::hash::of(scenario),
             first: seeds.first().copied().unwrap_or(0),
             step,
             count: seeds.len() as u64,
@@ -91,6 +91,7 @@ impl Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use scenario::verdict::hex;
 
     fn range(first: u64, step: u64, count: u64) -> Range {
         Range { number: 3, scenario: "a.toml".to_owned(), hash: hex(7), first, step, count }

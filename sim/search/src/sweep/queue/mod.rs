@@ -6,6 +6,7 @@
 //! deterministic, so it does not matter which worker's result is used.
 
 mod dispatch;
+mod hash;
 mod message;
 pub mod serve;
 
