@@ -10,6 +10,13 @@ pub fn threads(jobs: Option<u16>) -> usize {
     jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get), usize::from)
 }
 
+/// Runs `work` on a thread that is never joined.
+#[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "a sweep's watchdog must not depend on the threads that it watches")]
+pub fn in_background(work: impl FnOnce() + Send + 'static) {
+    std::thread::spawn(work);
+}
+
 /// Runs `work` on each item on several threads, and passes the results to `collect` in the order of the items until it
 /// returns `false`. Items are only produced when a thread is free for them.
 pub fn in_order<I: Send, R: Send>(

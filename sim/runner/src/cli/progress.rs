@@ -8,10 +8,7 @@ use scenario::verdict::Verdict;
 use search::sweep::Watcher;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
-use std::time::{Duration, Instant};
-
-/// The time between two flushes of the results: a killed sweep loses at most this much work.
-const FLUSH_EVERY: Duration = Duration::from_secs(1);
+use std::time::Duration;
 
 /// Draws how many runs are done, how many are planned (if known), and a note.
 type Bar = Box<dyn FnMut(u64, Option<u64>, String)>;
@@ -21,7 +18,6 @@ pub struct Progress<'a, 'c> {
     console: &'a mut Console<'c>,
     pace: Pace,
     bar: Option<Bar>,
-    flushed: Instant,
     /// Receives each run as a JSON line.
     pub results: Option<BufWriter<File>>,
     /// Whether each failed run is printed as a JSON line.
@@ -34,7 +30,7 @@ impl<'a, 'c> Progress<'a, 'c> {
     /// Starts the clock. Prints only occasional lines by default.
     pub fn new(console: &'a mut Console<'c>) -> Self {
         let pace = Pace::start();
-        Progress { console, flushed: pace.started, pace, bar: None, results: None, json: false, first: String::new() }
+        Progress { console, pace, bar: None, results: None, json: false, first: String::new() }
     }
 
     /// Replaces the lines by a bar, on a terminal.
@@ -62,11 +58,8 @@ impl Watcher for Progress<'_, '_> {
     }
 
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64) {
-        if self.flushed.elapsed() >= FLUSH_EVERY {
-            self.flushed = Instant::now();
-            // An error will show again at the next write, or at the end.
-            let _ = self.results.as_mut().map(Write::flush);
-        }
+        // If the next run gets stuck, the program exits without another call. An error shows again at the end.
+        let _ = self.results.as_mut().map(Write::flush);
         let failures = if failed == 0 { String::new() } else { format!(", {failed} failed{}", self.first) };
         if let Some(bar) = &mut self.bar {
             bar(runs, planned, failures);

@@ -31,6 +31,7 @@ mod regressions;
 mod reproductions;
 mod resume;
 mod shrink;
+mod stuck;
 mod sweeps;
 
 /// As in the program: simulated runs allocate a lot.

@@ -2,7 +2,7 @@
 
 use super::Options;
 use super::amounts::rest;
-use super::recipe::Recipe;
+use super::recipe::{RUNS_A_SEED, Recipe};
 use super::tally::Tally;
 use scenario::parallel;
 use std::sync::atomic::Ordering::Relaxed;
@@ -25,7 +25,13 @@ pub(super) fn look_for_growth(recipes: &[Recipe<'_>], tallies: &mut [Tally], opt
             tally.cut_short = true;
             return;
         }
-        let measure = |load| rest::measure(&recipe.scenario, recipe.registry, recipe.alarm(), load);
+        let measure = |load: rest::Load| {
+            let rest::Load { seed, percent } = load;
+            let path = &recipe.scenario.path;
+            let description = format!("seed {seed} of {path}, with {percent} % of its requests and no faults");
+            let guard = recipe.watchdog.watch(&recipe.scenario, RUNS_A_SEED, description);
+            rest::measure(&recipe.scenario, recipe.registry, recipe.alarm(&guard), load)
+        };
         tally.amounts.growth.look(measure, options.learn);
     };
     parallel::in_order(options.threads().min(due.len()), due, look, |()| true);

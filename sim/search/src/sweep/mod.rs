@@ -33,6 +33,7 @@ pub mod recipe;
 pub mod reports;
 mod schedule;
 pub mod tally;
+mod watchdog;
 
 pub use options::Options;
 pub use pressure::Pressure;
@@ -49,6 +50,7 @@ use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 use tally::Tally;
+use watchdog::Watchdog;
 
 /// Receives the result of each run, in seed order.
 pub trait Watcher {
@@ -125,6 +127,8 @@ impl Sweep<'_> {
 
 /// Runs the sweep from where `past` ends; returns one tally for each scenario. Fails if a plan cannot be built, if
 /// results cannot be written, or if `past` belongs to another sweep.
+///
+/// If a handler never returns and runs have a time limit, this prints the seed and exits the process with code 3.
 pub fn sweep(
     scenarios: &[Scenario],
     registry: &Registry,
@@ -132,7 +136,8 @@ pub fn sweep(
     past: Option<Past>,
     watcher: &mut dyn Watcher,
 ) -> Result<Vec<Tally>, String> {
-    let recipe = |scenario: &Scenario| Recipe::new(scenario.clone(), registry, options);
+    let watchdog = Watchdog::start(options.run_limit);
+    let recipe = |scenario: &Scenario| Recipe::watched(scenario.clone(), registry, options, watchdog.clone());
     let sweep = Sweep {
         recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>()?,
         schedule: Schedule::new(scenarios, options),

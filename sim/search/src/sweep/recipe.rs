@@ -4,6 +4,7 @@
 
 use super::changed;
 use super::error::Error;
+use super::watchdog::{self, Guard, Watchdog};
 use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
@@ -14,7 +15,7 @@ use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Scenario, Strategy};
 use scenario::run::{self, Finished, Keep};
-use scenario::verdict::{Explored, Verdict};
+use scenario::verdict::{Explored, TOO_LONG, Verdict};
 use scenario::{Registry, draw};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -22,6 +23,9 @@ use std::time::Instant;
 
 const UNEXPLAINED: &str =
     "two runs ended differently, but two runs in lock-step did not; is each memoized function pure?";
+
+/// A seed may run four times: alone, again, and twice in lock-step.
+pub(super) const RUNS_A_SEED: u32 = 4;
 
 /// The system counts the processor time of a running thread with about this precision.
 const TICK: Duration = Duration::from_millis(10);
@@ -38,18 +42,32 @@ pub struct Recipe<'a> {
     pub aims: Vec<String>,
     /// A run that takes more processor time is aborted.
     pub limit: Option<Duration>,
+    pub(super) watchdog: Watchdog,
 }
 
 impl<'a> Recipe<'a> {
     /// Lets the strategy learn. Fails if the plan cannot be built.
     pub fn new(scenario: Scenario, registry: &'a Registry, options: &Options) -> Result<Self, String> {
-        let learn = |strategy| lessons::learn(&scenario, registry).map(|lessons| (strategy, lessons));
+        Recipe::watched(scenario, registry, options, Watchdog::start(options.run_limit))
+    }
+
+    pub(super) fn watched(
+        scenario: Scenario,
+        registry: &'a Registry,
+        options: &Options,
+        watchdog: Watchdog,
+    ) -> Result<Self, String> {
+        let learn = |strategy| {
+            let description = format!("a preliminary run of {}; sweep without --strategy to get a seed", scenario.path);
+            let _guard = watchdog.watch(&scenario, lessons::RUNS as u32, description);
+            lessons::learn(&scenario, registry).map(|lessons| (strategy, lessons))
+        };
         let strategy = options.strategy.map(learn).transpose();
         let strategy = strategy.map_err(|error| Error::Plan { path: scenario.path.clone(), error })?;
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
         let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
         let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
-        Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit })
+        Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
     }
 
     /// Runs a seed, and a sample of the seeds a second time to check determinism. Fails if the plan cannot be built.
@@ -58,7 +76,12 @@ impl<'a> Recipe<'a> {
     }
 
     pub(crate) fn run_seed(&self, seed: u64) -> Result<Verdict, Error> {
-        self.run_and_check(seed).map_err(|error| Error::Plan { path: self.scenario.path.clone(), error })
+        let verdict =
+            self.run_and_check(seed).map_err(|error| Error::Plan { path: self.scenario.path.clone(), error })?;
+        if verdict.failed() {
+            self.watchdog.note_failure(&verdict);
+        }
+        Ok(verdict)
     }
 
     fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
@@ -67,14 +90,15 @@ impl<'a> Recipe<'a> {
             (None, Some(mark)) => Cow::Owned(bias::aimed(&self.scenario, seed, mark)),
             (None, None) => Cow::Borrowed(&self.scenario),
         };
-        let Finished { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed))?;
+        let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
+        let Finished { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
         if !self.rechecks(seed) || verdict.is_late() {
             return Ok(verdict);
         }
         let details = world.take_details();
         drop(world);
         // The second run does not memoize, so an impure memoized function makes it differ.
-        let mut again = self.run_once(scenario, seed)?;
+        let mut again = self.run_once(scenario, seed, &guard)?;
         let details_again = again.world.take_details();
         if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
             return Ok(verdict);
@@ -93,10 +117,10 @@ impl<'a> Recipe<'a> {
         self.recheck != 0 && seed.is_multiple_of(self.recheck)
     }
 
-    fn run_once(&self, scenario: &Scenario, seed: u64) -> Result<Finished, PlanError> {
+    fn run_once(&self, scenario: &Scenario, seed: u64, guard: &Guard<'_>) -> Result<Finished, PlanError> {
         let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
         let mut engine = run::checked(scenario, self.registry, &drawn);
-        engine.alarm = self.alarm();
+        engine.alarm = self.alarm(guard);
         if self.rechecks(seed) {
             engine.world_mut().keep_details();
         }
@@ -115,13 +139,18 @@ impl<'a> Recipe<'a> {
 
     /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
     /// does not turn slow runs into failures.
-    pub(super) fn alarm(&self) -> Option<Alarm> {
+    pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
         let limit = self.limit?;
         let start = Instant::now();
+        let processor_time = || watchdog::processor_time(watchdog::THIS_THREAD.as_ref());
         let worked = processor_time();
         let is_waiting =
             move || processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit);
-        Some(Arc::new(move || start.elapsed() > limit && !is_waiting()))
+        let thread = Arc::clone(&guard.thread);
+        Some(Arc::new(move || {
+            thread.note_progress();
+            start.elapsed() > limit && !is_waiting()
+        }))
     }
 }
 
@@ -132,8 +161,17 @@ fn finish(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
     finished
 }
 
-/// How long this thread has run on a processor, if the system says so. Linux does.
-fn processor_time() -> Option<Duration> {
-    let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
-    text.split(' ').next()?.parse().ok().map(Duration::from_nanos)
+/// Names a run and its replay command, in case it gets stuck.
+fn describe(scenario: &Scenario, seed: u64) -> String {
+    let verdict = Verdict {
+        scenario: scenario.path.clone(),
+        hash: scenario.hash,
+        seed,
+        strategy: scenario.strategy,
+        aim: scenario.aim.clone(),
+        forks: scenario.forks.clone(),
+        signature: Some(TOO_LONG.to_owned()),
+        ..Verdict::default()
+    };
+    format!("seed {seed} of {}\nreplay: {}", scenario.path, verdict.replay())
 }

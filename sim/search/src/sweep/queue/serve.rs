@@ -5,7 +5,8 @@
 use super::message::{Outcome, Range};
 use super::{ATTEMPTS_MAX, Lease, OUTAGE_TIMEOUT, RECOVERED, WorkQueue};
 use crate::sweep::Options;
-use crate::sweep::recipe::Recipe;
+use crate::sweep::recipe::{RUNS_A_SEED, Recipe};
+use crate::sweep::watchdog::Watchdog;
 use contract::time::{Duration, nanos};
 use scenario::file::{Scenario, Strategy};
 use scenario::verdict::{Verdict, hex};
@@ -18,8 +19,6 @@ use std::time::Instant;
 
 /// How long a thread waits for a range before it looks for other sweeps and for Ctrl-C.
 const WAIT: Duration = Duration::from_secs(1);
-/// A seed may run four times: alone, again, and twice in lock-step. A lease covers that many run limits.
-const RUNS_A_SEED: u32 = 4;
 /// The time of a run that has no limit: a year.
 const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3_600);
 
@@ -230,7 +229,10 @@ impl<'a> Worker<'a> {
         }
         let run_limit = Duration::from_nanos(run_limit_nanos);
         let options = Options { strategy, recheck, run_limit, ..Options::default() };
-        let recipe = |named| Recipe::new(self.load(named)?, self.registry, &options).map_err(Mismatch::Plan);
+        let watchdog = Watchdog::start(run_limit);
+        let recipe = |named| {
+            Recipe::watched(self.load(named)?, self.registry, &options, watchdog.clone()).map_err(Mismatch::Plan)
+        };
         scenarios.iter().map(recipe).collect()
     }
 
@@ -275,7 +277,7 @@ impl<'a> Worker<'a> {
     fn run(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Vec<Verdict>, String> {
         let range = Range::read(lease.body()).map_err(|error| error.to_string())?;
         let is_named =
-            |it: &&Recipe<'_>| it.scenario.path == range.scenario && hex(it.scenario.sweep_hash()) == range.hash;
+            |it: &&Recipe<'_>| it.scenario.path == range.scenario && super::hash::of(&it.scenario) == range.hash;
         let recipe = recipes.iter().find(is_named);
         let recipe = recipe.ok_or_else(|| format!("the sweep's header names no {} with this hash", range.scenario))?;
         let run = |seed| {
