@@ -9,6 +9,8 @@ use std::path::Path;
 pub trait Store: Sized + 'static {
     /// What a batch that is not durable survives. Only runs with the knob `mix` check this.
     const BUFFERED: Survives = Survives::Nothing;
+    /// Whether it recovers from a crash or an error in its first `open`. Otherwise its directory is wiped after those.
+    const RECOVERS_CREATION: bool = false;
 
     /// Opens the store in this directory, or creates it there if the directory is empty.
     fn open(directory: &Path) -> Result<Self>;

@@ -23,7 +23,6 @@ component::config! {
         persists: bool = flag(true, "whether the workload may continue after an error, instead of always exiting"),
         damaged: bool = shortcut("whether faults damage stored data, so that a read may fail although no disk call did"),
         refuses: bool = shortcut("whether the store may refuse a write although no disk call has failed"),
-        creation: bool = shortcut("whether the store must recover from an interrupted creation, which is otherwise wiped"),
         mix: Mix = part(),
     }
 }

@@ -35,10 +35,10 @@ impl<'c, S: Store> Session<'c, S> {
         report(Fact::Opening {});
         let is_new = !fs::exists(CREATED)?;
         if is_new {
-            if !config.creation && fs::exists(DIRECTORY)? {
+            if !S::RECOVERS_CREATION && fs::exists(DIRECTORY)? {
                 fs::remove_dir_all(DIRECTORY)?;
             }
-            if !config.creation || !fs::exists(DIRECTORY)? {
+            if !S::RECOVERS_CREATION || !fs::exists(DIRECTORY)? {
                 fs::create_dir(DIRECTORY)?;
             }
         }

@@ -317,11 +317,13 @@ fn a_failed_commit_excuses_only_its_own_changes() {
 }
 
 /// Takes a second between creating its header and writing it.
-struct Headed<const MISTAKE: u8>(Toy<SOUND>);
+struct Headed<const MISTAKE: u8, const PROMISES: bool>(Toy<SOUND>);
 
 const REJECTS_EMPTY_HEADER: u8 = 14;
 
-impl<const MISTAKE: u8> Store for Headed<MISTAKE> {
+impl<const MISTAKE: u8, const PROMISES: bool> Store for Headed<MISTAKE, PROMISES> {
+    const RECOVERS_CREATION: bool = PROMISES;
+
     fn open(directory: &Path) -> Result<Self> {
         match fs::read(directory.join("header")) {
             Ok(header) if !header.is_empty() => {}
@@ -347,9 +349,8 @@ impl<const MISTAKE: u8> Store for Headed<MISTAKE> {
 #[test]
 fn an_interrupted_creation_is_tested_on_request() {
     let crash = "[[fault]]\nkind = 'process_crash'\nat = '500ms'\nlasts = '10ms'";
-    let knobs = format!("creation = true\n{crash}");
-    assert_eq!(first_signature::<Headed<REJECTS_EMPTY_HEADER>>(&[], crash, 5), None);
-    assert_eq!(first_signature::<Headed<SOUND>>(&[], &knobs, 5), None);
-    let signature = first_signature::<Headed<REJECTS_EMPTY_HEADER>>(&[], &knobs, 5);
+    assert_eq!(first_signature::<Headed<REJECTS_EMPTY_HEADER, false>>(&[], crash, 5), None);
+    assert_eq!(first_signature::<Headed<SOUND, true>>(&[], crash, 5), None);
+    let signature = first_signature::<Headed<REJECTS_EMPTY_HEADER, true>>(&[], crash, 5);
     assert_eq!(signature.as_deref(), Some("commits/LIVE: the store keeps failing: bad header"));
 }
