@@ -11,8 +11,6 @@ use oracles::alarms::{Alarms, Harm};
 pub(crate) struct Causes {
     /// How many of the world's decisions were passed on.
     told: usize,
-    /// Whether the world is simulated, and has had no fault or action yet.
-    pub is_quiet: bool,
     /// A small disk fills up without a fault, and then takes only part of a write.
     can_fill: bool,
     /// Without it, a power loss can drop a file whose contents were synced.
@@ -24,7 +22,7 @@ impl Causes {
         let hardware = &scenario.hardware;
         let roomy = Settings::default().disk;
         let can_fill = hardware.capacity.least < roomy.capacity || hardware.inodes.least < roomy.inodes;
-        Causes { told: 0, is_quiet: false, can_fill, can_sync_directories: hardware.disk.dir_sync }
+        Causes { told: 0, can_fill, can_sync_directories: hardware.disk.dir_sync }
     }
 
     /// Passes on the faults that have begun since the last call.
@@ -39,7 +37,6 @@ impl Causes {
             }
         }
         self.told = world.decisions().len();
-        self.is_quiet = self.told == 0;
     }
 
     fn harm_of(&self, kind: FaultKind) -> Harm {

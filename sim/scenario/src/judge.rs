@@ -101,6 +101,9 @@ impl Judge {
     /// Learns which faults have begun in a simulated world. Call it before passing on that world's new marks.
     pub(crate) fn note_faults(&mut self, world: &World) {
         self.causes.tell(world, &mut self.alarms);
+        if let Some(setup) = &mut self.setup {
+            setup.follow(world);
+        }
     }
 
     /// Processes the next mark; `false` once an invariant is broken. Later marks are ignored.
@@ -118,7 +121,7 @@ impl Judge {
             self.host_files.see(&seen.mark);
         }
         if let Some(setup) = &mut self.setup {
-            setup.see(seen, !self.causes.is_quiet);
+            setup.see(seen);
         }
         let kind = &self.kinds[kind];
         if kind.is_history {
@@ -203,7 +206,7 @@ impl Judge {
 
     /// A mistake in the set-up, or an alarm without a cause, that does not fail the run.
     pub(crate) fn warning(&self) -> Option<&str> {
-        self.setup.as_ref().and_then(|setup| setup.first.as_deref()).or_else(|| self.alarms.warning())
+        self.setup.as_ref().and_then(SetupWarnings::warning).or_else(|| self.alarms.warning())
     }
 
     /// The operations of the clients.

@@ -175,3 +175,20 @@ fn a_sweep_warns_of_a_server_that_cannot_start_and_of_facts_that_nothing_checks(
         assert!(said.contains(warning), "{said}");
     }
 }
+
+#[test]
+fn no_fault_hides_a_server_that_cannot_start() {
+    let sweep = |text: &str, at: &str| {
+        let project = script(text);
+        let mut file = fs::File::options().append(true).open(project.0.path().join("test.toml")).unwrap();
+        writeln!(file, "\nlimits.restart = '50ms'\nswarm.faults = false").unwrap();
+        writeln!(file, "fault = [{{ kind = 'process_crash', scope = 'all', at = '{at}', lasts = '10ms' }}]").unwrap();
+        project.expect(Exit::Vacuous, "sweep @/test.toml --seeds 0..1")
+    };
+    let said = sweep("exit 3", "20ms");
+    assert!(said.contains("server-0 failed before any fault, with exit code 3"), "{said}");
+    let said = sweep("sleep 0.05; exit 3", "1ms");
+    assert!(said.contains("server-0 kept failing until the run ended, with exit code 3"), "{said}");
+    let said = sweep("sleep 0.05; for n in 1 2 3; do mkdir $n && exit 3; done; sleep 999", "1ms");
+    assert!(!said.contains("exit code"), "{said}");
+}
