@@ -1,12 +1,15 @@
 //! What a hosted program needs from a simulated host, beyond what an actor does.
 
 use crate::address::ProcessId;
-use crate::disk::{DiskError, File};
+use crate::disk::{DiskError, File, Storage};
 use crate::time::Duration;
 use std::ops::Range;
 
 /// How the sentence about a preemption begins. Stories show it with the line from which it was narrated.
 pub const PREEMPTED: &str = "preempted: ";
+
+/// See [`Machine::tmpfs`].
+pub const SHARED_MEMORY: &str = "dev/shm";
 
 /// The simulated machine of a hosted program.
 pub trait Machine {
@@ -20,6 +23,8 @@ pub trait Machine {
     fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError>;
     /// Makes the names of a file durable at once, and no other change. It is for the simulator's own records.
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError>;
+    /// A file system in memory, with the directory [`SHARED_MEMORY`]. It takes no time, meets no fault, and is lost at a reboot.
+    fn tmpfs(&mut self) -> &mut dyn Storage;
     /// Whether a fault makes a name lookup fail now.
     fn fails_lookup(&mut self) -> bool;
     /// Whether a partition of the variant `unreachable` separates this node from that of `peer`.

@@ -58,6 +58,7 @@ mod role;
 mod setup;
 mod sim;
 pub mod store;
+mod volume;
 
 #[doc(hidden)]
 pub use child::fuzz_executable;

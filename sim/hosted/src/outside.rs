@@ -4,6 +4,7 @@
 
 use crate::machine::host::Lent;
 use crate::packet::{Body, Packet};
+use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
@@ -149,6 +150,8 @@ pub struct Outside {
     pub conditions: Conditions,
     /// Whether the host has a [`Machine`].
     pub is_simulated: bool,
+    /// Whether `/dev/shm` is in memory.
+    pub has_tmpfs: bool,
     pub timing: DiskTiming,
     /// The time of deferred disk calls, for which the running thread has yet to wait.
     pub owed: Duration,
@@ -184,6 +187,7 @@ impl Outside {
             message_bytes,
             conditions: Conditions::default(),
             is_simulated: false,
+            has_tmpfs: false,
             timing: DiskTiming::Blocking,
             owed: Duration::ZERO,
             touched: None,
@@ -359,12 +363,34 @@ impl Outside {
         Ok(number)
     }
 
+    pub fn volume(&self, path: &str) -> Volume {
+        if self.has_tmpfs { Volume::of_path(path) } else { Volume::Disk }
+    }
+
+    pub fn space_of(&mut self, volume: Volume) -> Result<Space, DiskError> {
+        let Answer::Space(space) = self.ask("space", |host| volume.storage(host).space().map(Answer::Space))? else {
+            panic!("{DIVERGED}")
+        };
+        Ok(space)
+    }
+
+    /// Syncs some bytes of a file, or all of them where that is not possible.
+    pub fn sync_range(&mut self, file: File, bytes: std::ops::Range<u64>) -> Result<(), DiskError> {
+        if Volume::of_file(file) == Volume::Memory {
+            return Ok(());
+        }
+        self.with_machine(|machine| machine.sync_range(file, bytes)).unwrap_or_else(|| self.sync(file))
+    }
+
+    /// Calls the file system that has `path`.
     fn done(
         &mut self,
+        path: &str,
         request: impl Hash,
         act: impl FnOnce(&mut dyn Storage) -> Result<(), DiskError>,
     ) -> Result<(), DiskError> {
-        self.number(request, |host| act(host.storage()).map(|()| 0)).map(drop)
+        let volume = self.volume(path);
+        self.number(request, |host| act(volume.storage(host)).map(|()| 0)).map(drop)
     }
 }
 
@@ -372,22 +398,26 @@ type Answered = Result<Answer, DiskError>;
 
 impl Storage for Outside {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
-        let opened = self.number((path, mode as u8), |host| host.storage().open(path, mode).map(|file| file.0.into()));
-        opened.map(|number| File(number as u32))
+        let volume = self.volume(path);
+        let opened =
+            self.number((path, mode as u8), |host| volume.storage(host).open(path, mode).map(|file| file.0.into()));
+        opened.map(|number| File(volume.base() + number as u32))
     }
     fn close(&mut self, file: File) {
         if let Some(host) = self.host.get() {
-            host.storage().close(file);
+            on_file(host, file, |disk, file| disk.close(file));
         }
     }
     fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
         self.touch(file, Change::Appended);
-        let count = self.number((file, bytes), |host| host.storage().append(file, bytes).map(|count| count as u64));
+        let count = self.number((file, bytes), |host| {
+            on_file(host, file, |disk, file| disk.append(file, bytes)).map(|count| count as u64)
+        });
         count.map(|count| count as usize)
     }
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
         let answer = self.ask((file, offset, into.len()), |host| {
-            let count = host.storage().read_at(file, offset, into)?;
+            let count = on_file(host, file, |disk, file| disk.read_at(file, offset, into))?;
             Ok(if is_zeros(&into[..count]) { Answer::Zeros(count) } else { Answer::Bytes(into[..count].into()) })
         });
         let answer = answer?;
@@ -401,55 +431,59 @@ impl Storage for Outside {
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
         self.touch(file, Change::Written(offset..offset + bytes.len() as u64));
-        let write = |host: &mut dyn contract::Host| Ok(host.storage().write_at(file, offset, bytes)? as u64);
+        let write = |host: &mut dyn contract::Host| {
+            Ok(on_file(host, file, |disk, file| disk.write_at(file, offset, bytes))? as u64)
+        };
         self.number((file, offset, bytes), write).map(|count| count as usize)
     }
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
         self.touch(file, Change::Resized);
-        self.done((file, len), |disk| disk.truncate(file, len))
+        self.number((file, len), |host| on_file(host, file, |disk, file| disk.truncate(file, len)).and(Ok(0))).map(drop)
     }
     fn set_sparse(&mut self, file: File, is_sparse: bool) -> Result<(), DiskError> {
-        self.done((file, is_sparse), |disk| disk.set_sparse(file, is_sparse))
+        self.number((file, is_sparse), |host| {
+            on_file(host, file, |disk, file| disk.set_sparse(file, is_sparse)).and(Ok(0))
+        })
+        .map(drop)
     }
     fn len(&mut self, file: File) -> Result<u64, DiskError> {
-        self.number(file, |host| host.storage().len(file))
+        self.number(file, |host| on_file(host, file, |disk, file| disk.len(file)))
     }
     fn sync(&mut self, file: File) -> Result<(), DiskError> {
-        self.done(file, |disk| disk.sync(file))
+        self.number(file, |host| on_file(host, file, |disk, file| disk.sync(file)).and(Ok(0))).map(drop)
     }
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, |disk| disk.sync_dir(path))
+        self.done(path, path, |disk| disk.sync_dir(path))
     }
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.done((from, to), |disk| disk.rename(from, to))
+        self.done(to, (from, to), |disk| disk.rename(from, to))
     }
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
-        self.done((existing, to), |disk| disk.link(existing, to))
+        self.done(to, (existing, to), |disk| disk.link(existing, to))
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, |disk| disk.unlink(path))
+        self.done(path, path, |disk| disk.unlink(path))
     }
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, |disk| disk.mkdir(path))
+        self.done(path, path, |disk| disk.mkdir(path))
     }
     fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, |disk| disk.rmdir(path))
+        self.done(path, path, |disk| disk.rmdir(path))
     }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        let answer = self.ask(path, |host| host.storage().list(path).map(|names| Answer::Names(names.into())));
+        let volume = self.volume(path);
+        let answer = self.ask(path, |host| volume.storage(host).list(path).map(|names| Answer::Names(names.into())));
         let Answer::Names(names) = answer? else { panic!("{DIVERGED}") };
         Ok(names.to_vec())
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
-        let Answer::Stat(stat) = self.ask(path, |host| host.storage().stat(path).map(Answer::Stat))? else {
+        let volume = self.volume(path);
+        let Answer::Stat(stat) = self.ask(path, |host| volume.storage(host).stat(path).map(Answer::Stat))? else {
             panic!("{DIVERGED}")
         };
-        Ok(stat)
+        Ok(Stat { inode: stat.inode + u64::from(volume.base()), ..stat })
     }
     fn space(&mut self) -> Result<Space, DiskError> {
-        let Answer::Space(space) = self.ask("space", |host| host.storage().space().map(Answer::Space))? else {
-            panic!("{DIVERGED}")
-        };
-        Ok(space)
+        self.space_of(Volume::Disk)
     }
 }

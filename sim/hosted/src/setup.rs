@@ -2,6 +2,7 @@
 
 use crate::addresses;
 use crate::mounts::Mounts;
+use crate::volume::Volume;
 use contract::disk::Disk;
 use contract::knobs::Knobs;
 use contract::plan::{self, RoleKind};
@@ -122,6 +123,9 @@ impl Setup {
             self.env.push(c_string(&format!("{name}={value}"))?);
         }
         for (path, contents) in &program.files {
+            if self.executable().is_some() && Volume::of_path(path) == Volume::Memory {
+                return Err(format!("/{path} would be lost at each boot: put the file outside /dev/shm"));
+            }
             let bytes = match contents {
                 Contents::Template(text) => fill(text)?.into_bytes().into(),
                 Contents::Bytes(bytes) => Arc::clone(bytes),

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | the event loop | `world.rs`, `event.rs` |
 //! | what a handler can call | `syscall.rs`, `disk_calls.rs` |
-//! | what only hosted programs use | `machine.rs`, `lifecycle.rs` |
+//! | what only hosted programs use | `machine.rs`, `lifecycle.rs`, `tmpfs.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
@@ -45,6 +45,7 @@ mod slot;
 mod span;
 mod steps;
 mod syscall;
+mod tmpfs;
 mod topology;
 pub mod trace;
 mod traffic;

@@ -7,8 +7,10 @@ use crate::draw::{Identity, Purpose, Step};
 use crate::fault::FaultVariant;
 use crate::span::FOREVER;
 use crate::syscall::ProcessHost;
+use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
+use contract::disk::Storage;
 use contract::machine::{Conditions, DiskTiming, Machine};
 use contract::{DiskError, Duration, File, Halt, ProcessId, Wall};
 use std::ops::Range;
@@ -115,6 +117,14 @@ impl Machine for ProcessHost<'_> {
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
         let sync = Doer { process: self.process, stamp: self.local, event: self.world.now };
         self.disk().keep_names(path, sync)
+    }
+
+    fn tmpfs(&mut self) -> &mut dyn Storage {
+        let doer = Doer { process: self.process, stamp: self.local, event: self.world.now };
+        let incarnation = self.world.processes[self.process].incarnation;
+        let tmpfs = self.world.nodes[self.node].tmpfs.get_or_insert_with(|| Box::new(Tmpfs::new(doer)));
+        tmpfs.enter(doer, incarnation);
+        &mut **tmpfs
     }
 
     fn fails_lookup(&mut self) -> bool {

@@ -168,6 +168,9 @@ impl Machine for Narrator<'_, '_> {
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
         self.host.keep_names(path)
     }
+    fn tmpfs(&mut self) -> &mut dyn Storage {
+        self.host.tmpfs()
+    }
     fn fails_lookup(&mut self) -> bool {
         let fails = self.host.fails_lookup();
         if fails {

@@ -5,6 +5,7 @@ use crate::disk::{FileSystem, Ino};
 use crate::disk_fault::DiskFaults;
 use crate::event::{DeferredCrash, Event};
 use crate::settings::DiskSettings;
+use crate::tmpfs::Tmpfs;
 use contract::cell::{Blueprint, Cell};
 use contract::{NodeId, Pid, ProcessId};
 use std::collections::VecDeque;
@@ -125,6 +126,8 @@ pub(crate) struct Node {
     pub disk: FileSystem,
     /// Its own disk, while the operator has mounted another.
     pub unmounted: Option<Box<FileSystem>>,
+    /// `None` until a program uses it after a boot.
+    pub tmpfs: Option<Box<Tmpfs>>,
     pub clock: Clock,
     /// Changes at each boot.
     pub boot: u64,
@@ -162,6 +165,7 @@ impl Node {
         Node {
             disk: FileSystem::of(disk),
             unmounted: None,
+            tmpfs: None,
             clock: Clock::default(),
             boot: 1,
             next_pid: 2,

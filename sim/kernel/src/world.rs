@@ -449,6 +449,7 @@ impl World {
         if node.off {
             node.off = false;
             node.boot += 1;
+            node.tmpfs = None;
             node.clock.boot(self.now);
         }
         let pid = self.free_pid(process);

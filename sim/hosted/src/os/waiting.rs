@@ -112,6 +112,16 @@ impl Os {
             self.descriptors.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::File(_)))
         };
         let is_sync = match *syscall {
+            Syscall::Data { descriptor, .. } | Syscall::Descriptor { descriptor, .. }
+                if self.outside.has_tmpfs && self.is_in_memory(descriptor) =>
+            {
+                return false;
+            }
+            Syscall::Name(NameCall::Rename { old: path, .. } | NameCall::Remove { path, .. })
+                if self.outside.has_tmpfs && self.names_memory(path) =>
+            {
+                return false;
+            }
             Syscall::Data { operation: DataCall::Sync, .. } => true,
             Syscall::Data { operation: DataCall::WriteAt { .. } | DataCall::Truncate { .. }, .. }
             | Syscall::Name(NameCall::Rename { .. } | NameCall::Remove { .. }) => false,

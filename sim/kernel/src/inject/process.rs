@@ -219,6 +219,9 @@ impl World {
         state.busy_until = now;
         state.hung_until = now;
         self.nodes[state.node].disk.cut(victim, now);
+        if let Some(tmpfs) = &mut self.nodes[state.node].tmpfs {
+            tmpfs.files.cut(victim, now);
+        }
         self.marks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,
@@ -339,7 +342,11 @@ impl World {
     pub(crate) fn shift_effects(&mut self, process: ProcessId, by: i64) {
         let now = self.now;
         let moved = |time: u64| time.saturating_add_signed(by).max(now);
-        self.nodes[self.topology.node_of(process)].disk.shift(process, now, by);
+        let node = &mut self.nodes[self.topology.node_of(process)];
+        node.disk.shift(process, now, by);
+        if let Some(tmpfs) = &mut node.tmpfs {
+            tmpfs.files.shift(process, now, by);
+        }
         self.queue.revise(|time, event| match event {
             Event::Message(message) if message.from == process && message.sent > now => {
                 message.sent = moved(message.sent);

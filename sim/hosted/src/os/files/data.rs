@@ -35,6 +35,7 @@ impl Os {
             DataCall::Truncate { len } => self.truncate_file(descriptor, unsigned(len)?),
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
             DataCall::Sync => self.sync_file(descriptor),
+            DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
             DataCall::SyncDisk => self.descriptors.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
@@ -116,12 +117,7 @@ impl Os {
 
     /// Linux leaves the file's other dirty pages as they are.
     fn sync_written(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
-        if self.outside.conditions.has_quirks
-            && let Some(synced) = self.outside.with_machine(|machine| machine.sync_range(file, bytes))
-        {
-            return synced;
-        }
-        self.outside.sync(file)
+        if self.outside.conditions.has_quirks { self.outside.sync_range(file, bytes) } else { self.outside.sync(file) }
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {

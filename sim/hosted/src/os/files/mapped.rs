@@ -158,8 +158,7 @@ impl Os {
     /// `msync`.
     pub fn sync_mapped(&mut self, extents: &[Extent]) -> Result<usize, Errno> {
         for Extent { view, range } in extents.iter().filter(|extent| extent.view.may_write) {
-            let simulated = self.outside.with_machine(|machine| machine.sync_range(view.file, range.clone()));
-            simulated.unwrap_or_else(|| self.outside.sync(view.file)).map_err(number)?;
+            self.outside.sync_range(view.file, range.clone()).map_err(number)?;
         }
         Ok(0)
     }

@@ -12,6 +12,7 @@ use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::os::Os;
 use crate::os::call::{Reply, Stop, duration, errno};
 use crate::os::descriptors::Object;
+use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
 use std::collections::BTreeMap;
@@ -83,6 +84,12 @@ impl Os {
         match operation {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
+            MetadataCall::Statfs { into } if matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory) =>
+            {
+                let mut stat = file_system(self.outside.space_of(Volume::Memory).ok());
+                stat.f_type = libc::TMPFS_MAGIC;
+                into.write(stat)?;
+            }
             MetadataCall::Statfs { into } => into.write(file_system(self.shown_space()))?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
@@ -161,7 +168,8 @@ impl Os {
                     None if directory => (libc::S_IFDIR | permissions(0o755), BLOCK_BYTES),
                     None => (libc::S_IFREG | permissions(0o644), len),
                 };
-                Status { mode, inode, len, major: DISK_MAJOR, attributes }
+                let major = if self.volume_of(inode) == Volume::Disk { DISK_MAJOR } else { 0 };
+                Status { mode, inode, len, major, attributes }
             }
         }
     }

@@ -23,6 +23,7 @@ use super::descriptors::Object;
 use super::ids::{FileId, Handle};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::NameCall;
+use crate::volume::Volume;
 use contract::DiskError;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -126,6 +127,16 @@ impl Os {
             Object::File(id) => Ok(Descriptor { handle, id }),
             _ => errno(otherwise),
         }
+    }
+
+    /// Whether a descriptor is open for something in `/dev/shm`.
+    pub(super) fn is_in_memory(&self, descriptor: i32) -> bool {
+        self.file_at(descriptor, libc::EBADF)
+            .is_ok_and(|open| self.volume_of(self.files[open.id].inode) == Volume::Memory)
+    }
+
+    fn volume_of(&self, inode: u64) -> Volume {
+        if self.outside.has_tmpfs { Volume::of_inode(inode) } else { Volume::Disk }
     }
 
     fn may_read(&self, open: Descriptor) -> bool {

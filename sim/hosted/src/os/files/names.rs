@@ -64,7 +64,7 @@ impl Os {
             return errno(libc::ENOENT);
         } else if stat.directory {
             return errno(libc::EPERM);
-        } else if from.is_fixed() {
+        } else if from.is_fixed() || from.volume != to.volume {
             return errno(libc::EXDEV);
         }
         self.prepare_parent(&to.path)?;
@@ -88,6 +88,8 @@ impl Os {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {
             return errno(if flags == 0 { libc::EBUSY } else { libc::EEXIST });
+        } else if from.volume != to.volume {
+            return errno(libc::EXDEV);
         }
         let Some(moved) = from.found else { return errno(libc::ENOENT) };
         let is_inside = |path, directory| below(path, directory).is_some_and(|rest| !rest.is_empty());

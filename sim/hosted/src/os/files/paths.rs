@@ -7,8 +7,10 @@ use crate::abi::syscall::PathAt;
 use crate::os::Os;
 use crate::os::call::{Reply, Stop, errno, refuse};
 use crate::os::descriptors::Object;
+use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
+use contract::machine::SHARED_MEMORY;
 
 pub const NAME_MAX: usize = 255;
 /// The longest path, with its final zero.
@@ -46,6 +48,7 @@ pub struct Target {
     pub last: Last,
     pub has_slash: bool,
     pub found: Option<Stat>,
+    pub volume: Volume,
 }
 
 /// The last component of a path.
@@ -69,7 +72,8 @@ impl Target {
 
     /// Whether it can be neither removed nor replaced, like a mount point.
     pub fn is_fixed(&self) -> bool {
-        self.last != Last::Name || self.path == TEMPORARY || device(&self.path).is_some() || self.is_provided()
+        let is_mount = self.path == TEMPORARY || self.volume == Volume::Memory && self.path == SHARED_MEMORY;
+        self.last != Last::Name || is_mount || device(&self.path).is_some() || self.is_provided()
     }
 
     fn is_provided(&self) -> bool {
@@ -95,7 +99,7 @@ impl Os {
         let mut text = path_text(bytes)?.to_owned();
         let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
         let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
-        self.load_specials()?;
+        self.load_specials(Volume::Disk)?;
         let stat = if lookup == Lookup::StoredEntry { Os::stat_stored } else { Os::stat_path };
         let mut last = Last::Root;
         let mut links = 0;
@@ -105,6 +109,7 @@ impl Os {
             let name;
             (name, rest) = trimmed.split_at(trimmed.find('/').unwrap_or(trimmed.len()));
             last = self.descend(&mut path, name)?;
+            self.load_specials(self.outside.volume(&path))?;
             let follows = match lookup {
                 Lookup::Follow => true,
                 Lookup::NoFollow => !rest.is_empty(),
@@ -131,7 +136,14 @@ impl Os {
             Err(DiskError::NotFound) => return errno(libc::ENOTDIR),
             other => Some(other?),
         };
-        Ok(Target { found, path, last, has_slash: text.ends_with('/') })
+        Ok(Target { found, volume: self.outside.volume(&path), path, last, has_slash: text.ends_with('/') })
+    }
+
+    /// Whether a path is in `/dev/shm` by its text. Looking it up could itself wait for the disk.
+    pub(in crate::os) fn names_memory(&self, path: PathAt<'_>) -> bool {
+        let text = path.text.to_string_lossy().unwrap_or_default();
+        let start = if text.starts_with('/') { Ok(Location::default()) } else { self.directory_at(path.start) };
+        start.is_ok_and(|start| self.outside.volume(&join(&start.path, text.trim_start_matches('/'))) == Volume::Memory)
     }
 
     /// Applies one component to a path.
@@ -144,6 +156,7 @@ impl Os {
                 Ok(Last::Dots)
             }
             REGISTER if path.is_empty() => errno(libc::EACCES),
+            _ if path.is_empty() && name.starts_with(RECORDS) => errno(libc::EACCES),
             _ if name.len() > NAME_MAX => errno(libc::ENAMETOOLONG),
             _ => {
                 *path = join(path, name);

@@ -6,6 +6,7 @@
 
 use crate::os::Os;
 use crate::os::call::{Stop, refuse};
+use crate::volume::{RECORDS, Volume};
 use contract::disk::Storage;
 use contract::{DiskError, Open};
 use std::collections::BTreeMap;
@@ -22,26 +23,36 @@ pub(crate) enum Special {
     Socket,
 }
 
-/// The contents of the hidden directory.
+/// The contents of the hidden directories.
 #[derive(Default)]
 pub struct Specials {
     pub by_inode: BTreeMap<u64, Special>,
-    is_loaded: bool,
+    /// By volume.
+    is_loaded: [bool; 2],
     next_serial: u32,
+}
+
+/// A further name must be on the same file system.
+fn register(volume: Volume) -> String {
+    if volume == Volume::Disk { REGISTER.to_owned() } else { format!("{RECORDS}links") }
 }
 
 impl Os {
     /// Takes time only on a disk that has had a special file, and only once.
-    pub(super) fn load_specials(&mut self) -> Result<(), Stop> {
-        if !self.files.specials.is_loaded && self.outside.stat(REGISTER).is_ok() {
+    pub(super) fn load_specials(&mut self, volume: Volume) -> Result<(), Stop> {
+        if self.files.specials.is_loaded[volume as usize] {
+            return Ok(());
+        }
+        let register = &register(volume);
+        if self.outside.stat(register).is_ok() {
             let mut texts: BTreeMap<u64, String> = BTreeMap::new();
-            let mut names = self.outside.list(REGISTER)?;
+            let mut names = self.outside.list(register)?;
             names.sort();
             for name in names {
                 let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else { continue };
                 let Ok(serial @ ..SERIALS_MAX) = serial.parse::<u32>() else { continue };
                 self.files.specials.next_serial = self.files.specials.next_serial.max(serial + 1);
-                texts.entry(self.stat_stored(&format!("{REGISTER}/{name}"))?.inode).or_default().push_str(part);
+                texts.entry(self.stat_stored(&format!("{register}/{name}"))?.inode).or_default().push_str(part);
             }
             for (inode, text) in texts {
                 let target = text.replace("%s", "/").replace("%p", "%");
@@ -49,22 +60,23 @@ impl Os {
                 self.files.specials.by_inode.insert(inode, special);
             }
         }
-        self.files.specials.is_loaded = true;
+        self.files.specials.is_loaded[volume as usize] = true;
         Ok(())
     }
 
     /// Creates a special file at a path that is free, and returns its inode.
     pub(super) fn create_special(&mut self, path: &str, special: Special) -> Result<u64, Stop> {
-        let serial = self.take_serial()?;
+        let register = &register(self.outside.volume(path));
+        let serial = self.take_serial(register)?;
         let text = match &special {
             Special::Link(target) => target.replace('%', "%p").replace('/', "%s"),
             Special::Socket => String::new(),
         };
-        let mut names = vec![format!("{REGISTER}/{serial}.00.")];
+        let mut names = vec![format!("{register}/{serial}.00.")];
         let mut used = 0;
         for letter in text.chars() {
             if used >= PART_BYTES {
-                names.push(format!("{REGISTER}/{serial}.{:02}.", names.len()));
+                names.push(format!("{register}/{serial}.{:02}.", names.len()));
                 used = 0;
             }
             names.last_mut().expect("there is a first name").push(letter);
@@ -75,7 +87,7 @@ impl Os {
         for name in &names[1..] {
             self.outside.link(&names[0], name)?;
         }
-        self.keep_names(&names[0], REGISTER)?;
+        self.keep_names(&names[0], register)?;
         let inode = self.stat_stored(&names[0])?.inode;
         self.files.specials.by_inode.insert(inode, special);
         self.prepare_parent(path)?;
@@ -86,20 +98,23 @@ impl Os {
 
     /// A sync of the directory would also cover changes of the program, and so hide a sync that it lacks.
     fn keep_names(&mut self, path: &str, directory: &str) -> Result<(), DiskError> {
+        if self.outside.volume(path) == Volume::Memory {
+            return Ok(());
+        }
         let simulated = self.outside.with_machine(|machine| machine.keep_names(path));
         simulated.unwrap_or_else(|| self.outside.sync_dir(directory))
     }
 
-    fn take_serial(&mut self) -> Result<u32, Stop> {
+    fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
         let serial = self.files.specials.next_serial;
         if serial == SERIALS_MAX {
             let what = format!("creating more than {SERIALS_MAX} symbolic links and socket files on one disk");
             return refuse(what, "shorten the workload: removed ones count too");
-        } else if serial == 0 {
-            if self.outside.stat(REGISTER).is_err() {
-                self.outside.mkdir(REGISTER)?;
+        } else if serial == 0 || self.outside.has_tmpfs && self.outside.stat(register).is_err() {
+            if self.outside.stat(register).is_err() {
+                self.outside.mkdir(register)?;
             }
-            self.keep_names(REGISTER, "")?;
+            self.keep_names(register, "")?;
         }
         self.files.specials.next_serial += 1;
         Ok(serial)

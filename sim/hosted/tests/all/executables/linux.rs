@@ -14,7 +14,7 @@ use std::time::Duration;
 static DYNAMIC: LazyLock<PathBuf> = LazyLock::new(|| super::build("linux", &[]));
 static STATIC: LazyLock<PathBuf> = LazyLock::new(|| super::build("linux", &["-static"]));
 
-fn client(path: &Path, args: &[&str]) -> Sim {
+pub fn client(path: &Path, args: &[&str]) -> Sim {
     let table = format!("[[workload]]\nname = 'test'\n[program.test]\npath = {}\nargs = {args:?}", json!(path));
     Sim::new().executable("idle", 1, "/bin/true").with(&table)
 }

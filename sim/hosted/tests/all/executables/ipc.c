@@ -1,0 +1,74 @@
+// How processes talk to each other. Each function is one test, which the first argument names.
+#define _GNU_SOURCE
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FAILS(call, number) assert((call) == -1 && errno == (number))
+
+static char **arguments, text[200000];
+
+static void say(char *what) { dprintf(open("/dev/facts", O_WRONLY), "{\"kind\": \"test.said\", \"what\": \"%s\"}\n", what); }
+
+static void *map(char *path) {
+    int file = open(path, O_RDWR | O_CREAT, 0600);
+    assert(ftruncate(file, 4096) == 0);
+    return mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+}
+
+static void memory(void) {
+    char folder[] = "/dev/shm/stormproof-XXXXXX";
+    struct statfs system;
+    struct stat here, there;
+    int disk = open(".", O_RDONLY);
+    assert(mkdtemp(folder) && chdir(folder) == 0 && statfs(".", &system) == 0 && system.f_type == TMPFS_MAGIC);
+    assert(stat(".", &here) == 0 && fstat(disk, &there) == 0 && here.st_dev != there.st_dev);
+    assert(msync(strcpy(map("a"), "hi"), 2, MS_SYNC) == 0 && rename("a", "b") == 0 && symlink("b", "c") == 0);
+    assert(symlinkat(folder, disk, "link") == 0);
+    FAILS(renameat(AT_FDCWD, "b", disk, "b"), EXDEV);
+    FAILS(linkat(AT_FDCWD, "b", disk, "b", 0), EXDEV);
+    int file = openat(disk, "link/c", O_RDONLY);
+    assert(unlink("b") == 0 && unlink("c") == 0 && rmdir(folder) == 0);
+    assert(read(file, text, sizeof text) == 4096 && strcmp(text, "hi") == 0);
+}
+
+// Counts on the disk and in memory, all in one turn. A crash must cut both counts at the same point.
+static void counting(void) {
+    int kept = open("/dev/shm/link", O_RDONLY);
+    int disk = open("count", O_WRONLY | O_CREAT, 0600), memory = open("/dev/shm/count", O_WRONLY | O_CREAT, 0600);
+    say(kept < 0 ? "empty" : "kept");
+    if (kept >= 0) {
+        long count = lseek(kept, 0, SEEK_END), lead = count - lseek(disk, 0, SEEK_END);
+        assert(0 < count && count < 500 && (lead == 0 || lead == 1));
+    }
+    symlink("count", "/dev/shm/link");
+    for (int nth = 0; nth < 500; nth++) {
+        assert(write(memory, "x", 1) == 1 && fsync(memory) == 0);
+        write(disk, "x", 1);
+        fsync(disk);
+    }
+}
+
+int main(int count, char **given) {
+    assert(count > 1);
+    arguments = given;
+#define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
+    TEST(memory) TEST(counting)
+    return 2;
+}

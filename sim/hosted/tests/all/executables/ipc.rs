@@ -1,0 +1,46 @@
+//! How the processes of a node talk to each other, and what a crash leaves of that.
+
+use super::linux::client;
+use crate::harness::said;
+use hosted::Sim;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::LazyLock;
+
+static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| super::build("ipc", &[]));
+
+#[track_caller]
+fn passes_here_and_on_linux(test: &str) {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    assert!(Command::new(&*PROGRAM).arg(test).current_dir(&folder).status().unwrap().success());
+    for seed in 0..8 {
+        said(&client(&PROGRAM, &[test]), seed);
+    }
+}
+
+/// What a server says that meets one fault. With this scope, a crash does not wait for an effect.
+#[track_caller]
+fn said_under(fault: &str, args: &[&str]) -> Vec<String> {
+    let chance = if fault == "disk_error" { ", chance = 1.0" } else { "" };
+    let keys = format!(
+        "swarm.faults = false
+        disk.sync = '1ms'
+        fault = [{{ kind = '{fault}', scope = 'all', at = '100ms', lasts = '100ms'{chance} }}]
+        workload = [{{ name = 'client' }}]
+        program.client = {{ path = '/bin/sleep', args = ['2'] }}"
+    );
+    let sim = Sim::new().executable("server", 1, PROGRAM.to_str().unwrap());
+    said(&sim.args("server", args.iter().copied()).with(&keys), 0)
+}
+
+#[test]
+fn dev_shm_is_a_file_system_of_its_own() {
+    passes_here_and_on_linux("memory");
+}
+
+#[test]
+fn dev_shm_outlasts_a_crash_and_disk_faults_but_no_reboot() {
+    assert_eq!(said_under("process_crash", &["counting"]), ["empty", "kept"]);
+    assert_eq!(said_under("power_loss", &["counting"]), ["empty", "empty"]);
+    assert_eq!(said_under("disk_error", &["counting"]), ["empty"]);
+}
