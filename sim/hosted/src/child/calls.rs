@@ -4,6 +4,7 @@
 
 use super::loader::{self, ARGUMENT_BYTES_MAX};
 use super::node::{Node, Thread};
+use super::robust::HEAD_BYTES;
 use super::space::USABLE;
 use crate::abi::remote::Remote;
 use crate::abi::syscall::{DataCall, DescriptorCall, FutexWait, Incoming, SocketCall, Syscall, ThreadCall};
@@ -81,7 +82,7 @@ impl Node {
     }
 
     fn answer_here(&mut self, thread: &mut Thread, registers: &Registers) -> Option<Reply> {
-        let [number, a, b, ..] = *registers;
+        let [number, a, b, c, ..] = *registers;
         let memory = self.space(thread).link.memory;
         let result = match number as i64 {
             _ if !thread.context.is_native_call() => {
@@ -114,7 +115,16 @@ impl Node {
                 thread.exit_word = a;
                 Ok(self.os.threads[thread.id].number as usize)
             }
-            SYS_set_robust_list => Ok(0),
+            SYS_set_robust_list if b != HEAD_BYTES => Err(Errno(EINVAL)),
+            SYS_set_robust_list => {
+                thread.robust_list = a;
+                Ok(0)
+            }
+            // musl asks this before it makes a robust mutex.
+            SYS_get_robust_list if a as i32 == 0 => memory
+                .write(b, &thread.robust_list.to_ne_bytes())
+                .and(memory.write(c, &HEAD_BYTES.to_ne_bytes()))
+                .and(Ok(0)),
             SYS_exit if memory.write(thread.exit_word, &[0; 4]).is_ok() => {
                 let key = self.space(thread).futex_key(thread.space, thread.exit_word);
                 self.os.futex_wake(key, u32::MAX, 1);
@@ -136,8 +146,12 @@ impl Node {
             0 => self.os.fork()?,
             _ => return refuse(format!("`clone` with the flags {flags:#x}"), "use plain threads and processes"),
         };
-        let mut child =
-            Thread { id, exit_word: if has(CLONE_CHILD_CLEARTID) { child_word } else { 0 }, ..parent.clone() };
+        let mut child = Thread {
+            id,
+            exit_word: if has(CLONE_CHILD_CLEARTID) { child_word } else { 0 },
+            robust_list: 0,
+            ..parent.clone()
+        };
         if !has(CLONE_VM) {
             let copy = self.space(parent).fork();
             child.space = self.add_space(copy);
@@ -169,6 +183,7 @@ impl Node {
         let loaded = loader::load(&mut self.os, &mut command)?;
         self.os.count_start()?;
         self.os.outside.narrate(format_args!("runs {}", command.path.escape_debug()));
+        self.abandon_mutexes(thread);
         *thread = self.adopt(loaded);
         Ok(0)
     }

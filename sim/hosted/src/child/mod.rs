@@ -14,6 +14,7 @@ mod loader;
 mod memory;
 mod node;
 mod patches;
+mod robust;
 mod segments;
 mod signals;
 mod space;

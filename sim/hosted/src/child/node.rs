@@ -51,6 +51,8 @@ pub(super) struct Thread {
     pub call: Option<Call>,
     /// The address of the word that is cleared when it exits, or 0.
     pub exit_word: usize,
+    /// The address of the head of its list of robust mutexes, or 0.
+    pub robust_list: usize,
     pub interrupted: Interrupted,
     pub cycle: Option<Cycle>,
 }
@@ -152,8 +154,11 @@ impl Node {
             return;
         }
         let ended: Vec<_> = self.threads.extract_if(.., |_, thread| self.os.threads.has_ended(thread.id)).collect();
-        for call in ended.into_iter().filter_map(|(_, thread)| thread.call) {
-            self.os.abandon(call);
+        for (_, thread) in ended {
+            self.abandon_mutexes(&thread);
+            if let Some(call) = thread.call {
+                self.os.abandon(call);
+            }
         }
         self.spaces.retain(|number, _| self.threads.values().any(|thread| thread.space == *number));
         self.os.release_views();
@@ -220,7 +225,11 @@ impl Node {
     /// Returns whether the program goes on.
     pub(super) fn write_back(&mut self, thread: &Thread) -> bool {
         let dirty = self.space(thread).take_dirty();
-        dirty.is_empty() || self.os.write_back(dirty)
+        if dirty.is_empty() {
+            return true;
+        }
+        self.record_mutexes(thread);
+        self.os.write_back(dirty)
     }
 
     /// Returns a tick only if the node uses too much memory.

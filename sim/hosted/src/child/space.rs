@@ -10,6 +10,7 @@ use crate::machine::code::TRAP;
 use crate::machine::layout::{Backing, Layout, Mapping, merge};
 use crate::machine::region::WRITABLE;
 use crate::os::mapped::Extent;
+use crate::os::robust::Place;
 use libc::{
     MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, O_RDONLY, O_RDWR, SYS_mmap, SYS_mprotect,
 };
@@ -157,6 +158,13 @@ impl Space {
     pub fn detach(&mut self, start: usize) -> Result<usize, Errno> {
         let len = self.shared_memory.get(&start).ok_or(Errno(libc::EINVAL))?.len;
         self.unmap(&(start..start + len))
+    }
+
+    /// `None` unless the address is in a shared mapping of a file.
+    pub fn place_in_file(&self, address: usize) -> Option<Place> {
+        let (start, mapping) = self.layout.range(..=address).next_back()?;
+        let Backing { view, offset } = mapping.shared().filter(|_| address - start < mapping.len)?;
+        Some(Place { inode: view.inode, offset: offset + (address - start) as u64 })
     }
 
     /// Identifies a futex among all processes of the node. `own` is a number that no other space has.

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
 pub use failure::End;
-pub use files::{mapped, mounted};
+pub use files::{mapped, mounted, robust};
 
 const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.

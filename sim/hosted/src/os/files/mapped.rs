@@ -29,7 +29,7 @@ pub struct View {
     pub may_write: bool,
     /// A mapping keeps its description open.
     handle: Handle,
-    file: contract::File,
+    pub(super) file: contract::File,
     pub inode: u64,
 }
 
@@ -68,6 +68,9 @@ impl Os {
         if is_new {
             self.cached(|os| os.load(&view, &Change::Appended)).map_err(number)?;
         }
+        if may_write && self.outside.has_tmpfs {
+            self.cached(|os| os.inherit_mutexes(&view)).map_err(number)?;
+        }
         self.hold(&mut Call::new(libc::SYS_mmap), descriptor);
         self.views.push(Arc::clone(&view));
         self.outside.touched.get_or_insert_default();
@@ -94,7 +97,7 @@ impl Os {
     }
 
     /// Reads from the disk what has changed, because a call that fails may have done any part of its work.
-    fn load(&mut self, view: &View, change: &Change) -> Result<(), DiskError> {
+    pub(super) fn load(&mut self, view: &View, change: &Change) -> Result<(), DiskError> {
         let (old_len, len) = (view.cache.metadata().expect(IN_MEMORY).len(), self.outside.len(view.file)?);
         if len != old_len {
             view.cache.set_len(len).expect(IN_MEMORY);

@@ -14,6 +14,7 @@ mod names;
 mod open;
 mod paths;
 mod provided;
+pub mod robust;
 mod special;
 mod system;
 
@@ -37,6 +38,7 @@ pub struct Files {
     pub(super) working: paths::Location,
     inodes: metadata::Inodes,
     locks: locks::Locks,
+    mutexes: robust::Mutexes,
     specials: special::Specials,
     layer: provided::Layer,
     /// The files of this machine that have been reported.

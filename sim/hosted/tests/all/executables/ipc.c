@@ -65,10 +65,63 @@ static void counting(void) {
     }
 }
 
+static void make_robust(pthread_mutex_t *mutex) {
+    pthread_mutexattr_t kind;
+    pthread_mutexattr_init(&kind);
+    pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+    pthread_mutexattr_setpshared(&kind, PTHREAD_PROCESS_SHARED);
+    assert(pthread_mutex_init(mutex, &kind) == 0);
+}
+
+static void *lock_both(void *mutexes) {
+    for (int nth = 0; nth < 2; nth++) assert(pthread_mutex_lock((pthread_mutex_t *)mutexes + nth) == 0);
+    return NULL;
+}
+
+static void recover_both(pthread_mutex_t *mutexes) {
+    for (pthread_mutex_t *it = mutexes; it < mutexes + 2; it++) {
+        assert(pthread_mutex_lock(it) == EOWNERDEAD && pthread_mutex_consistent(it) == 0 && pthread_mutex_unlock(it) == 0);
+    }
+}
+
+static void robust(void) {
+    pthread_mutex_t *mutexes = map("mutexes");
+    pthread_t thread;
+    int ends[2];
+    make_robust(mutexes);
+    make_robust(mutexes + 1);
+    assert(pthread_create(&thread, NULL, lock_both, mutexes) == 0 && pthread_join(thread, NULL) == 0 && pipe(ends) == 0);
+    recover_both(mutexes);
+    for (int way = 0; way < 3; way++) {
+        if (fork() == 0) {
+            lock_both(map("mutexes"));
+            write(ends[1], "x", 1);
+            usleep(10000);
+            if (way == 0) raise(SIGKILL);
+            if (way == 1) execl("/bin/true", "true", NULL);
+            _exit(0);
+        }
+        assert(read(ends[0], text, 1) == 1);
+        recover_both(mutexes);
+    }
+}
+
+// It unlocks in the turn in which it locks, but the fault comes between the two.
+static void holding(void) {
+    int is_new = access(arguments[2], F_OK), disk = creat("other", 0600);
+    pthread_mutex_t *mutex = map(arguments[2]);
+    if (is_new) make_robust(mutex);
+    int result = pthread_mutex_trylock(mutex);
+    say(result == 0 ? "free" : result == EOWNERDEAD ? "abandoned" : "locked");
+    sync();
+    for (int nth = 0; nth < 500; nth++) fsync(disk);
+    pthread_mutex_unlock(mutex);
+}
+
 int main(int count, char **given) {
     assert(count > 1);
     arguments = given;
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
-    TEST(memory) TEST(counting)
+    TEST(memory) TEST(counting) TEST(robust) TEST(holding)
     return 2;
 }

@@ -44,3 +44,16 @@ fn dev_shm_outlasts_a_crash_and_disk_faults_but_no_reboot() {
     assert_eq!(said_under("power_loss", &["counting"]), ["empty", "empty"]);
     assert_eq!(said_under("disk_error", &["counting"]), ["empty"]);
 }
+
+#[test]
+fn a_robust_mutex_reports_the_end_of_its_owner() {
+    passes_here_and_on_linux("robust");
+}
+
+#[test]
+fn so_it_does_after_a_crash_but_not_after_a_reboot() {
+    for path in ["/mutex", "/dev/shm/mutex"] {
+        assert_eq!(said_under("process_crash", &["holding", path]), ["free", "abandoned"]);
+    }
+    assert_eq!(said_under("power_loss", &["holding", "/mutex"]), ["free", "locked"]);
+}
