@@ -291,6 +291,8 @@ unsafe fn name_call(&[number, a, b, c, d, e, _]: &Registers) -> Option<Syscall<'
             SYS_open => Open { path: plain(a), flags: b as i32, mode: c as i32 },
             SYS_openat => Open { path: at(a, b), flags: c as i32, mode: d as i32 },
             SYS_creat => Open { path: plain(a), flags: O_CREAT | O_WRONLY | O_TRUNC, mode: b as i32 },
+            SYS_mknod if b as u32 & S_IFMT == S_IFIFO => MakeFifo { path: plain(a), mode: b as i32 },
+            SYS_mknodat if c as u32 & S_IFMT == S_IFIFO => MakeFifo { path: at(a, b), mode: c as i32 },
             SYS_mkdir => MakeDirectory { path: plain(a), mode: b as i32 },
             SYS_mkdirat => MakeDirectory { path: at(a, b), mode: c as i32 },
             SYS_rmdir => Remove { path: plain(a), flags: AT_REMOVEDIR },

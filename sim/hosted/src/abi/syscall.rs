@@ -204,6 +204,7 @@ pub(crate) struct PathAt<'c> {
 #[derive(Clone, Copy)]
 pub(crate) enum NameCall<'c> {
     Open { path: PathAt<'c>, flags: i32, mode: i32 },
+    MakeFifo { path: PathAt<'c>, mode: i32 },
     MakeDirectory { path: PathAt<'c>, mode: i32 },
     Remove { path: PathAt<'c>, flags: i32 },
     Rename { old: PathAt<'c>, new: PathAt<'c>, flags: u32 },

@@ -24,6 +24,10 @@ pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
 pub enum Object {
     Socket(SocketId),
     File(FileId),
+    /// A named pipe.
+    Fifo {
+        inode: u64,
+    },
     Epoll(Epoll),
     /// An `eventfd`.
     Counter {
@@ -121,12 +125,18 @@ impl Descriptors {
         if is_full { errno(libc::EMFILE) } else { Ok(()) }
     }
 
-    pub fn open(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
-        self.check_room(1)?;
-        let descriptor = vacancy(&mut self.table.numbers, 0);
+    /// Makes a description without a descriptor. The caller has its only reference.
+    pub(super) fn describe(&mut self, object: Object, flags: i32) -> Handle {
         let handle = Handle(vacancy(&mut self.descriptions, 0));
         let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND | libc::O_SYNC | libc::O_DIRECT);
         self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
+        handle
+    }
+
+    pub fn open(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
+        self.check_room(1)?;
+        let descriptor = vacancy(&mut self.table.numbers, 0);
+        let handle = self.describe(object, flags);
         self.table.numbers[descriptor] = Some(handle);
         self.table.set_inheritable(descriptor, self.opens_inheritable);
         Ok(Opened { descriptor, handle })
@@ -234,8 +244,7 @@ impl Os {
                 Ok(0)
             }
             DescriptorCall::CountUnread { into } => {
-                let Object::Socket(socket) = description.object else { return refuse_ioctl(libc::FIONREAD) };
-                into.write(self.net.unread(socket) as i32)?;
+                into.write(self.count_unread(handle)? as i32)?;
                 Ok(0)
             }
             DescriptorCall::Ioctl { request: request @ (libc::FIOCLEX | libc::FIONCLEX) } => {
@@ -263,6 +272,14 @@ impl Os {
         }
     }
 
+    fn count_unread(&self, handle: Handle) -> Reply {
+        match self.descriptors[handle].object {
+            Object::Socket(socket) => Ok(self.net.unread(socket)),
+            Object::Fifo { inode } => Ok(self.fifos[&inode].bytes.len()),
+            _ => refuse_ioctl(libc::FIONREAD),
+        }
+    }
+
     /// Fails with `EAGAIN` if the description does not block, and otherwise waits for it to change.
     pub(super) fn block<T>(&self, handle: Handle) -> Result<T, Stop> {
         match self.descriptors[handle].flags & libc::O_NONBLOCK {
@@ -275,6 +292,7 @@ impl Os {
         let count = match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
             &mut Object::File(file) => return self.file_read(handle, file, into),
+            &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into),
             Object::Null | Object::Output | Object::Facts(_) => return Ok(0),
             Object::Steps(rest) => {
                 let mut rest =
@@ -304,6 +322,7 @@ impl Os {
         match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
             &mut Object::File(file) => self.file_write(handle, file, from),
+            &mut Object::Fifo { inode } => self.fifo_write(call, handle, inode, from),
             Object::Null | Object::Zero | Object::Random => Ok(from.len()),
             Object::Output => {
                 self.print(&from.gather(0, usize::MAX)?);
@@ -377,6 +396,7 @@ impl Os {
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
             Some(Object::Socket(socket)) => self.socket_close(socket),
             Some(Object::File(file)) => self.file_close(file),
+            Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
             Some(Object::Facts(unfinished)) => self.report_line(&unfinished),
             Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
             Some(Object::Epoll(_)) => {
@@ -402,7 +422,8 @@ impl Os {
                 errno(libc::EBADF)
             }
             libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => match description.object {
-                Object::Socket(id) if self.net.is_pipe(id) => {
+                Object::Socket(id) if !self.net.is_pipe(id) => errno(libc::EBADF),
+                Object::Socket(_) | Object::Fifo { .. } => {
                     let grows = command == libc::F_SETPIPE_SZ && argument as usize > PIPE_BYTES;
                     if grows { errno(libc::EPERM) } else { Ok(PIPE_BYTES) }
                 }
@@ -419,6 +440,7 @@ impl Os {
         let readable = |holds: bool| if holds { READABLE } else { 0 };
         match &self.descriptors[handle].object {
             Object::Socket(socket) => self.net.readiness(*socket),
+            Object::Fifo { inode } => self.fifos[inode].readiness(handle),
             Object::Epoll(epoll) => readable(self.has_events(handle, epoll)),
             Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
             Object::Timer(timer) => readable(timer.expirations > 0),

@@ -5,6 +5,7 @@
 pub mod call;
 mod descriptors;
 mod failure;
+mod fifo;
 mod files;
 mod ids;
 pub mod net;
@@ -30,6 +31,7 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
@@ -90,6 +92,8 @@ pub struct Os {
     timers: Vec<Handle>,
     net: net::Net,
     files: files::Files,
+    /// By their inodes.
+    fifos: BTreeMap<u64, fifo::Fifo>,
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
     limits: system::Limits,
@@ -147,6 +151,7 @@ impl Os {
             entropy: Random(outside.random.bits()),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
+            fifos: BTreeMap::new(),
             limits: system::Limits::default(),
             failure: failure::Evidence::default(),
             facts_read: 0,
@@ -419,7 +424,7 @@ impl Os {
             Syscall::Poll(operation) => self.poll_call(call, operation),
             Syscall::Thread(operation) => self.thread_call(call, operation),
             Syscall::Time(operation) => self.time_call(call, operation),
-            Syscall::Name(operation) => self.name_call(operation),
+            Syscall::Name(operation) => self.name_call(call, operation),
             Syscall::Data { descriptor, operation } => self.data_call(descriptor, operation),
             Syscall::Metadata { file, operation } => self.metadata_call(file, operation),
             Syscall::System(operation) => self.system_call(operation),

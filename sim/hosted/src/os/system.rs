@@ -153,7 +153,7 @@ impl Os {
             SYS_gettid => Ok(self.threads.running_mut().number as usize),
             SYS_getppid => Ok(self.parent() as usize),
             SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(1000),
-            SYS_mknod | SYS_mknodat => refuse("a named pipe or device", "use a channel or a socket"),
+            SYS_mknod | SYS_mknodat => refuse("`mknod` for anything but a named pipe", "use `open` or `bind`"),
             SYS_sync => self.sync_disk().or(Ok(0)),
             SYS_getpriority => Ok((20 - self.priority().niceness) as usize),
             SYS_sched_getscheduler => Ok(self.priority().policy as usize),

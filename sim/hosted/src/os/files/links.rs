@@ -1,4 +1,4 @@
-//! The calls on symbolic links, and the paths of Unix sockets.
+//! The calls on symbolic links, and the paths of named pipes and Unix sockets.
 
 use super::paths::{Lookup, path_text};
 use super::special::Special;
@@ -10,7 +10,11 @@ use crate::os::call::{Reply, Stop, errno};
 impl Os {
     pub(super) fn make_link(&mut self, target: Text<'_>, path: PathAt<'_>) -> Reply {
         let link = Special::Link(path_text(&target.to_vec()?)?.to_owned());
-        self.add_special(path.start, &path.text.to_vec()?, link).map(|_| 0)
+        self.add_special(path.start, &path.text.to_vec()?, link, 0o777).map(|_| 0)
+    }
+
+    pub(super) fn make_fifo(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
+        self.add_special(path.start, &path.text.to_vec()?, Special::Fifo, mode).map(|_| 0)
     }
 
     pub(super) fn read_link(&mut self, path: PathAt<'_>, into: Out<'_, u8>) -> Reply {
@@ -35,7 +39,7 @@ impl Os {
 
     /// Returns the inode of the new file.
     pub(in crate::os) fn create_socket_file(&mut self, path: &[u8]) -> Result<u64, Stop> {
-        match self.add_special(libc::AT_FDCWD, path, Special::Socket) {
+        match self.add_special(libc::AT_FDCWD, path, Special::Socket, 0o777) {
             Err(Stop::Errno(libc::EEXIST)) => errno(libc::EADDRINUSE),
             other => other,
         }
@@ -45,12 +49,12 @@ impl Os {
         Ok(self.resolve(libc::AT_FDCWD, path, Lookup::Follow)?.stat()?.inode)
     }
 
-    fn add_special(&mut self, start: i32, path: &[u8], special: Special) -> Result<u64, Stop> {
+    fn add_special(&mut self, start: i32, path: &[u8], special: Special, mode: i32) -> Result<u64, Stop> {
         let target = self.resolve(start, path, Lookup::Entry)?.for_creation();
         match target.found {
             Some(_) => errno(libc::EEXIST),
             None if target.has_slash => errno(libc::ENOENT),
-            None => self.create_special(&target.path, special),
+            None => self.create_special(&target.path, special, mode),
         }
     }
 }

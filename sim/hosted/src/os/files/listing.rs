@@ -76,6 +76,7 @@ impl Os {
         let kind = match self.special(stat.inode) {
             Some(Special::Link(_)) => libc::DT_LNK,
             Some(Special::Socket) => libc::DT_SOCK,
+            Some(Special::Fifo) => libc::DT_FIFO,
             None if stat.directory => libc::DT_DIR,
             None => libc::DT_REG,
         };

@@ -133,6 +133,9 @@ impl Os {
                 let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
                 Subject::Stored { stat, is_named: !file.location.is_removed }
             }
+            Object::Fifo { inode } => {
+                Subject::Stored { stat: Stat { len: 0, directory: false, inode }, is_named: false }
+            }
             Object::Socket(id) if self.net.is_pipe(id) => Subject::Special(libc::S_IFIFO),
             // Some programs colour what they write to any device.
             Object::Output if self.setup.executable().is_some() => Subject::Special(libc::S_IFIFO),
@@ -165,6 +168,7 @@ impl Os {
                 let (mode, len) = match self.special(inode) {
                     Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, target.len() as u64),
                     Some(Special::Socket) => (libc::S_IFSOCK | permissions(0o755), 0),
+                    Some(Special::Fifo) => (libc::S_IFIFO | permissions(0o644), 0),
                     None if directory => (libc::S_IFDIR | permissions(0o755), BLOCK_BYTES),
                     None => (libc::S_IFREG | permissions(0o644), len),
                 };

@@ -19,7 +19,7 @@ mod special;
 mod system;
 
 use super::Os;
-use super::call::{Reply, Stop, errno};
+use super::call::{Call, Reply, Stop, errno};
 use super::descriptors::Object;
 use super::ids::{FileId, Handle};
 use crate::abi::memory::{Sink, Source};
@@ -78,9 +78,13 @@ enum Kind {
 }
 
 impl Os {
-    pub(super) fn name_call(&mut self, operation: NameCall<'_>) -> Reply {
+    pub(super) fn name_call(&mut self, call: &mut Call, operation: NameCall<'_>) -> Reply {
         match operation {
-            NameCall::Open { path, flags, mode } => self.open_path(path, flags, mode),
+            NameCall::Open { path, flags, mode } => match call.held {
+                Some(fifo) => self.finish_opening(fifo),
+                None => self.open_path(call, path, flags, mode),
+            },
+            NameCall::MakeFifo { path, mode } => self.make_fifo(path, mode),
             NameCall::MakeDirectory { path, mode } => self.make_directory(path, mode),
             NameCall::Remove { path, flags: 0 } => self.remove_file(path),
             NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),

@@ -6,7 +6,7 @@ use super::special::Special;
 use super::{Kind, OpenFile};
 use crate::abi::syscall::PathAt;
 use crate::os::Os;
-use crate::os::call::{Reply, Stop, errno};
+use crate::os::call::{Call, Reply, Stop, errno};
 use crate::os::descriptors::Object;
 use crate::os::ids::FileId;
 use contract::Open;
@@ -14,7 +14,7 @@ use contract::disk::{Stat, Storage};
 use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
 
 impl Os {
-    pub(super) fn open_path(&mut self, path: PathAt<'_>, flags: i32, mode: i32) -> Reply {
+    pub(super) fn open_path(&mut self, call: &mut Call, path: PathAt<'_>, flags: i32, mode: i32) -> Reply {
         let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY | O_NOFOLLOW) };
         let has = |wanted: i32| flags & wanted == wanted;
         if has(O_CREAT | O_DIRECTORY) {
@@ -57,6 +57,9 @@ impl Os {
             true if changes || has(O_CREAT) => return errno(libc::EISDIR),
             true => Kind::Directory(None),
             false if matches!(special, Some(Special::Link(_))) => return errno(libc::ELOOP),
+            false if matches!(special, Some(Special::Fifo)) => {
+                return self.open_fifo(call, stat.inode, target.path, flags);
+            }
             false if special.is_some() => return errno(libc::ENXIO),
             false if is_provided(stat.inode) && changes => return errno(libc::EACCES),
             false if is_provided(stat.inode) => self.open_provided(&target.path)?,

@@ -1,4 +1,4 @@
-//! Symbolic links and the files of Unix sockets, on a disk that has only ordinary files.
+//! Symbolic links, named pipes and the files of Unix sockets, on a disk that has only ordinary files.
 //!
 //! Each is an empty file that has further names in a hidden directory, and those spell out what it is. They are durable
 //! before the program's name exists. So a power loss treats that name like any other, and no damage to data can change
@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 
 /// Its entries are named `serial.part.text`. The parts of a link's target are in order; a socket has one empty part.
 pub const REGISTER: &str = ".stormproof-links";
+/// The text of a named pipe. No target is escaped in this way.
+const FIFO: &str = "%f";
 /// Leaves room for the numbers in a name of 255 bytes.
 const PART_BYTES: usize = 240;
 const SERIALS_MAX: u32 = 100_000;
@@ -21,6 +23,7 @@ const SERIALS_MAX: u32 = 100_000;
 pub(crate) enum Special {
     Link(String),
     Socket,
+    Fifo,
 }
 
 /// The contents of the hidden directories.
@@ -56,7 +59,11 @@ impl Os {
             }
             for (inode, text) in texts {
                 let target = text.replace("%s", "/").replace("%p", "%");
-                let special = if target.is_empty() { Special::Socket } else { Special::Link(target) };
+                let special = match &*text {
+                    "" => Special::Socket,
+                    FIFO => Special::Fifo,
+                    _ => Special::Link(target),
+                };
                 self.files.specials.by_inode.insert(inode, special);
             }
         }
@@ -65,12 +72,13 @@ impl Os {
     }
 
     /// Creates a special file at a path that is free, and returns its inode.
-    pub(super) fn create_special(&mut self, path: &str, special: Special) -> Result<u64, Stop> {
+    pub(super) fn create_special(&mut self, path: &str, special: Special, mode: i32) -> Result<u64, Stop> {
         let register = &register(self.outside.volume(path));
         let serial = self.take_serial(register)?;
         let text = match &special {
             Special::Link(target) => target.replace('%', "%p").replace('/', "%s"),
             Special::Socket => String::new(),
+            Special::Fifo => FIFO.to_owned(),
         };
         let mut names = vec![format!("{register}/{serial}.00.")];
         let mut used = 0;
@@ -92,7 +100,7 @@ impl Os {
         self.files.specials.by_inode.insert(inode, special);
         self.prepare_parent(path)?;
         let linked = self.outside.link(&names[0], path);
-        self.note_created(path, 0o777);
+        self.note_created(path, mode);
         Ok(linked.map(|()| inode)?)
     }
 
@@ -108,7 +116,8 @@ impl Os {
     fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
         let serial = self.files.specials.next_serial;
         if serial == SERIALS_MAX {
-            let what = format!("creating more than {SERIALS_MAX} symbolic links and socket files on one disk");
+            let what =
+                format!("creating more than {SERIALS_MAX} symbolic links, named pipes and socket files on one disk");
             return refuse(what, "shorten the workload: removed ones count too");
         } else if serial == 0 || self.outside.has_tmpfs && self.outside.stat(register).is_err() {
             if self.outside.stat(register).is_err() {

@@ -203,6 +203,7 @@ impl Os {
                 format!("/{}{}", location.path, if location.is_removed { " (deleted)" } else { "" })
             }
             Object::Socket(id) => format!("{}:[{}]", if self.net.is_pipe(*id) { "pipe" } else { "socket" }, id.0 + 1),
+            Object::Fifo { inode } => format!("/{}", self.fifos[inode].path),
             Object::Output => "/dev/stdout".to_owned(),
             Object::Facts(_) => "/dev/facts".to_owned(),
             Object::Steps(_) => "/dev/steps".to_owned(),

@@ -118,10 +118,58 @@ static void holding(void) {
     pthread_mutex_unlock(mutex);
 }
 
+static int events(int file) {
+    struct pollfd request = {file, POLLIN | POLLOUT};
+    poll(&request, 1, 0);
+    return request.revents;
+}
+
+static void ignore(int signal) {}
+
+static void fifo(void) {
+    struct stat named, opened;
+    struct epoll_event event = {EPOLLIN | EPOLLET};
+    assert(mkfifo("fifo", 0600) == 0 && stat("fifo", &named) == 0 && named.st_mode == (S_IFIFO | 0600));
+    FAILS(mkfifo("fifo", 0600), EEXIST);
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore}, NULL);
+    ualarm(10000, 10000);
+    FAILS(open("fifo", O_RDONLY), EINTR);
+    alarm(0);
+    FAILS(open("fifo", O_WRONLY | O_NONBLOCK), ENXIO);
+    int reader = open("fifo", O_RDONLY | O_NONBLOCK), epoll = epoll_create1(0), count;
+    assert(events(reader) == 0 && read(reader, text, 1) == 0 && fstat(reader, &opened) == 0 && opened.st_ino == named.st_ino);
+    int first = creat("fifo", 0), second = open("fifo", O_WRONLY | O_NONBLOCK);
+    FAILS(read(reader, text, 1), EAGAIN);
+    FAILS(read(first, text, 1), EBADF);
+    FAILS(lseek(reader, 0, SEEK_SET), ESPIPE);
+    assert(epoll_ctl(epoll, EPOLL_CTL_ADD, reader, &event) == 0 && write(second, text, sizeof text) == 65536 && events(first) == 0);
+    assert(epoll_wait(epoll, &event, 1, 0) == 1 && ioctl(reader, FIONREAD, &count) == 0 && count == 65536);
+    assert(close(first) == 0 && events(reader) == POLLIN && close(second) == 0 && events(reader) == (POLLIN | POLLHUP));
+    first = open("fifo", O_WRONLY);
+    assert(close(reader) == 0 && events(first) == POLLERR);
+    signal(SIGPIPE, SIG_IGN);
+    FAILS(write(first, "x", 1), EPIPE);
+    close(first);
+    first = open("fifo", O_RDWR);
+    assert(events(first) == POLLOUT && close(first) == 0);
+    for (int len = 0; len <= sizeof text; len += sizeof text) {
+        if (fork() == 0) _exit(write(open("fifo", O_WRONLY), text, len) != len);
+        FILE *stream = fopen("fifo", "r");
+        assert(fread(text, 1, sizeof text, stream) == len && fgetc(stream) == EOF && fclose(stream) == 0 && wait(NULL) > 0);
+    }
+}
+
+static void piping(void) {
+    say(mkfifo("fifo", 0600) == 0 ? "new" : "old");
+    int file = open("fifo", O_RDWR);
+    assert(events(file) == POLLOUT && write(file, "x", 1) == 1);
+    pause();
+}
+
 int main(int count, char **given) {
     assert(count > 1);
     arguments = given;
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
-    TEST(memory) TEST(counting) TEST(robust) TEST(holding)
+    TEST(memory) TEST(counting) TEST(robust) TEST(holding) TEST(fifo) TEST(piping)
     return 2;
 }

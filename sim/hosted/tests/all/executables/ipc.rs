@@ -57,3 +57,9 @@ fn so_it_does_after_a_crash_but_not_after_a_reboot() {
     }
     assert_eq!(said_under("power_loss", &["holding", "/mutex"]), ["free", "locked"]);
 }
+
+#[test]
+fn named_pipes_work_and_are_empty_after_a_crash() {
+    passes_here_and_on_linux("fifo");
+    assert_eq!(said_under("process_crash", &["piping"]), ["new", "old"]);
+}
