@@ -70,10 +70,12 @@ pub(super) unsafe fn decode(&[number, a, b, c, d, e, _]: &Registers) -> Option<P
     })
 }
 
-/// Whether the descriptors that this call opens stay open after `execve`. All calls use the bit of `O_CLOEXEC`.
+/// Whether the descriptors that this call opens stay open after `execve`. Most calls use the bit of `O_CLOEXEC`.
 pub fn opens_inheritable(&[number, a, b, c, d, ..]: &Registers) -> bool {
     let flags = match number as i64 {
         SYS_fcntl => return b as i32 != F_DUPFD_CLOEXEC,
+        SYS_recvmsg => return c as i32 & MSG_CMSG_CLOEXEC == 0,
+        SYS_recvmmsg => return d as i32 & MSG_CMSG_CLOEXEC == 0,
         SYS_epoll_create1 => a,
         SYS_open | SYS_socket | SYS_socketpair | SYS_pipe2 | SYS_eventfd2 | SYS_timerfd_create => b,
         SYS_openat | SYS_dup3 => c,

@@ -59,7 +59,7 @@ pub struct Description {
     pub object: Object,
     /// The access mode, and the flags that `F_GETFL` shows.
     pub flags: i32,
-    /// Its descriptors, and the calls that wait for it.
+    /// Its descriptors, the calls that wait for it, and the messages that pass it.
     references: u32,
     /// The epoll instances that watch it.
     pub interests: Vec<Interest>,
@@ -167,6 +167,13 @@ impl Descriptors {
     /// The open descriptors, in order.
     pub fn all(&self) -> impl Iterator<Item = (usize, Handle)> {
         self.table.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, (*handle)?)))
+    }
+
+    /// Adds a reference to each.
+    pub(super) fn retain(&mut self, handles: &[Handle]) {
+        for handle in handles {
+            self[*handle].references += 1;
+        }
     }
 
     /// For a child process.
@@ -386,12 +393,20 @@ impl Os {
         self.close_table();
         for handle in (0..self.descriptors.descriptions.len()).map(Handle) {
             while self.descriptors.get(handle).is_some() {
-                self.release(handle);
+                self.drop_reference(handle);
             }
         }
+        self.net.undelivered.clear();
     }
 
     pub(super) fn release(&mut self, handle: Handle) {
+        self.drop_reference(handle);
+        while let Some(handle) = self.net.undelivered.pop() {
+            self.drop_reference(handle);
+        }
+    }
+
+    fn drop_reference(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
             Some(Object::Socket(socket)) => self.socket_close(socket),

@@ -13,15 +13,19 @@ const HEADER_BYTES: usize = size_of::<libc::cmsghdr>();
 const ALIGNMENT: usize = align_of::<libc::cmsghdr>();
 /// `optmem_max`.
 const CONTROL_BYTES_MAX: usize = 20_480;
+/// `SCM_MAX_FD`.
+const PASSED_MAX: usize = 253;
 /// Packets carry no hop limit, so each arrives with the usual one.
 const HOPS: i32 = 64;
 
 /// What the control messages of one call ask for.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 pub(crate) struct Control {
     pub class: Option<u8>,
     pub source: Option<IpAddr>,
     pub segment_bytes: Option<u16>,
+    /// Only a Unix socket passes them on.
+    pub descriptors: Vec<i32>,
 }
 
 /// The control messages for a receiver.
@@ -70,10 +74,10 @@ impl Control {
             (SOL_UDP, libc::UDP_SEGMENT, _) => self.segment_bytes = Some(u16::from_ne_bytes(exactly(data)?)),
             (IPPROTO_IP, libc::IP_TTL, 4) | (IPPROTO_IPV6, libc::IPV6_HOPLIMIT | libc::IPV6_DONTFRAG, 4) => {}
             (SOL_SOCKET, libc::SCM_RIGHTS, _) => {
-                return refuse(
-                    "passing a descriptor over a socket",
-                    "send it through a channel to another thread, or let a child process inherit it",
-                );
+                self.descriptors.extend(data.as_chunks().0.iter().copied().map(i32::from_ne_bytes));
+                if self.descriptors.len() > PASSED_MAX {
+                    return errno(libc::EINVAL);
+                }
             }
             (SOL_SOCKET, libc::SCM_CREDENTIALS, _) => return refuse("passing credentials", "use `SO_PEERCRED`"),
             _ => return errno(libc::EINVAL),
@@ -83,8 +87,12 @@ impl Control {
 }
 
 impl Report {
+    pub fn new(room: usize) -> Report {
+        Report { room, ..Report::default() }
+    }
+
     /// Like Linux, it stores the part of a message that fits.
-    fn add(&mut self, level: i32, kind: i32, data: &[u8]) {
+    pub fn add(&mut self, level: i32, kind: i32, data: &[u8]) {
         let len = (HEADER_BYTES + data.len()).min(self.room - self.bytes.len());
         self.is_truncated |= len < HEADER_BYTES + data.len();
         if let Some(kept) = len.checked_sub(HEADER_BYTES) {
@@ -100,7 +108,7 @@ impl Os {
     /// adds none.
     pub(super) fn control_report(&mut self, id: SocketId, envelope: Envelope, room: usize) -> Report {
         let Envelope { from, to, class, arrived } = envelope;
-        let mut report = Report { room, ..Report::default() };
+        let mut report = Report::new(room);
         for (option, unit_nanos) in [(libc::SO_TIMESTAMP, 1_000), (libc::SO_TIMESTAMPNS, 1)] {
             if self.net[id].options.is_on(SOL_SOCKET, option) {
                 let time = self.clock(libc::CLOCK_REALTIME).saturating_sub(self.outside.now.since(arrived));

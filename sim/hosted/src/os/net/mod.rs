@@ -3,7 +3,8 @@
 //! `calls`, `transfer` and `options` answer the system calls. `tcp`, `udp` and `pair` are the three kinds of socket,
 //! and `ports` gives the first two their addresses. TCP makes a reliable stream of the simulator's messages in
 //! `connection`, with a `sender` and a `receiver`.
-//! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages of UDP.
+//! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages.
+//! `rights` passes descriptors.
 
 mod calls;
 mod connection;
@@ -15,6 +16,7 @@ mod pair;
 mod ports;
 mod queue;
 mod receiver;
+mod rights;
 mod sender;
 mod tcp;
 mod time_wait;
@@ -88,6 +90,8 @@ pub struct Net {
     /// The resets of the connections that were removed since the last packet arrived. A crash may yet undo them.
     resets: Vec<Addressed>,
     time_wait: time_wait::TimeWait,
+    /// The descriptions that were on their way to sockets that have been closed, until they are released.
+    pub(super) undelivered: Vec<Handle>,
 }
 
 #[derive(Clone)]
@@ -113,6 +117,7 @@ impl Net {
             due: None,
             resets: vec![],
             time_wait: time_wait::TimeWait::default(),
+            undelivered: vec![],
         }
     }
 

@@ -1,7 +1,8 @@
-//! Pipes and Unix sockets. Both ends are in one process, so a write goes straight to the other end.
+//! Pipes and Unix sockets. Both ends are on one node, so a write goes straight to the other end.
 
 use super::options::{BUFFER_BYTES, Options};
 use super::queue::{Datagram, Datagrams, Origin, Queue};
+use super::rights::Rights;
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, when};
 use crate::abi::memory::Source;
 use crate::os::call::{Reply, Stop, errno};
@@ -29,6 +30,7 @@ pub(crate) struct End {
     pub other: Option<SocketId>,
     pub bytes: Queue,
     pub datagrams: Datagrams,
+    pub rights: Rights,
     /// The pending error, which is reported once.
     pub error: Option<i32>,
     pub is_read_shut: bool,
@@ -52,6 +54,7 @@ impl End {
             other: None,
             bytes: Queue::default(),
             datagrams: Datagrams::default(),
+            rights: Rights::default(),
             error: None,
             is_read_shut: false,
             is_write_shut: false,
@@ -176,6 +179,7 @@ impl Net {
         from: Source<'_>,
         skip: usize,
         to: Option<SocketId>,
+        passed: &[Handle],
         changed: &mut Changed,
     ) -> Reply {
         if to.is_none() && !self.end(id).is_connected() {
@@ -211,8 +215,10 @@ impl Net {
         let data = from.gather(skip, count)?[..].into();
         if let Some(origin) = origin {
             end.datagrams.push(Datagram { origin, data });
+            end.rights.note_written(1, passed);
         } else if count > 0 {
             end.bytes.push(data);
+            end.rights.note_written(count, passed);
         }
         changed.extend(self[other].handle);
         Ok(count)
@@ -255,6 +261,8 @@ impl Net {
             self.close_end(unaccepted, true, changed);
             self.remove(unaccepted);
         }
+        let undelivered = Vec::from_iter(self.end(id).rights.take_all());
+        self.undelivered.extend(undelivered);
         self.shut_end(id, true, true);
         let end = self.end(id);
         changed.append(&mut end.waiters);

@@ -16,7 +16,7 @@ use crate::os::ids::{Handle, SocketId};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 
-/// No signal is ever delivered and no process starts another, so some of these change nothing.
+/// Some of these change nothing here.
 const READ_FLAGS: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | libc::MSG_NOSIGNAL | libc::MSG_CMSG_CLOEXEC;
 const WRITE_FLAGS: i32 = MSG_DONTWAIT | libc::MSG_NOSIGNAL | libc::MSG_MORE | libc::MSG_EOR | libc::MSG_CONFIRM;
 
@@ -26,6 +26,8 @@ struct Received {
     count: usize,
     origin: Option<Origin>,
     is_truncated: bool,
+    /// With a reference to each.
+    passed: Vec<Handle>,
 }
 
 impl Os {
@@ -36,7 +38,14 @@ impl Os {
         id: SocketId,
         into: Sink<'_>,
     ) -> Reply {
-        if into.len() == 0 { Ok(0) } else { Ok(self.read_socket(call, Target { handle, id }, into, 0)?.count) }
+        if into.len() == 0 {
+            return Ok(0);
+        }
+        let Received { count, passed, .. } = self.read_socket(call, Target { handle, id }, into, 0)?;
+        for handle in passed {
+            self.release(handle);
+        }
+        Ok(count)
     }
 
     pub(in crate::os) fn socket_write(
@@ -46,16 +55,19 @@ impl Os {
         id: SocketId,
         from: Source<'_>,
     ) -> Reply {
-        self.write_socket(call, Target { handle, id }, from, 0, None, Control::default())
+        self.write_socket(call, Target { handle, id }, from, 0, None, &Control::default())
     }
 
     #[inline(always)]
     pub(super) fn receive_message(&mut self, call: &mut Call, target: Target, message: Incoming<'_>) -> Reply {
         let Incoming { into, flags, sender, control, control_len, result_flags } = message;
-        let Received { count, origin, is_truncated } = self.read_socket(call, target, into?, flags)?;
+        let Received { count, origin, is_truncated, passed } = self.read_socket(call, target, into?, flags)?;
         let mut report = Report::default();
         if let Some(Origin::Udp(envelope)) = origin.as_ref().filter(|_| !result_flags.is_null()) {
             report = self.control_report(target.id, *envelope, control.len());
+            control.write_at(0, &report.bytes)?;
+        } else if !passed.is_empty() {
+            report = self.deliver_rights(passed, control.len());
             control.write_at(0, &report.bytes)?;
         }
         control_len.write_optional(report.bytes.len());
@@ -77,7 +89,7 @@ impl Os {
         let control = if control.len() == 0 { Control::default() } else { Control::decode(control)? };
         // A stream ignores the address.
         let to = to.filter(|_| self.net[target.id].is_datagram());
-        self.write_socket(call, target, from?, flags, to, control)
+        self.write_socket(call, target, from?, flags, to, &control)
     }
 
     /// The progress of the call counts messages.
@@ -153,18 +165,26 @@ impl Os {
         } else if is_datagram {
             return self.read_datagram(call, target, into, flags);
         }
-        let outcome = match self.read_stream(call, target, into, flags) {
+        let mut passed = Vec::new();
+        let outcome = match self.read_stream(call, target, into, flags, &mut passed) {
             Err(Stop::Errno(libc::EAGAIN)) => {
                 Err(self.wait(call, target.handle, flags, self.net[target.id].options.read_timeout))
             }
             outcome => outcome,
         };
-        Ok(Received { count: so_far(call, outcome)?, ..Received::default() })
+        Ok(Received { count: so_far(call, outcome)?, passed, ..Received::default() })
     }
 
     /// Reads from a stream, and fails with `EAGAIN` where the call needs more.
     #[inline]
-    fn read_stream(&mut self, call: &mut Call, Target { handle, id }: Target, into: Sink<'_>, flags: i32) -> Reply {
+    fn read_stream(
+        &mut self,
+        call: &mut Call,
+        Target { handle, id }: Target,
+        into: Sink<'_>,
+        flags: i32,
+        passed: &mut Vec<Handle>,
+    ) -> Reply {
         let is_peek = flags & MSG_PEEK != 0;
         let wants_all = flags & MSG_WAITALL != 0;
         if is_peek {
@@ -187,18 +207,20 @@ impl Os {
             Kind::Pair(end) if end.style == Style::PipeWriter => return errno(libc::EBADF),
             Kind::Pair(end) if !end.is_connected() => return errno(libc::EINVAL),
             Kind::Pair(end) => {
+                count = count.min(end.rights.longest_read());
                 end.bytes.copy(into, call.progress, count)?;
                 let is_at_end = end.is_read_shut;
                 if !is_peek && count > 0 {
                     end.bytes.consume(count);
                     self.changed.extend(self.net.other_handle(id));
                 }
+                *passed = self.take_rights(id, count, is_peek);
                 (is_at_end, false)
             }
             _ => return errno(libc::ENOTCONN),
         };
         call.progress += count;
-        if available > 0 && (count == wanted || !wants_all) {
+        if available > 0 && (count == wanted || !wants_all || !passed.is_empty()) {
             Ok(call.progress)
         } else if !is_at_end {
             errno(libc::EAGAIN)
@@ -226,9 +248,14 @@ impl Os {
                 stop => Err(stop),
             };
         };
-        let stored = into.scatter(0, &data)?;
+        let passed = self.take_rights(id, 1, is_peek);
+        let stored = into.scatter(0, &data).inspect_err(|_| {
+            for handle in &passed {
+                self.release(*handle);
+            }
+        })?;
         let count = if flags & MSG_TRUNC == 0 { stored } else { data.len() };
-        Ok(Received { count, origin: Some(origin), is_truncated: stored < data.len() })
+        Ok(Received { count, origin: Some(origin), is_truncated: stored < data.len(), passed })
     }
 
     #[inline]
@@ -239,7 +266,7 @@ impl Os {
         from: Source<'_>,
         flags: i32,
         to: Option<In<'_, u8>>,
-        control: Control,
+        control: &Control,
     ) -> Reply {
         let Target { handle, id } = target;
         if flags & !WRITE_FLAGS != 0 {
@@ -257,7 +284,12 @@ impl Os {
             }
             Kind::Pair(_) => {
                 let to = to.map(|address| self.find_unix(id, address)).transpose()?;
-                self.net.send_pair(id, from, call.progress, to, &mut self.changed)
+                // Descriptors travel with the first byte of a stream.
+                let passes = call.progress == 0 && (from.len() > 0 || self.net[id].is_datagram());
+                let handles = control.descriptors.iter().filter(|_| passes).map(|it| self.descriptors.handle(*it));
+                let passed = handles.collect::<Result<Vec<_>, _>>()?;
+                let sent = self.net.send_pair(id, from, call.progress, to, &passed, &mut self.changed);
+                sent.inspect(|_| self.descriptors.retain(&passed))
             }
             Kind::Unconnected | Kind::Listener(_) => errno(libc::EPIPE),
         };

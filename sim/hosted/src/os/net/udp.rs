@@ -55,7 +55,7 @@ impl Net {
         id: SocketId,
         from: Source<'_>,
         to: Option<SocketAddr>,
-        control: Control,
+        control: &Control,
         outside: &mut Outside,
     ) -> Reply {
         let Path { peer, local, remote } = match to {

@@ -166,10 +166,53 @@ static void piping(void) {
     pause();
 }
 
+static struct { struct cmsghdr header; int files[2]; } control;
+static struct msghdr message;
+
+// Sends a descriptor twice.
+static int give(int socket, char *bytes, int file) {
+    control.header = (struct cmsghdr){sizeof control, SOL_SOCKET, SCM_RIGHTS};
+    control.files[0] = control.files[1] = file;
+    return sendmsg(socket, &(struct msghdr){NULL, 0, &(struct iovec){bytes, strlen(bytes)}, 1, &control, sizeof control}, 0);
+}
+
+static int take(int socket, int len, int files, int flags) {
+    memset(&control, -1, sizeof control);
+    message = (struct msghdr){NULL, 0, &(struct iovec){text, len}, 1, &control, CMSG_LEN(files * sizeof(int))};
+    return recvmsg(socket, &message, flags);
+}
+
+static void passing(void) {
+    int pair[2], ends[2];
+    for (int type = SOCK_STREAM; type <= SOCK_DGRAM; type++) {
+        assert(socketpair(AF_UNIX, type, 0, pair) == 0 && pipe(ends) == 0);
+        FAILS(give(pair[0], "x", 999), EBADF);
+        assert(write(pair[0], "a", 1) == 1);
+        for (int nth = 0; nth < 5; nth++) assert(give(pair[0], "bc", ends[1]) == 2);
+        assert(give(pair[0], "", ends[1]) == 0 && close(ends[1]) == 0);
+        assert(take(pair[1], 1, 2, 0) == 1 && message.msg_controllen == 0);
+        assert(take(pair[1], 9, 2, MSG_PEEK) == 2 && fcntl(control.files[0], F_GETFD) == 0);
+        assert(close(control.files[0]) == 0 && close(control.files[1]) == 0);
+        assert(take(pair[1], 9, 1, MSG_WAITALL | MSG_CMSG_CLOEXEC) == 2 && message.msg_flags & MSG_CTRUNC && control.files[1] == -1);
+        assert(fcntl(control.files[0], F_GETFD) == FD_CLOEXEC && close(control.files[0]) == 0);
+        assert(take(pair[1], 1, 1, 0) == 1 && close(control.files[0]) == 0);
+        assert(read(pair[1], text, 9) == (type == SOCK_STREAM ? 3 : 2) && recv(pair[1], text, 9, 0) == 2);
+        assert(events(ends[0]) == 0 && close(pair[1]) == 0 && read(ends[0], text, 1) == 0);
+    }
+    assert(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    if (fork() == 0) {
+        int file = creat("passed", 0600);
+        _exit(write(file, "abc", 3) + give(pair[0], "x", file));
+    }
+    assert(wait(NULL) > 0 && take(pair[1], 1, 2, 0) == 1 && lseek(control.files[1], 0, SEEK_CUR) == 3);
+    // These are still on their way at the exit.
+    assert(give(pair[0], "x", 1) == 1 && give(pair[0], "x", pair[1]) == 1);
+}
+
 int main(int count, char **given) {
     assert(count > 1);
     arguments = given;
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
-    TEST(memory) TEST(counting) TEST(robust) TEST(holding) TEST(fifo) TEST(piping)
+    TEST(memory) TEST(counting) TEST(robust) TEST(holding) TEST(fifo) TEST(piping) TEST(passing)
     return 2;
 }

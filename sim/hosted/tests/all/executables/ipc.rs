@@ -63,3 +63,8 @@ fn named_pipes_work_and_are_empty_after_a_crash() {
     passes_here_and_on_linux("fifo");
     assert_eq!(said_under("process_crash", &["piping"]), ["new", "old"]);
 }
+
+#[test]
+fn descriptors_pass_through_unix_sockets() {
+    passes_here_and_on_linux("passing");
+}
