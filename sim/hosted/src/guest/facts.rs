@@ -3,13 +3,14 @@
 
 use super::subscriber;
 use contract::{Mark, Value};
+use std::cell::Cell;
 use std::fmt::{Debug, Write};
 use std::sync::OnceLock;
 use tracing::dispatcher::{self, DefaultGuard, Dispatch};
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
-use tracing::subscriber::Interest;
+use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_core::span::Current;
 
@@ -17,13 +18,48 @@ use tracing_core::span::Current;
 const FACT: &str = "fact";
 
 static LISTENER: OnceLock<Dispatch> = OnceLock::new();
+/// The only pointer to that function that a copy keeps. All others lead to [`set_scoped`].
+pub static SET_DEFAULT: fn(&Dispatch) -> DefaultGuard = dispatcher::set_default;
+
+thread_local! {
+    /// Whether the subscriber that is being made is ours.
+    static IS_WRAPPING: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Subscribes for this thread only, so that the program can still install its global subscriber.
 pub(super) fn listen() -> DefaultGuard {
-    dispatcher::set_default(LISTENER.get_or_init(|| Dispatch::new(Listener)))
+    dispatcher::set_default(LISTENER.get_or_init(|| Dispatch::new(Listener { scoped: None })))
 }
 
-struct Listener;
+/// Takes the place of `set_default` in a copy, and puts a listener in front of each scoped subscriber.
+pub fn set_scoped(dispatch: &Dispatch) -> DefaultGuard {
+    // A direct call would be redirected too.
+    let set_default = std::hint::black_box(&SET_DEFAULT);
+    if dispatch.is::<Listener>() {
+        return set_default(dispatch);
+    }
+    IS_WRAPPING.set(true);
+    let listener = Dispatch::new(Listener { scoped: Some(dispatch.clone()) });
+    IS_WRAPPING.set(false);
+    set_default(&listener)
+}
+
+/// Link-time optimisation leaves no call of `set_default` to redirect.
+fn check_is_heard(fact: &Metadata<'_>) {
+    // Inside a call of a subscriber, the default appears to be none.
+    let is_heard = dispatcher::get_default(|default| default.is::<Listener>() || default.is::<NoSubscriber>());
+    assert!(
+        is_heard,
+        "a `tracing` subscriber hides the fact at {}:{}: build without `lto`, or use `hosted::report`",
+        fact.file().unwrap_or_default(),
+        fact.line().unwrap_or_default()
+    );
+}
+
+struct Listener {
+    /// `None` stands for the global subscriber.
+    scoped: Option<Dispatch>,
+}
 
 fn is_fact(metadata: &Metadata<'_>) -> bool {
     metadata.is_event() && metadata.fields().field(FACT).is_some()
@@ -34,29 +70,39 @@ fn is_printed(metadata: &Metadata<'_>) -> bool {
     metadata.is_event() && *metadata.level() <= Level::INFO
 }
 
-fn forward(call: impl FnOnce(&Dispatch)) {
-    if let Some(global) = subscriber::known() {
-        call(global);
+impl Listener {
+    /// The program's own subscriber, if it has been found.
+    fn known(&self) -> Option<&Dispatch> {
+        self.scoped.as_ref().or_else(|| subscriber::known())
+    }
+
+    fn forward(&self, call: impl FnOnce(&Dispatch)) {
+        if let Some(own) = self.known() {
+            call(own);
+        }
     }
 }
 
 impl Subscriber for Listener {
     /// `tracing` asks the program's subscribers too, and calls `enabled` if any of them is interested.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        if is_fact(metadata) {
+            check_is_heard(metadata);
+        }
         if is_fact(metadata) || is_printed(metadata) { Interest::sometimes() } else { Interest::never() }
     }
 
     /// `tracing` asks this whenever a subscriber is made.
     fn max_level_hint(&self) -> Option<LevelFilter> {
-        if LISTENER.get().is_some() {
+        if LISTENER.get().is_some() && !IS_WRAPPING.get() {
             subscriber::note_new();
         }
         None
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        let global = subscriber::global();
-        is_fact(metadata) || global.map_or_else(|| is_printed(metadata), |global| global.enabled(metadata))
+        let own = self.scoped.as_ref().or_else(|| subscriber::global());
+        is_fact(metadata) || own.map_or_else(|| is_printed(metadata), |own| own.enabled(metadata))
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -65,12 +111,12 @@ impl Subscriber for Listener {
             let mut fields = Fields(Mark::new(""));
             event.record(&mut fields);
             super::handle::mark(&fields.0);
-            if !subscriber::known().is_some_and(|global| global.enabled(metadata)) {
+            if !self.known().is_some_and(|own| own.enabled(metadata)) {
                 return;
             }
         }
-        if let Some(global) = subscriber::known() {
-            return global.event(event);
+        if let Some(own) = self.known() {
+            return own.event(event);
         }
         let mut line = format!("{} {}:", metadata.level(), metadata.target());
         event.record(&mut |field: &Field, value: &dyn Debug| match field.name() {
@@ -83,28 +129,28 @@ impl Subscriber for Listener {
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        subscriber::known().map_or(Id::from_u64(u64::MAX), |global| global.new_span(span))
+        self.known().map_or(Id::from_u64(u64::MAX), |own| own.new_span(span))
     }
     fn record(&self, span: &Id, values: &Record<'_>) {
-        forward(|global| global.record(span, values));
+        self.forward(|own| own.record(span, values));
     }
     fn record_follows_from(&self, span: &Id, follows: &Id) {
-        forward(|global| global.record_follows_from(span, follows));
+        self.forward(|own| own.record_follows_from(span, follows));
     }
     fn enter(&self, span: &Id) {
-        forward(|global| global.enter(span));
+        self.forward(|own| own.enter(span));
     }
     fn exit(&self, span: &Id) {
-        forward(|global| global.exit(span));
+        self.forward(|own| own.exit(span));
     }
     fn clone_span(&self, span: &Id) -> Id {
-        subscriber::known().map_or_else(|| span.clone(), |global| global.clone_span(span))
+        self.known().map_or_else(|| span.clone(), |own| own.clone_span(span))
     }
     fn try_close(&self, span: Id) -> bool {
-        subscriber::known().is_some_and(|global| global.try_close(span))
+        self.known().is_some_and(|own| own.try_close(span))
     }
     fn current_span(&self) -> Current {
-        subscriber::known().map_or_else(Current::none, Dispatch::current_span)
+        self.known().map_or_else(Current::none, Dispatch::current_span)
     }
 }
 

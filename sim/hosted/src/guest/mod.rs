@@ -8,7 +8,7 @@
 mod calendar;
 mod directories;
 mod environment;
-mod facts;
+pub mod facts;
 mod format;
 pub mod handle;
 pub mod heap;

@@ -6,6 +6,7 @@ use super::Unsupported;
 use super::code::Code;
 use super::region::{self, Content};
 use crate::abi::PAGE;
+use crate::guest::facts::{SET_DEFAULT, set_scoped};
 use crate::guest::imports::{self, Import};
 use crate::guest::jumps;
 use libc::{Elf64_Phdr, Elf64_Sym, c_void, dl_phdr_info};
@@ -261,7 +262,14 @@ impl Program {
         Ok(())
     }
 
-    fn add(&mut self, fixup: Fixup) {
+    fn add(&mut self, mut fixup: Fixup) {
+        // Crates call each other through relocated pointers.
+        if fixup.is_relative
+            && fixup.value == SET_DEFAULT as usize - self.base
+            && fixup.at != &raw const SET_DEFAULT as usize - self.base
+        {
+            fixup.value = set_scoped as *const () as usize - self.base;
+        }
         let relative = Relative { at: fixup.at as u32, value: fixup.value as i32 };
         match fixup.is_relative {
             true if self.constant.contains(&fixup.at) => self.in_constants.push(relative),

@@ -285,3 +285,26 @@ fn the_programs_own_subscriber_gets_its_spans_and_events_and_filters_no_fact() {
     }
     assert_eq!(said(&alone(program), 0), ["DEBUG order{id=7}: shop: paid\n"]);
 }
+
+#[test]
+fn a_scoped_subscriber_hides_no_fact_either() {
+    use tracing::instrument::WithSubscriber;
+    fn report(what: &str) {
+        tracing::info!(fact = "test.said", what);
+    }
+    async fn program() {
+        report("before");
+        let file = Mutex::new(std::fs::File::create("log").unwrap());
+        let subscriber = tracing_subscriber::fmt().with_env_filter("shop=debug").with_ansi(false).without_time();
+        let work = async {
+            tokio::task::yield_now().await;
+            tracing::debug_span!(target: "shop", "order").in_scope(|| tracing::debug!(target: "shop", "paid"));
+            tracing::dispatcher::with_default(&tracing::Dispatch::none(), || report("muted"));
+            report("filtered");
+        };
+        work.with_subscriber(subscriber.with_writer(file).finish()).await;
+        tracing::debug!(target: "shop", "after");
+        report(&std::fs::read_to_string("log").unwrap());
+    }
+    assert_eq!(said(&alone(program), 0), ["before", "muted", "filtered", "DEBUG order: shop: paid\n"]);
+}
