@@ -20,15 +20,25 @@ const CHANCES_OF_STEP: usize = 64;
 const CHANCES_MAX: usize = 1024;
 /// A preemption costs an executable about so much more, so its chances count so many times.
 const STEPPING_COST: usize = 4;
-/// Some clients begin with a burst, since a small test may have its race far from any call: one in so many of their
-/// first atomic instructions is preempted.
-const BURST_ONE_IN: usize = 24;
-const BURST_ATOMICS: u32 = 1_000;
+/// A small test may have its race far from any call.
+const LONG_BURST: Burst = Burst { atomics: 1_000, one_in: 24, has_long_pauses: false };
+/// A race between threads that start may be open only once, for two or three instructions. A thread must pause just
+/// there, and for as long as another one takes to start and to overtake it.
+const SHORT_BURST: Burst = Burst { atomics: 128, one_in: 8, has_long_pauses: true };
+const LONGEST_PAUSE_NANOS: usize = 5_000_000;
 /// The locks of std, parking_lot and crossbeam pause fewer times before they make a call.
 const PAUSES_MAX: u32 = 256;
 /// A process whose threads only spin so many times in a row will never do anything else.
 const SPINS_MAX: u32 = 4_000;
 const LONGEST_SPIN: Duration = Duration::from_millis(50);
+
+/// A client begins with a burst: of its first atomic instructions, one in so many is preempted.
+#[derive(Default)]
+struct Burst {
+    atomics: u32,
+    one_in: usize,
+    has_long_pauses: bool,
+}
 
 pub struct Preemption {
     /// A stream of its own, so that a preemption that is switched off shifts nothing else.
@@ -42,8 +52,8 @@ pub struct Preemption {
     countdown: u32,
     /// Random bits that say how long it lasts.
     length: u64,
-    /// The atomic instructions that are left of the burst, which begins at the first chance.
-    burst: u32,
+    /// What is left of the burst, which begins at the first chance.
+    burst: Burst,
     burst_seed: u64,
     /// Both count from the last system call.
     pauses: u32,
@@ -59,8 +69,14 @@ impl Preemption {
         };
         let mut burst_random = Random(!random.0);
         let counts_all = setup.executable().is_some();
-        let has_burst = !counts_all && setup.kind == RoleKind::Workload && allowed >> 1 != 0 && burst_random.one_in(3);
-        let burst = if has_burst { BURST_ATOMICS } else { 0 };
+        let has_burst = !counts_all && setup.kind == RoleKind::Workload && allowed >> 1 != 0;
+        let burst = if !has_burst {
+            Burst::default()
+        } else if burst_random.one_in(3) {
+            LONG_BURST
+        } else {
+            SHORT_BURST
+        };
         Preemption {
             random,
             allowed,
@@ -80,7 +96,7 @@ impl Preemption {
     }
 
     pub(super) fn begin_step(&mut self, random: Random) {
-        (self.random, self.chances, self.countdown, self.burst) = (random, CHANCES_OF_STEP, 0, 0);
+        (self.random, self.chances, self.countdown, self.burst.atomics) = (random, CHANCES_OF_STEP, 0, 0);
     }
 
     /// Called where a thread goes on that is not the only one.
@@ -107,7 +123,7 @@ impl Preemption {
 
     #[inline]
     pub fn is_counting(&self) -> bool {
-        self.countdown > 0 || self.burst > 0 && self.chances > 0
+        self.countdown > 0 || self.burst.atomics > 0 && self.chances > 0
     }
 
     /// After how many instructions the thread of an executable is preempted, unless it makes a call first; 0 for never.
@@ -135,13 +151,13 @@ impl Os {
         let is_due = it.countdown == 1;
         it.countdown = it.countdown.saturating_sub(1);
         // Each thread counts for itself, and each instruction once. So a preemption stays in place without the others.
-        if it.burst == 0 || std::mem::take(&mut thread.repeats_atomic) {
+        if it.burst.atomics == 0 || std::mem::take(&mut thread.repeats_atomic) {
             return is_due;
         }
-        it.burst -= 1;
+        it.burst.atomics -= 1;
         thread.atomics += 1;
         let mut random = Random(it.burst_seed ^ number << 32 ^ thread.atomics);
-        let is_picked = random.one_in(BURST_ONE_IN) && it.allowed & 2 << random.below(31) != 0;
+        let is_picked = random.one_in(it.burst.one_in) && it.allowed & 2 << random.below(31) != 0;
         if is_picked {
             it.length = random.bits();
         }
@@ -157,7 +173,9 @@ impl Os {
         self.outside.narrate(format_args!("{PREEMPTED}{thread} is interrupted {place}"));
         // The others may first have to wake up, or to get their packets.
         let mut random = Random(self.preemption.length);
-        let longest = [1, 300_000, 300_000, 5_000_000][random.below(4)];
+        let drawn = [1, 300_000, 300_000, LONGEST_PAUSE_NANOS][random.below(4)];
+        let burst = &self.preemption.burst;
+        let longest = if burst.atomics > 0 && burst.has_long_pauses { LONGEST_PAUSE_NANOS } else { drawn };
         self.threads.demote();
         self.stall(Duration::from_nanos(1 + random.below(longest) as u64));
         Next::Yield(0)

@@ -11,15 +11,8 @@ use std::time::Duration;
 /// Some of 100 seeds fails, does so again, and passes without preemption.
 #[track_caller]
 fn finds(sim: Sim) {
-    finds_times(1, sim);
-}
-
-/// The same rate in a larger sample. A rare race can miss any given 100 seeds once a library changes its instructions.
-#[track_caller]
-fn finds_times(times: usize, sim: Sim) {
     let fails = |sim: &Sim, seed| matches!(ended(sim, seed).end, End::Panicked(it) if it.message.contains("raced"));
-    let mut failing = (0..100 * times as u64).filter(|seed| fails(&sim, *seed));
-    let seed = failing.nth(times - 1).expect("one seed in 100 finds the race");
+    let seed = (0..100).find(|seed| fails(&sim, *seed)).expect("a seed finds the race");
     assert!(fails(&sim, seed));
     assert_eq!(ended(&sim.with("swarm.preempt = false"), seed).end, End::Converged);
 }
@@ -107,7 +100,7 @@ fn the_second_of_two_spawned_tasks_may_run_first() {
         tokio::spawn(async { IS_READY.store(true, SeqCst) });
         assert!(tokio::spawn(async { IS_READY.load(SeqCst) }).await.unwrap(), "raced");
     }
-    finds_times(10, alone(main));
+    finds(alone(main));
 }
 
 #[test]
