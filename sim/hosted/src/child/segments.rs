@@ -37,7 +37,7 @@ impl Segments {
                 let start = if b == 0 { space.layout.find_room(ANYWHERE, len).ok_or(Errno(libc::ENOMEM))? } else { b };
                 let range = span(start, len).ok().filter(|range| space.is_free(range)).ok_or(Errno(EINVAL))?;
                 let protection = if c as i32 & libc::SHM_RDONLY == 0 { WRITABLE } else { libc::PROT_READ };
-                space.map(range, protection, &Source::Segment(&segment.file))
+                space.map(range, protection, &Source::Segment { id, file: &segment.file })
             }
             (libc::SYS_shmctl, Some(_)) if b as i32 == libc::IPC_RMID => {
                 self.by_id.remove(&id);

@@ -33,7 +33,10 @@ pub(super) enum Source<'s> {
     /// Child processes share them.
     SharedZeros,
     #[allow(clippy::disallowed_types, reason = "only a real file can be mapped")]
-    Segment(&'s std::fs::File),
+    Segment {
+        id: usize,
+        file: &'s std::fs::File,
+    },
     /// A file of the node's disk.
     Stored(Backing),
     /// A file of this machine. Its symbols can be read later only if it `lasts`.
@@ -44,6 +47,13 @@ pub(super) enum Source<'s> {
     },
 }
 
+/// Where a segment of System V was attached.
+#[derive(Clone)]
+struct Attachment {
+    id: usize,
+    range: Range<usize>,
+}
+
 pub(super) struct Space {
     pub link: Link,
     pub layout: Layout,
@@ -52,6 +62,7 @@ pub(super) struct Space {
     pub heap_end: usize,
     /// The mappings that other processes may have too, and that are no files.
     shared_memory: Layout,
+    attachments: Vec<Attachment>,
     dirty: Vec<Range<usize>>,
 }
 
@@ -63,6 +74,7 @@ impl Space {
             code: Arc::default(),
             heap_end: HEAP_START,
             shared_memory: Layout::default(),
+            attachments: Vec::new(),
             dirty: Vec::new(),
         }
     }
@@ -75,6 +87,7 @@ impl Space {
             code: Arc::clone(&self.code),
             heap_end: self.heap_end,
             shared_memory: self.shared_memory.clone(),
+            attachments: self.attachments.clone(),
             dirty: Vec::new(),
         }
     }
@@ -98,7 +111,9 @@ impl Space {
         let calls = match source {
             Source::Zeros => vec![map(MAP_PRIVATE | MAP_ANONYMOUS, 0)],
             Source::SharedZeros => vec![map(MAP_SHARED | MAP_ANONYMOUS, 0)],
-            Source::Segment(file) => vec![self.link.open(&link::path_of(*file), O_RDWR), map(MAP_SHARED, 0), close],
+            Source::Segment { file, .. } => {
+                vec![self.link.open(&link::path_of(*file), O_RDWR), map(MAP_SHARED, 0), close]
+            }
             Source::Stored(Backing { view, offset }) => {
                 let open = self.link.open(&link::path_of(&*view.cache), O_RDWR);
                 vec![open, map(if view.is_shared { MAP_SHARED } else { MAP_PRIVATE }, *offset as usize), close]
@@ -107,8 +122,12 @@ impl Space {
         };
         self.link.make(&calls)?;
         self.shared_memory.forget(&range);
+        self.attachments.retain(|it| it.range.end <= range.start || range.end <= it.range.start);
+        if let Source::Segment { id, .. } = *source {
+            self.attachments.push(Attachment { id, range: range.clone() });
+        }
         match *source {
-            Source::SharedZeros | Source::Segment(_) => self.shared_memory.insert(range.start, mapping.clone()),
+            Source::SharedZeros | Source::Segment { .. } => self.shared_memory.insert(range.start, mapping.clone()),
             Source::Real { path, offset, lasts } if protection & libc::PROT_EXEC != 0 => {
                 if lasts {
                     Arc::make_mut(&mut self.code).add(range.clone(), path, offset);
@@ -175,7 +194,13 @@ impl Space {
         };
         match around(&self.layout).as_ref().and_then(Mapping::shared) {
             Some(Backing { view, offset }) => (1 << 63 | view.inode << 32 | offset) as usize,
-            None if around(&self.shared_memory).is_some() => address,
+            None if around(&self.shared_memory).is_some() => {
+                match self.attachments.iter().find(|it| it.range.contains(&address)) {
+                    // Inodes count up from the other end of these bits.
+                    Some(Attachment { id, range }) => !id << 32 | (address - range.start),
+                    None => address,
+                }
+            }
             None => (own + 1) << 47 | address,
         }
     }

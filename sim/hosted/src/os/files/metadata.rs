@@ -81,11 +81,12 @@ impl Os {
             FileRef::Path { path, flags } => self.subject(path, flags)?,
             FileRef::Descriptor(descriptor) => self.open_subject(descriptor)?,
         };
+        let is_in_memory =
+            matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory);
         match operation {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
-            MetadataCall::Statfs { into } if matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory) =>
-            {
+            MetadataCall::Statfs { into } if is_in_memory => {
                 let mut stat = file_system(self.outside.space_of(Volume::Memory).ok());
                 stat.f_type = libc::TMPFS_MAGIC;
                 into.write(stat)?;

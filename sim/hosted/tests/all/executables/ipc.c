@@ -6,6 +6,7 @@
 #include <linux/magic.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/shm.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -209,10 +211,21 @@ static void passing(void) {
     assert(give(pair[0], "x", 1) == 1 && give(pair[0], "x", pair[1]) == 1);
 }
 
+static void attached(void) {
+    int id = shmget(IPC_PRIVATE, 4096, 0600);
+    sem_t *here = shmat(id, NULL, 0), *there = shmat(id, NULL, 0);
+    assert(here != there && shmctl(id, IPC_RMID, NULL) == 0 && sem_init(&here[1], 1, 0) == 0);
+    if (fork() == 0) {
+        usleep(10000);
+        _exit(sem_post(&there[1]));
+    }
+    assert(sem_wait(&here[1]) == 0);
+}
+
 int main(int count, char **given) {
     assert(count > 1);
     arguments = given;
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
-    TEST(memory) TEST(counting) TEST(robust) TEST(holding) TEST(fifo) TEST(piping) TEST(passing)
+    TEST(memory) TEST(counting) TEST(robust) TEST(holding) TEST(fifo) TEST(piping) TEST(passing) TEST(attached)
     return 2;
 }

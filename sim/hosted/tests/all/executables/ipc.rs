@@ -68,3 +68,8 @@ fn named_pipes_work_and_are_empty_after_a_crash() {
 fn descriptors_pass_through_unix_sockets() {
     passes_here_and_on_linux("passing");
 }
+
+#[test]
+fn a_futex_in_a_segment_is_the_same_at_any_address() {
+    passes_here_and_on_linux("attached");
+}
