@@ -219,10 +219,9 @@ miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs
 	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
 
 # The address sanitizer enforces the limit on allocations. Its flag is unstable, but the pinned toolchain has it.
-fuzz: export RUSTC_BOOTSTRAP = 1
-fuzz: export CARGO_PROFILE_RELEASE_OPT_LEVEL = s
+FUZZ := RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_OPT_LEVEL=s cargo fuzz
 fuzz: ## Fuzzes each decoder, or only DECODERS, for a minute; needs a C++ compiler and `cargo install cargo-fuzz`.
-	cd tests && for target in $(DECODERS); do cargo fuzz run $$target -- -malloc_limit_mb=2 -max_total_time=60 || failed="$$failed $$target"; done; \
+	cd tests && for target in $(DECODERS); do $(FUZZ) run $$target -- -malloc_limit_mb=2 -max_total_time=60 || failed="$$failed $$target"; done; \
 		test -z "$$failed" || { echo "These fuzz targets failed:$$failed"; exit 1; }
 
 ##@ Fault tests on real processes
