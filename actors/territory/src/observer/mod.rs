@@ -28,6 +28,8 @@ use std::sync::Arc;
 
 /// Edges that are proposed at the same time.
 const AT_ONCE: usize = 16;
+/// A policy may refuse all edges into the largest part. So repairs that take longer than this also try the other direction.
+const REVERSE_AFTER: Duration = Duration::from_secs(10);
 
 component::config! {
     /// Configuration of an observer.
@@ -178,14 +180,17 @@ impl Observer {
         }
     }
 
-    /// Proposes an edge from a fragment to the largest part.
+    /// Proposes an edge between a fragment and the largest part.
     fn propose(&mut self, fragment: &Component, main: &Component, ctx: &mut Ctx<'_, Self>) {
         let Some(name) = fragment.name() else { return };
         if main.sources.is_empty() || self.wants.contains_key(&name) {
             return;
         }
+        let is_overdue = self.apart.is_some_and(|since| ctx.now().since(since) > self.config.lasts + REVERSE_AFTER);
+        let is_reversed = self.config.repairs && is_overdue && ctx.random_below(2) == 0;
+        let ends = if is_reversed { [main, fragment] } else { [fragment, main] };
         let [(subgraph, from), (peer, to)] =
-            [fragment, main].map(|part| part.sources[ctx.random_below(part.sources.len() as u64) as usize]);
+            ends.map(|part| part.sources[ctx.random_below(part.sources.len() as u64) as usize]);
         let since = self.model.version(subgraph);
         let mandate = Mandate { id: ctx.random(), subgraph, peer, edge: Edge { from, to, weight: 1 }, since };
         ctx.state(Fact::Proposed { growth: mandate.id, from, to, size: fragment.size });
