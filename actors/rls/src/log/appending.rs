@@ -16,7 +16,7 @@ use contract::{limit, mark};
 use std::collections::VecDeque;
 
 /// The approximate payload of one request to a bookie.
-const ADD_BYTES: usize = 256 << 10;
+pub(super) const ADD_BYTES: usize = 256 << 10;
 
 impl TerritoryLog {
     pub(super) fn on_append(&mut self, call: Call<Request>, epoch: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {

@@ -98,6 +98,7 @@ impl TerritoryLog {
     pub(super) fn list_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &self.phase else { return };
         let mut chain = self.list.chain.clone();
+        self.takeover.filling.add_to(&mut chain);
         chain.list(writer.id, writer.quorum, writer.fragment.clone());
         // The next takeover asks only the last fragment's bookies, so the list must remember the earlier producers.
         chain.producers.clone_from(&self.producers);

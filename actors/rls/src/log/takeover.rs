@@ -7,6 +7,7 @@
 //! 4. List the new ledger, which ends the old one. A quorum must have the carried records by then, because the next
 //!    takeover looks only at the last ledger.
 
+use super::filling::Filling;
 use super::recovery::Recovered;
 use super::writer::{Pending, Writer};
 use super::{Phase, TerritoryLog, planted};
@@ -31,6 +32,7 @@ pub(super) struct Takeover {
     pub is_complete: bool,
     /// The carried records may use the bookies' reserve, because a full log must open before it can be trimmed.
     pub uses_reserve: bool,
+    pub filling: Filling,
 }
 
 /// The client that asked for a takeover.
@@ -106,6 +108,7 @@ impl TerritoryLog {
             return self.greet_bookies(ctx);
         };
         self.phase = Phase::Sealing(BTreeMap::new());
+        self.takeover.filling = Filling::default();
         let epoch = self.list.chain.epoch;
         for &Member { slot, disk } in &last.last().ensemble {
             self.ask(slot as usize, BookieRequest::Seal { ledger: last.id, disk, epoch, from: 0 }, ctx);
@@ -177,6 +180,7 @@ impl TerritoryLog {
             (Phase::Sealing(replies), Some(ledger)) => Recovered::from(ledger, replies),
             _ => unreachable!("the list does not change while its last ledger is being sealed"),
         };
+        let found = if self.lacks_space() { found.and_then(|found| self.fill(found, ctx)) } else { found };
         let Some(Recovered { end, tail, producers }) = found else { return };
         self.producers.merge(&producers);
         self.takeover.uses_reserve = self.lacks_space();
