@@ -27,6 +27,12 @@ pub(super) struct Filling {
 }
 
 impl Filling {
+    /// The first copy, until its holders are listed. Another takeover may still drop it, so no reader may get it (Q1).
+    pub fn unlisted_from(&self, chain: &Chain) -> Option<u64> {
+        let (id, fragment) = self.done.as_ref()?;
+        (chain.ledgers.last()?.id == *id).then_some(fragment.first)
+    }
+
     /// Lists the holders of the copies. The same change must end their ledger, because they need not have sealed it.
     pub fn add_to(&self, chain: &mut Chain) {
         if let Some((id, fragment)) = &self.done
@@ -95,6 +101,29 @@ impl TerritoryLog {
             // The next greeting tells its new disk.
             Some(_) => self.bookies.set_silent(member.slot as usize),
             None => *filling.timeouts.entry(member).or_default() += 1,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_count_only_once_their_holders_are_listed() {
+        let fragment =
+            |first, slots: [u32; 2]| Fragment { first, ensemble: slots.map(|slot| Member { slot, disk: 1 }).into() };
+        let [old, new] = [1, 2].map(|epoch| LedgerId { log: 0, epoch, roll: 0 });
+        let mut chain = Chain::default();
+        chain.list(old, 2, fragment(1, [0, 1]));
+        let filling = Filling { done: Some((old, fragment(5, [0, 2]))), ..Filling::default() };
+        assert_eq!(filling.unlisted_from(&chain), Some(5));
+
+        for _ in 0..2 {
+            filling.add_to(&mut chain);
+            chain.list(new, 2, fragment(8, [0, 2]));
+            assert_eq!(filling.unlisted_from(&chain), None);
+            assert_eq!(chain.ledgers[0].fragments, [fragment(1, [0, 1]), fragment(5, [0, 2])]);
         }
     }
 }

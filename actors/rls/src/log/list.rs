@@ -41,7 +41,9 @@ impl TerritoryLog {
         if has_log || (self.list.is_full && !is_outdated) {
             // No snapshot contains future records. An LSN that is too high must not release them as they arrive.
             let below = match (&self.phase, holder) {
-                (Phase::Writing(writer), Holder::Snapshot) => below.min(writer.confirmed),
+                (Phase::Writing(writer), Holder::Snapshot) => {
+                    below.min(self.takeover.filling.unlisted_from(&self.list.chain).unwrap_or(writer.confirmed))
+                }
                 (_, Holder::Snapshot) => below.min(self.list.chain.ledgers.last().map_or(1, Ledger::first)),
                 _ => below,
             };

@@ -46,7 +46,7 @@ impl TerritoryLog {
     pub(super) fn on_read(&mut self, call: Call<Request>, from: u64, limit: u64, ctx: &mut Ctx<'_, Self>) {
         let Phase::Writing(writer) = &self.phase else { return call.answer(Reply::NotOpen, ctx) };
         let start = self.list.chain.start();
-        let end = writer.confirmed;
+        let end = self.takeover.filling.unlisted_from(&self.list.chain).unwrap_or(writer.confirmed);
         if from < start {
             return call.answer(Reply::Trimmed { start }, ctx);
         }
