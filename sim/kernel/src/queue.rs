@@ -275,6 +275,7 @@ impl<E: Touch> Queue<E> {
         let named = &line[..usize::from(std::mem::take(&mut self.counts[bucket]))];
         let is_cached = self.len < CACHED;
         if !is_cached {
+            // These cache misses then overlap with those of the dates.
             for &slot in named {
                 std::hint::black_box(self.events[slot as usize].0.is_some());
             }

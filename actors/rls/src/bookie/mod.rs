@@ -135,7 +135,7 @@ impl Service for Bookie {
                     ctx.mark(mark!("rls.add_fenced"));
                     call.answer(BookieReply::Fenced, ctx);
                 } else if copy && confirmed <= first {
-                    // A takeover on full disks carries these over. Only they may use the reserve, so they get their own group.
+                    // A takeover on full disks sends these. Only they may use the reserve, so they get their own group.
                     self.flush(ctx)?;
                     self.space.uses_reserve = true;
                     self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;

@@ -2,8 +2,8 @@
 //!
 //! A record is committed once a quorum of the ensemble has it. Of those asked, all but `quorum - 1` must reply for
 //! certain. Then every record that was committed is in one of the replies, and no other one can be committed any more,
-//! because a sealed ledger accepts nothing. A bookie that lost data helps with what it has, but its "I never had it"
-//! does not count.
+//! because a sealed ledger accepts nothing from its writer. A bookie that lost data helps with what it has, but its
+//! "I never had it" does not count.
 
 use crate::chain::{Ledger, Member};
 use crate::message::{Record, Sealed};

@@ -4,6 +4,7 @@
 //! 2. Seal the last ledger. Once enough bookies have done so, no record can reach a quorum any more, and their replies
 //!    contain every record that has (see [`super::recovery`]).
 //! 3. Write the records that may be uncommitted to a new ledger, since some of them may have been acknowledged.
+//!    On full bookies they stay in the old one (see [`super::filling`]).
 //! 4. List the new ledger, which ends the old one. A quorum must have the carried records by then, because the next
 //!    takeover looks only at the last ledger.
 
