@@ -205,7 +205,7 @@ pub enum Reply {
 pub struct Status {
     /// How many logs the cluster has.
     pub logs: u32,
-    /// Whether this process has the log. If not, the rest is unknown.
+    /// Whether this process has the log. If not, the rest is unknown, but an epoch above 0 says that it serves reads.
     pub open: bool,
     /// The epoch.
     pub epoch: u64,

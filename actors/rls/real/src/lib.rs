@@ -147,7 +147,11 @@ impl Log {
 
     /// The current epoch, unless a backup was restored since the epoch `seen`.
     async fn epoch_since(&self, seen: Option<u64>, deadline: Option<Duration>) -> Result<u64, Error> {
-        match self.request(Action::Status, NODE_TIMEOUT, deadline).await? {
+        // A takeover on full bookies serves reads before the log is open.
+        match self
+            .request_until(Action::Status, |status| status.open || status.epoch > 0, NODE_TIMEOUT, deadline)
+            .await?
+        {
             Reply::Status(status) if seen.is_some_and(|seen| is_restored(seen, status.epoch)) => Err(Error::Replaced),
             Reply::Status(status) => Ok(status.epoch),
             reply => Err(Error::of(reply)),
@@ -165,7 +169,7 @@ impl Log {
     /// # Errors
     /// See [`Error`].
     pub async fn release(&self, holder: Holder, below: u64) -> Result<(), Error> {
-        // A log whose list of ledgers is full may not open until it is trimmed.
+        // A log whose bookies or list of ledgers are full may not open until it is trimmed.
         let epoch = self.newest().await.map(|status| status.epoch);
         match self.request(Action::Release { holder, below, epoch }, NODE_TIMEOUT, Some(self.deadline)).await? {
             Reply::Released => Ok(()),
@@ -211,12 +215,24 @@ impl Log {
 
     /// Asks the process that has the log. If nobody has it, a process opens it for reading.
     async fn request(&self, action: Action, timeout: Duration, deadline: Option<Duration>) -> Result<Reply, AskError> {
+        self.request_until(action, |status| status.open, timeout, deadline).await
+    }
+
+    /// Like [`Log::request`], with another test of whether a status is from the right process.
+    async fn request_until(
+        &self,
+        action: Action,
+        suffices: fn(&Status) -> bool,
+        timeout: Duration,
+        deadline: Option<Duration>,
+    ) -> Result<Reply, AskError> {
         let nodes = self.asks.cluster().nodes();
         let mut asking = self.ask(action, timeout, deadline).await?;
         let mut refusals = 0;
         loop {
             match asking.next().await? {
-                Reply::NotOpen | Reply::Status(Status { open: false, .. }) => {
+                Reply::Status(status) if suffices(&status) => return Ok(Reply::Status(status)),
+                Reply::NotOpen | Reply::Status(_) => {
                     refusals += 1;
                     if refusals % (2 * nodes.len()) == 0 {
                         // It prefers the node that has the log now, for this request too.

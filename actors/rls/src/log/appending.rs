@@ -16,7 +16,11 @@ use contract::{limit, mark};
 use std::collections::VecDeque;
 
 /// The approximate payload of one request to a bookie.
-pub(super) const ADD_BYTES: usize = 256 << 10;
+const ADD_BYTES: usize = 256 << 10;
+
+pub(super) fn add_bytes(ctx: &mut Ctx<'_, TerritoryLog>) -> usize {
+    limit!(ctx, ADD_BYTES, 32)
+}
 
 impl TerritoryLog {
     pub(super) fn on_append(&mut self, call: Call<Request>, epoch: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {
@@ -81,7 +85,7 @@ impl TerritoryLog {
         let ledger = writer.id;
         let confirmed = writer.confirmed;
         let mut first = confirmed + skip as u64;
-        let add_bytes = self.config.window_bytes.min(limit!(ctx, ADD_BYTES, 32));
+        let add_bytes = self.config.window_bytes.min(add_bytes(ctx));
         for records in writer.batches(skip, add_bytes, ctx.message_bytes_max()) {
             for &Member { slot, disk } in members {
                 let add = BookieRequest::Add {
@@ -156,10 +160,6 @@ impl TerritoryLog {
     /// Does the most urgent of these: replace a failed bookie, list the ledger, begin the next one, trim, or audit. Commits
     /// may wait for the first two, so they come first.
     pub(super) fn maintain_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
-        // On full disks, only a trim lets appends continue.
-        if self.takeover.is_complete && self.lacks_space() && !self.list.is_full && self.trim(ctx) {
-            return;
-        }
         let is_garbage = self.is_last_ledger_garbage();
         let listed_from = self.listed().map(Ledger::first);
         let Phase::Writing(writer) = &mut self.phase else { return };

@@ -5,7 +5,7 @@
 //!
 //! The seal still refuses the former owner, so it cannot acknowledge these copies.
 
-use super::appending::ADD_BYTES;
+use super::appending::add_bytes;
 use super::recovery::Recovered;
 use super::{Phase, TerritoryLog};
 use crate::chain::{Chain, Fragment, Member};
@@ -64,7 +64,8 @@ impl TerritoryLog {
                 continue;
             }
             let rest = &found.tail[(first - found.end) as usize..];
-            let count = fitting(ctx.message_bytes_max().min(ADD_BYTES), rest.iter().map(|record| record.payload.len()));
+            let bytes = ctx.message_bytes_max().min(add_bytes(ctx));
+            let count = fitting(bytes, rest.iter().map(|record| record.payload.len()));
             let records = rest[..count].to_vec();
             let confirmed = ledger.last().first;
             let add =

@@ -38,20 +38,16 @@ impl TerritoryLog {
     pub(super) fn on_release(&mut self, holder: Holder, below: u64, epoch: Option<u64>) -> Reply {
         let has_log = self.takeover.is_complete && epoch.is_none_or(|epoch| epoch == self.list.chain.epoch);
         let is_outdated = epoch.is_some_and(|epoch| is_restored(epoch, self.list.chain.epoch.max(self.epoch_floor)));
-        if has_log || (self.list.is_full && !is_outdated) {
+        let needs_trim = self.list.is_full || self.takeover_lacks_space();
+        if has_log || (needs_trim && !is_outdated) {
             // No snapshot contains future records. An LSN that is too high must not release them as they arrive.
-            let below = match (&self.phase, holder) {
-                (Phase::Writing(writer), Holder::Snapshot) => {
-                    below.min(self.takeover.filling.unlisted_from(&self.list.chain).unwrap_or(writer.confirmed))
-                }
-                (_, Holder::Snapshot) => below.min(self.list.chain.ledgers.last().map_or(1, Ledger::first)),
-                _ => below,
-            };
+            let end = self.readable_until().unwrap_or(self.list.chain.ledgers.last().map_or(1, Ledger::first));
+            let below = if holder == Holder::Snapshot { below.min(end) } else { below };
             let known = self.list.released.entry(holder).or_default();
             *known = below.max(*known);
         }
         // A client that names an epoch is looking for the process that has the log.
-        if has_log || (self.list.is_full && epoch.is_none()) { Reply::Released } else { Reply::NotOpen }
+        if has_log || (needs_trim && epoch.is_none()) { Reply::Released } else { Reply::NotOpen }
     }
 
     /// The first LSN that some holder still needs.

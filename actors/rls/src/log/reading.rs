@@ -1,5 +1,6 @@
 //! Reads: records come from any bookie that has them, and only committed ones are returned.
 
+use super::recovery::confirmed_until;
 use super::{Phase, TerritoryLog};
 use crate::chain::{Member, Stretch};
 use crate::message::{BookieReply, BookieRequest, Record, Reply, Request};
@@ -42,13 +43,29 @@ pub(super) enum Target {
 }
 
 impl TerritoryLog {
+    /// The LSN after the last record that readers may get; `None` if this process serves no reads.
+    pub(super) fn readable_until(&self) -> Option<u64> {
+        match &self.phase {
+            Phase::Writing(writer) => {
+                Some(self.takeover.filling.unlisted_from(&self.list.chain).unwrap_or(writer.confirmed))
+            }
+            Phase::Sealing(replies) if self.takeover_lacks_space() => {
+                Some(confirmed_until(self.list.chain.ledgers.last()?, replies))
+            }
+            _ => None,
+        }
+    }
+
     /// Answers a read, or lets it wait for its first record.
     pub(super) fn on_read(&mut self, call: Call<Request>, from: u64, limit: u64, ctx: &mut Ctx<'_, Self>) {
-        let Phase::Writing(writer) = &self.phase else { return call.answer(Reply::NotOpen, ctx) };
+        let Some(end) = self.readable_until() else { return call.answer(Reply::NotOpen, ctx) };
         let start = self.list.chain.start();
-        let end = self.takeover.filling.unlisted_from(&self.list.chain).unwrap_or(writer.confirmed);
         if from < start {
             return call.answer(Reply::Trimmed { start }, ctx);
+        }
+        if from >= end && matches!(self.phase, Phase::Sealing(_)) {
+            // More records may be committed.
+            return call.answer(Reply::NotOpen, ctx);
         }
         if from >= end {
             // A retry replaces its earlier copy.

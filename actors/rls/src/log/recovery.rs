@@ -32,6 +32,11 @@ impl Sealed {
     }
 }
 
+/// The LSN before which the list or a bookie knows all records to be committed.
+pub(super) fn confirmed_until(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> u64 {
+    replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max)
+}
+
 impl Recovered {
     /// A log without ledgers.
     pub fn nothing() -> Self {
@@ -53,7 +58,7 @@ impl Recovered {
     /// has them, and are dropped if no quorum can have had them. The tail begins where the replies leave that open.
     pub(super) fn in_place(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> Option<Self> {
         let Recovered { end: first, tail, mut producers } = Recovered::from(ledger, replies)?;
-        let mut end = replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
+        let mut end = confirmed_until(ledger, replies);
         for record in tail.iter().skip((end - first) as usize) {
             let mut copies = 0;
             let mut denials = 0;
@@ -78,7 +83,7 @@ impl Recovered {
 
     /// Puts the replies together, however few they are.
     pub(super) fn gather(ledger: &Ledger, replies: &BTreeMap<Member, Sealed>) -> Self {
-        let end = replies.values().map(|sealed| sealed.confirmed).fold(ledger.last().first, u64::max);
+        let end = confirmed_until(ledger, replies);
         let mut producers = Producers::default();
         for sealed in replies.values() {
             producers.merge(&sealed.producers);

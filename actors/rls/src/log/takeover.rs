@@ -31,7 +31,7 @@ pub(super) struct Takeover {
     pub opener: Option<Opener>,
     /// All steps are done, and the log accepts appends.
     pub is_complete: bool,
-    /// The carried records may use the bookies' reserve, because a full log must open before it can be trimmed.
+    /// The carried records may use the bookies' reserve, because the last ledger must end before it can be trimmed.
     pub uses_reserve: bool,
     pub filling: Filling,
 }
@@ -196,6 +196,11 @@ impl TerritoryLog {
         }
         let working = writer.ensemble().iter().filter(|member| self.bookies.is_readable(**member));
         !self.takeover.uses_reserve || working.count() < writer.quorum
+    }
+
+    /// Whether this takeover may have to wait for a trim. It then serves reads and releases before it is complete.
+    pub(super) fn takeover_lacks_space(&self) -> bool {
+        matches!(self.phase, Phase::Sealing(_) | Phase::Writing(_)) && !self.takeover.is_complete && self.lacks_space()
     }
 
     /// Whether full disks keep records from being committed.

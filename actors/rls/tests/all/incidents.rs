@@ -161,6 +161,32 @@ fn full_bookies_restart_serve_reads_and_take_records_after_a_trim() {
 }
 
 #[test]
+fn a_takeover_without_room_for_a_doubtful_record_serves_reads_and_ends_after_a_trim() {
+    let mut cluster = Cluster::new();
+    cluster.append(40, 1);
+    cluster.wait(1);
+    let disk = cluster.stepper.disk(cluster.id(BOOKIES[2]));
+    disk.set_capacity(size(disk));
+    let batch = Batch { producer: 0, first: 1, payloads: vec![vec![2; 250].into()] };
+    assert!(matches!(cluster.ask(Action::Append { epoch: cluster.epoch, batch }), Reply::Appended { lsn: 161, .. }));
+    // One of its two holders gets a new disk, which is full too.
+    cluster.swap(BOOKIES[1], FakeDisk::default());
+    let disk = cluster.stepper.disk(cluster.id(BOOKIES[1]));
+    disk.set_capacity(size(disk));
+    cluster.restart(LOG);
+    cluster.send(cluster.id(LOG), Request { log: 0, action: Action::Open(Claim::Reader) });
+    cluster.wait(3);
+
+    assert!(matches!(cluster.ask(Action::Status), Reply::Status(status) if !status.open && status.epoch > 0));
+    assert_eq!(cluster.read(160), 1);
+    assert_eq!(cluster.ask(Action::Read { from: 161, limit: 1 }), Reply::NotOpen);
+    cluster.trim(120);
+    cluster.wait(3);
+    assert_eq!((cluster.open(), cluster.read(120), cluster.read(161)), (162, 1, 2));
+    cluster.append(1, 4);
+}
+
+#[test]
 fn an_empty_routing_service_does_not_begin_a_log_again() {
     let mut cluster = Cluster::new();
     cluster.append(3, 1);

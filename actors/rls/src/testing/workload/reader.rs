@@ -100,7 +100,8 @@ impl Service for Reader {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.refusals > 4 * self.config.servers.nodes.len() {
+        // Like a tail, it keeps reading in between: on full bookies, the log may not open until it has released records.
+        if self.refusals > 0 && self.refusals.is_multiple_of(4 * self.config.servers.nodes.len() + 1) {
             self.ask(Action::Open(Claim::Reader), ctx);
         } else {
             self.read(ctx);
