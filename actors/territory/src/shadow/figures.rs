@@ -22,7 +22,7 @@ pub struct Figures {
 /// The latency limits for a candidate log, in percent.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// The time in which 99 of 100 writes are done.
+    /// The median and p99 of writes, and the median of reads, compared to those on the current log.
     pub slower: u64,
     /// The median of writes that come with others, compared to that of those that come alone.
     pub crowded: u64,
@@ -55,10 +55,13 @@ impl Figures {
         // Without a duration from here, there is nothing to compare with.
         let exceeds = |(here, there): (u64, u64), percent: u64| here > 0 && there * 100 > here * percent;
         let both = |pair: &(Sample, Sample), of: fn(Spread) -> u64| (of(pair.0.spread()), of(pair.1.spread()));
+        // Three outliers here set the p99 of 300 writes, and would excuse a log that is slower throughout.
+        let is_slow = exceeds(both(&self.write, |it| it.p99), limits.slower)
+            || exceeds(both(&self.write, |it| it.median), limits.slower);
         // Writes that wait for each other are slow, too.
         if exceeds(both(&self.crowd, |it| it.median), limits.crowded) {
             Err(Flaw::Contended)
-        } else if exceeds(both(&self.write, |it| it.p99), limits.slower) {
+        } else if is_slow {
             Err(Flaw::Slow)
         } else if waiting * 10 > self.write.1.count() {
             Err(Flaw::Behind)
@@ -97,6 +100,8 @@ mod tests {
         assert_eq!(verdict(figures(30, 5, 21), 20), Err(Flaw::Contended));
         assert_eq!(verdict(figures(14, 5, 19), 21), Err(Flaw::Behind));
         assert_eq!(verdict(figures(14, 7, 19), 20), Err(Flaw::SlowReads));
+        let outliers = (sample([3; 197].into_iter().chain([10; 3])), sample([7; 200]));
+        assert_eq!(verdict(Figures { write: outliers, ..figures(14, 5, 19) }, 20), Err(Flaw::Slow));
         let unread = Figures { read: (Sample::default(), sample([7])), ..figures(14, 7, 19) };
         assert_eq!(verdict(unread, 20), Ok(()), "the first read has failed here");
     }

@@ -47,7 +47,7 @@ component::config! {
         writes: usize = count(1_000, 50..=100_000, "number of recent writes on which the verdict is based"),
         crowd: u32 = count(16, 2..=32, "logs that are written at once, to see whether writes wait for each other"),
         slower: u64 =
-            count(150, 100..=1_000, "limit for the candidate log's p99 write latency, in percent of the current log's"),
+            count(150, 100..=1_000, "limit for the candidate log's latencies, in percent of the current log's"),
         crowded: u64 =
             count(250, 110..=10_000, "limit for the candidate log's latency under concurrent writes, in percent of a single write's"),
         planted: Planted = planted(),
