@@ -1,8 +1,9 @@
 //! Turns `tracing` events with the field `fact` into marks. All events also go to the program's own subscriber,
 //! and are printed if it has none.
 
-use super::subscriber;
+use super::{downcast, subscriber};
 use contract::{Mark, Value};
+use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt::{Debug, Write};
 use std::sync::OnceLock;
@@ -151,6 +152,12 @@ impl Subscriber for Listener {
     }
     fn current_span(&self) -> Current {
         self.known().map_or_else(Current::none, Dispatch::current_span)
+    }
+    unsafe fn downcast_raw(&self, id: TypeId) -> Option<*const ()> {
+        if id == TypeId::of::<Self>() {
+            return Some(std::ptr::from_ref(self).cast());
+        }
+        downcast::find(self.scoped.as_ref().or_else(|| subscriber::global())?, id)
     }
 }
 

@@ -7,6 +7,7 @@
 
 mod calendar;
 mod directories;
+mod downcast;
 mod environment;
 pub mod facts;
 mod format;

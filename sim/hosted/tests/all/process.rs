@@ -308,3 +308,19 @@ fn a_scoped_subscriber_hides_no_fact_either() {
     }
     assert_eq!(said(&alone(program), 0), ["before", "muted", "filtered", "DEBUG order: shop: paid\n"]);
 }
+
+#[test]
+fn a_program_can_downcast_its_subscribers() {
+    fn report() {
+        let is_found = tracing::dispatcher::get_default(|own| own.is::<tracing_subscriber::Registry>());
+        tracing::info!(fact = "test.said", what = is_found.to_string());
+    }
+    async fn program() {
+        report();
+        tracing::subscriber::with_default(tracing_subscriber::fmt().finish(), report);
+        tracing_subscriber::fmt().init();
+        tokio::task::yield_now().await;
+        report();
+    }
+    assert_eq!(said(&alone(program), 0), ["false", "true", "true"]);
+}
