@@ -32,7 +32,7 @@ const LAYERS: &[Layer] = &[
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
     Layer { folder: "sim/conformance", may_know: &["contract"], tests_may_know: &[], real: false },
-    Layer { folder: "sim/log", may_know: &["contract"], tests_may_know: &["kit"], real: false },
+    Layer { folder: "sim/log", may_know: &["contract"], tests_may_know: &["local-kit"], real: false },
     Layer { folder: "sim/shared", may_know: &["contract"], tests_may_know: &["kit"], real: false },
     Layer { folder: "sim/kernel", may_know: &["contract"], tests_may_know: &["conformance"], real: false },
     Layer { folder: "sim/oracles", may_know: &["component", "contract", "journal"], tests_may_know: &[], real: false },

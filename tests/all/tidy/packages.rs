@@ -2,7 +2,7 @@
 
 use super::book::resolve;
 use super::demand;
-use super::manifests::{self, Manifest};
+use super::manifests::{self, KINDS, Manifest};
 use super::tree::{self, TextFile};
 use toml::{Table, Value};
 
@@ -34,6 +34,23 @@ fn unpublishable(root: &Table, members: &[Manifest]) -> Vec<String> {
     complaints
 }
 
+/// Cargo packages a crate after all its dependencies that have a version, even those of its tests.
+fn in_or_above_a_cycle(root: &Table, members: &[Manifest]) -> Vec<String> {
+    let folder_of = |name: &str| {
+        let declared = root["workspace"]["dependencies"].get(name)?;
+        declared.get("version").and(declared.get("path"))?.as_str()
+    };
+    let mut left: Vec<&Manifest> = members.iter().collect();
+    loop {
+        let folders: Vec<String> = left.iter().map(|member| member.folder.clone()).collect();
+        let is_left = |name| folders.iter().any(|folder| Some(folder.as_str()) == folder_of(name));
+        left.retain(|member| KINDS.iter().flat_map(|kind| member.dependencies(kind)).any(|(name, _)| is_left(name)));
+        if left.len() == folders.len() {
+            return folders;
+        }
+    }
+}
+
 /// Files that a published crate embeds from outside its folder. `#[doc = ..]` brings in chapters, only for doc tests.
 fn embedded_from_outside(members: &[Manifest], sources: &[TextFile]) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -53,6 +70,10 @@ fn embedded_from_outside(members: &[Manifest], sources: &[TextFile]) -> Vec<Stri
 fn every_published_crate_can_be_packaged() {
     let members = manifests::members();
     demand("complete these manifests:", &unpublishable(&manifests::root(), &members));
+    demand(
+        "break a cycle among these with a dev-dependency like `local-kit`:",
+        &in_or_above_a_cycle(&manifests::root(), &members),
+    );
     demand("embed these through a symbolic link in the crate:", &embedded_from_outside(&members, &tree::sources()));
 }
 
@@ -71,4 +92,15 @@ fn a_crate_that_cannot_be_packaged_is_seen() {
     let text = "include_str!(\"../a\")\ninclude_bytes!(\"../../b\")\n#[doc = include_str!(\"../../c\")]";
     let sources = [TextFile::made_up("sim/x/src/lib.rs", text)];
     assert_eq!(embedded_from_outside(&members, &sources), ["sim/x/src/lib.rs: sim/b"]);
+}
+
+#[test]
+fn a_cycle_through_a_dev_dependency_is_seen() {
+    let root = "[workspace.dependencies]\na = { path = 'a', version = '1' }\nb = { path = 'b', version = '1' }\nlocal.path = 'b'";
+    let with = |name| {
+        let tested = Manifest::made_up("a", &format!("dev-dependencies.{name} = {{}}"));
+        in_or_above_a_cycle(&root.parse().expect("TOML"), &[tested, Manifest::made_up("b", "dependencies.a = {}")])
+    };
+    assert_eq!(with("b"), ["a", "b"]);
+    assert!(with("local").is_empty());
 }

@@ -2,7 +2,7 @@
 
 use contract::{Disk, DiskError};
 use journal::{Failure, Log};
-use kit::FakeDisk;
+use local_kit::FakeDisk;
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use contract::Disk;
 use journal::{Failure, Log, Reserve};
-use kit::FakeDisk;
+use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";
 

@@ -2,7 +2,7 @@
 
 use contract::{Disk, DiskError};
 use journal::{Failure, Names, Segment};
-use kit::FakeDisk;
+use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";
 

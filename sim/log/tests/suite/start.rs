@@ -2,7 +2,7 @@
 
 use contract::{Disk, DiskError};
 use journal::{Failure, Log, Names, Segment};
-use kit::FakeDisk;
+use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";
 /// File sizes that hold one entry, and all of them.
