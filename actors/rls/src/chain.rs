@@ -196,6 +196,15 @@ impl Chain {
         gone > 0
     }
 
+    /// Like [`Chain::trim`], but also shortens the ledger that holds `below`.
+    pub(crate) fn trim_exactly(&mut self, below: u64) {
+        self.trim(below);
+        let Some(Ledger { fragments, .. }) = self.ledgers.first_mut() else { return };
+        let gone = fragments.iter().skip(1).take_while(|next| next.first <= below).count();
+        fragments.drain(..gone);
+        fragments[0].first = fragments[0].first.max(below);
+    }
+
     /// The transaction that takes these steps if the list of `revision` is still there, and reads the list otherwise.
     pub(crate) fn if_unchanged(log: u32, revision: u64, then: Vec<Step>) -> Transaction {
         let key = Chain::key(log);

@@ -257,6 +257,9 @@ pub enum BookieRequest {
         writes: Option<LedgerId>,
     },
     /// Keep records.
+    ///
+    /// A copy of no records with `confirmed` at [`LSN_MAX`] says that those before `first` are trimmed. Older bookies
+    /// ignore that, whereas they could not decode a new variant.
     Add {
         /// Their ledger.
         ledger: LedgerId,

@@ -129,6 +129,9 @@ impl Service for Bookie {
                     ctx.mark(mark!("rls.invalid"));
                 } else if disk != self.store.disk() {
                     call.answer(BookieReply::Stranger, ctx);
+                } else if copy && records.is_empty() && confirmed == LSN_MAX {
+                    self.shorten(ledger, first, ctx)?;
+                    call.answer(BookieReply::Added, ctx);
                 } else if self.config.planted.has(Defect::AcceptsAfterSeal) && self.store.is_needed(ledger) {
                     self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;
                 } else if fenced || !self.store.is_needed(ledger) {
@@ -205,6 +208,18 @@ impl Bookie {
             call.answer(BookieReply::Here { disk }, ctx);
         }
         Ok(())
+    }
+
+    fn shorten(&mut self, ledger: LedgerId, start: u64, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if !self.store.shorten(ledger, start) {
+            return Ok(());
+        }
+        ctx.mark(mark!(
+            "rls.shortened",
+            ledger = vec![u64::from(ledger.log), ledger.epoch, ledger.roll],
+            start = start
+        ));
+        self.compact(ctx)
     }
 
     fn compact(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -292,10 +307,10 @@ impl Bookie {
     }
 
     fn has_room(&mut self, group: &[Item], ctx: &mut Ctx<'_, Self>) -> bool {
-        if self.space.uses_reserve {
+        let bytes = group.iter().map(Item::bytes).sum::<usize>() as u64;
+        if self.space.uses_reserve && Store::leaves_room_to_compact(bytes, &mut ctx.disk()) {
             return true;
         }
-        let bytes = group.iter().map(Item::bytes).sum::<usize>() as u64;
         let fits = self.space.reserve.admits(bytes, ctx);
         self.space.wanted = if fits { 0 } else { bytes };
         if !fits {

@@ -4,13 +4,15 @@
 //! frees anything. Here a bookie stores only the records that it lacks, and a second takeover finds them there.
 //!
 //! The seal still refuses the former owner, so it cannot acknowledge these copies.
+//!
+//! The sealed ledger may itself fill the disks, and cannot end without the copies. So it is trimmed record by record.
 
 use super::appending::add_bytes;
-use super::recovery::Recovered;
+use super::recovery::{Recovered, confirmed_until};
 use super::{Phase, TerritoryLog};
 use crate::chain::{Chain, Fragment, Member};
 use crate::limits::fitting;
-use crate::message::{BookieReply, BookieRequest, LedgerId};
+use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId};
 use component::Ctx;
 use contract::mark;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +76,7 @@ impl TerritoryLog {
             self.takeover.filling.requests.insert(id, member);
         }
         if !is_done {
+            self.shorten_ledger(ctx);
             return None;
         }
         ctx.mark(mark!("rls.tail_filled", log = self.territory, records = found.tail.len()));
@@ -83,6 +86,37 @@ impl TerritoryLog {
             found.end += 1;
         }
         Some(found)
+    }
+
+    /// Removes the released records of the sealed ledger from the list.
+    fn shorten_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let (Phase::Sealing(replies), [ledger]) = (&self.phase, &self.list.chain.ledgers[..]) else { return };
+        let start = self.needed_from().min(confirmed_until(ledger, replies));
+        if start <= ledger.first() || self.list.is_full {
+            return;
+        }
+        let Some(found) = Recovered::from(ledger, replies) else { return };
+        let mut chain = self.list.chain.clone();
+        chain.trim_exactly(start);
+        // Bookies know a producer only by its records (Q3).
+        chain.producers.merge(&found.producers);
+        chain.producers.forget(self.config.producers);
+        ctx.mark(mark!("rls.trimmed", start = start));
+        self.change_list(chain, ctx);
+    }
+
+    /// Tells a full bookie where the log begins. This is repeated, because a bookie does not store it.
+    pub(super) fn tell_start(&self, member: Member, ctx: &mut Ctx<'_, Self>) {
+        let Some(ledger) = self.list.chain.ledgers.first().filter(|_| self.takeover_lacks_space()) else { return };
+        let trim = BookieRequest::Add {
+            ledger: ledger.id,
+            disk: member.disk,
+            first: ledger.first(),
+            records: Vec::new(),
+            confirmed: LSN_MAX,
+            copy: true,
+        };
+        self.ask(member.slot as usize, trim, ctx);
     }
 
     /// Handles a bookie's reply to copies, or a timeout.

@@ -51,7 +51,7 @@ impl TerritoryLog {
     }
 
     /// The first LSN that some holder still needs.
-    fn needed_from(&self) -> u64 {
+    pub(super) fn needed_from(&self) -> u64 {
         let released = |holder| self.list.released.get(holder).copied().unwrap_or_default();
         Holder::ALL.iter().map(released).min().unwrap_or_default()
     }

@@ -47,8 +47,12 @@ impl Cluster {
     }
 
     fn with_rls_nodes(count: usize) -> Cluster {
+        Cluster::with_ledgers_of(4, count)
+    }
+
+    fn with_ledgers_of(records: u64, count: usize) -> Cluster {
         let roles = [consensus::roles(), rls::roles(), roles()].concat();
-        let knobs = [("rls.ledger_records", 4), ("bookie.file_bytes", 4_096), ("rcs.answer_bytes", 16_384)];
+        let knobs = [("rls.ledger_records", records), ("bookie.file_bytes", 4_096), ("rcs.answer_bytes", 16_384)];
         let nodes = [("rcs", 1), ("bookie", 3), ("rls", count), ("test", 1)];
         let populations = nodes.map(|(role, count)| population(&roles, role, count, &knobs));
         let plan = Plan::build(&populations, &BTreeSet::new(), 0).unwrap();
@@ -162,28 +166,38 @@ fn full_bookies_restart_serve_reads_and_take_records_after_a_trim() {
 
 #[test]
 fn a_takeover_without_room_for_a_doubtful_record_serves_reads_and_ends_after_a_trim() {
-    let mut cluster = Cluster::new();
-    cluster.append(40, 1);
-    cluster.wait(1);
-    let disk = cluster.stepper.disk(cluster.id(BOOKIES[2]));
-    disk.set_capacity(size(disk));
-    let batch = Batch { producer: 0, first: 1, payloads: vec![vec![2; 250].into()] };
-    assert!(matches!(cluster.ask(Action::Append { epoch: cluster.epoch, batch }), Reply::Appended { lsn: 161, .. }));
-    // One of its two holders gets a new disk, which is full too.
-    cluster.swap(BOOKIES[1], FakeDisk::default());
-    let disk = cluster.stepper.disk(cluster.id(BOOKIES[1]));
-    disk.set_capacity(size(disk));
-    cluster.restart(LOG);
-    cluster.send(cluster.id(LOG), Request { log: 0, action: Action::Open(Claim::Reader) });
-    cluster.wait(3);
+    for ledger_records in [4, 1_000] {
+        let mut cluster = Cluster::with_ledgers_of(ledger_records, 1);
+        let early = Batch { producer: cluster.requests, first: 1, payloads: vec![vec![1; 250].into(); 4] };
+        cluster.append(40, 1);
+        cluster.wait(1);
+        let disk = cluster.stepper.disk(cluster.id(BOOKIES[2]));
+        disk.set_capacity(size(disk));
+        let batch = Batch { producer: 0, first: 1, payloads: vec![vec![2; 250].into()] };
+        assert!(matches!(
+            cluster.ask(Action::Append { epoch: cluster.epoch, batch }),
+            Reply::Appended { lsn: 161, .. }
+        ));
+        // One of its two holders gets a new disk, which is full too.
+        cluster.swap(BOOKIES[1], FakeDisk::default());
+        let disk = cluster.stepper.disk(cluster.id(BOOKIES[1]));
+        disk.set_capacity(size(disk));
+        cluster.restart(LOG);
+        cluster.send(cluster.id(LOG), Request { log: 0, action: Action::Open(Claim::Reader) });
+        cluster.wait(3);
 
-    assert!(matches!(cluster.ask(Action::Status), Reply::Status(status) if !status.open && status.epoch > 0));
-    assert_eq!(cluster.read(160), 1);
-    assert_eq!(cluster.ask(Action::Read { from: 161, limit: 1 }), Reply::NotOpen);
-    cluster.trim(120);
-    cluster.wait(3);
-    assert_eq!((cluster.open(), cluster.read(120), cluster.read(161)), (162, 1, 2));
-    cluster.append(1, 4);
+        assert!(matches!(cluster.ask(Action::Status), Reply::Status(status) if !status.open && status.epoch > 0));
+        assert_eq!(cluster.read(160), 1);
+        assert_eq!(cluster.ask(Action::Read { from: 161, limit: 1 }), Reply::NotOpen);
+        cluster.trim(120);
+        cluster.wait(3);
+        cluster.restart(LOG);
+        assert_eq!((cluster.open(), cluster.read(120), cluster.read(161)), (162, 1, 2));
+        assert_eq!(cluster.count("rls.shortened") > 0, ledger_records == 1_000);
+        let again = cluster.ask(Action::Append { epoch: cluster.epoch, batch: early });
+        assert_eq!(again, Reply::Appended { number: 4, lsn: 4 });
+        cluster.append(1, 4);
+    }
 }
 
 #[test]

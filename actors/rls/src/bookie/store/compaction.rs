@@ -38,6 +38,30 @@ impl Store {
         usize::try_from(Reserve::size(disk) / 8).unwrap_or(usize::MAX).max(1)
     }
 
+    /// Whether a file can still be moved after `bytes` more. It has up to half of the reserve and one write, and the last
+    /// write must fit twice.
+    pub(crate) fn leaves_room_to_compact(bytes: u64, disk: &mut Disk<'_>) -> bool {
+        let kept = Reserve::size(disk) / 4 * 3;
+        disk.space().map_or(true, |space| space.free >= bytes + kept)
+    }
+
+    /// Turns a ledger's records before `start` into garbage, and returns whether it had any. A restart brings back those
+    /// that are still in the journal.
+    pub(crate) fn shorten(&mut self, ledger: LedgerId, start: u64) -> bool {
+        let Some(kept) = self.index.ledgers.get_mut(&ledger) else { return false };
+        if kept.records.range(..start).next().is_none() {
+            return false;
+        }
+        kept.records = kept.records.split_off(&start);
+        kept.bytes = kept.records.iter().map(|(lsn, held)| held.bytes(ledger, *lsn)).sum();
+        match kept.records.values().map(|held| held.entry).min() {
+            Some(oldest) => kept.oldest = oldest,
+            None => _ = self.index.ledgers.remove(&ledger),
+        }
+        self.dirty_until = self.log.next();
+        true
+    }
+
     /// Frees some space, and returns whether it got further. Does not take long, so call it again and again.
     ///
     /// Old files without needed records go at once. Records are moved if half of the journal's bytes are garbage, and much

@@ -61,7 +61,7 @@ impl Copies {
 }
 
 impl Follows for Copies {
-    fn follow(&mut self, event: Event, _: &Observed) -> Result<(), Violation> {
+    fn follow(&mut self, event: Event, seen: &Observed) -> Result<(), Violation> {
         match event {
             Event::BackedUp {} => {
                 self.backup = None;
@@ -85,6 +85,18 @@ impl Follows for Copies {
             Event::Acked { log, epoch, lsn } if !self.epochs.entry(log).or_default().is_undone(epoch) => {
                 let highest = self.acked.entry(log).or_default();
                 *highest = lsn.max(*highest);
+            }
+            Event::Shortened { ledger, start } => {
+                let first = self.lists.get(&ledger.log).and_then(|list| list.parts.first()).map_or(1, |part| part.from);
+                if first < start {
+                    let facts = format!("the log begins at LSN {first}, and ledger {ledger:?} now at {start}");
+                    return Err(Self::broken("Q1", "bookie dropped a listed record", facts));
+                }
+                self.bookies
+                    .entry(seen.process)
+                    .or_default()
+                    .records
+                    .retain(|(id, lsn)| *id != ledger || *lsn >= start);
             }
             Event::Acked { .. } | Event::TrimAsked { .. } => {}
         }

@@ -1,5 +1,6 @@
 //! Lets the log's oracles see what the operator does, which their own facts do not cover.
 
+use crate::message::LedgerId;
 use component::oracle::Violation;
 use component::{Facts, Judge, Unreadable};
 use contract::{Mark, Observed, ProcessId};
@@ -17,6 +18,8 @@ component::facts! {
         Elected { group: Option<String>, epoch: u64 } = "leader.elected",
         /// A client was told that its record is committed.
         Acked { log: u32, epoch: u64, lsn: u64 } = "rls.acked",
+        /// A bookie gives up the records of a ledger before this LSN.
+        Shortened { ledger: LedgerId, start: u64 } = "rls.shortened",
     }
 }
 

@@ -198,7 +198,7 @@ impl Follows for TerritoryLog {
                 }
                 self.epochs.entry(log).or_default().begin(epoch);
             }
-            Event::Acked { .. } => {}
+            Event::Acked { .. } | Event::Shortened { .. } => {}
         }
         Ok(())
     }

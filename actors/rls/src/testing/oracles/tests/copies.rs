@@ -92,3 +92,15 @@ fn acknowledged_records_need_all_copies_unless_a_restore_undoes_them() {
         bookie2#2 rls.found disk=2 has=[]       <- Q1",
     );
 }
+
+#[test]
+fn a_bookie_shortens_a_ledger_no_further_than_the_list() {
+    copies(
+        "
+        bookie1 rls.found disk=1 has=[[0 1 0 1 9]]
+        log rls.listed log=0 revision=5 copies=3 parts=[[0 1 0 4 18446744073709551615]]
+        bookie1 rls.shortened ledger=[0 1 0] start=4
+        bookie1#2 rls.found disk=1 has=[[0 1 0 4 9]]
+        bookie1#2 rls.shortened ledger=[0 1 0] start=5      <- Q1",
+    );
+}
