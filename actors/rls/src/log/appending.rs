@@ -161,6 +161,10 @@ impl TerritoryLog {
     /// may wait for the first two, so they come first.
     pub(super) fn maintain_ledger(&mut self, ctx: &mut Ctx<'_, Self>) {
         let is_garbage = self.is_last_ledger_garbage();
+        if is_garbage && self.bookies.replying() < self.config.quorums().ack {
+            // It cannot begin the next ledger, but another process may. Other logs wait for the space.
+            return self.step_down(ctx);
+        }
         let listed_from = self.listed().map(Ledger::first);
         let Phase::Writing(writer) = &mut self.phase else { return };
         let LedgerId { epoch, roll, .. } = writer.id;

@@ -56,6 +56,11 @@ impl Bookies {
         self.0.get(slot as usize).is_some_and(|peer| peer.up || peer.full)
     }
 
+    /// How many bookies reply, full or not.
+    pub fn replying(&self) -> usize {
+        self.0.iter().filter(|peer| peer.up || peer.full).count()
+    }
+
     /// Whether some bookie has no room for records.
     pub fn any_full(&self) -> bool {
         self.0.iter().any(|peer| peer.full)
@@ -64,7 +69,7 @@ impl Bookies {
     /// Whether only full disks keep `quorum` bookies from taking records.
     pub fn lack_space(&self, quorum: usize) -> bool {
         let up = self.0.iter().filter(|peer| peer.up).count();
-        up < quorum && up + self.0.iter().filter(|peer| peer.full).count() >= quorum
+        up < quorum && self.replying() >= quorum
     }
 
     /// The same bookies, as if the full ones had room.
