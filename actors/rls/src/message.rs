@@ -284,7 +284,8 @@ pub enum BookieRequest {
         disk: u64,
         /// The epoch of the new owner.
         epoch: u64,
-        /// The first record that is still to be told; 0 at first.
+        /// The first record that is still to be told; 0 at first. [`LSN_MAX`] asks for none, and lets the bookie drop
+        /// the later ledgers of former owners, which can never be listed.
         from: u64,
     },
     /// Return records.

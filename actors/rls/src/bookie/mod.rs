@@ -366,6 +366,11 @@ impl Bookie {
         if sure && !self.store.is_sealed(last) && !self.write(&[Item::Sealed(last)], ctx)? {
             return Ok(());
         }
+        if sure && from == LSN_MAX {
+            for abandoned in self.store.ledgers_between(ledger, last) {
+                self.shorten(abandoned, LSN_MAX, ctx)?;
+            }
+        }
         let mut known = self.store.sealed_within(ledger, from, sure, Limits::of(ctx), &mut ctx.disk())?;
         let count = fitting(ctx.message_bytes_max(), known.tail.iter().map(|(_, record)| record.payload.len()));
         known.more |= count < known.tail.len();

@@ -105,18 +105,25 @@ impl TerritoryLog {
         self.change_list(chain, ctx);
     }
 
-    /// Tells a full bookie where the log begins. This is repeated, because a bookie does not store it.
-    pub(super) fn tell_start(&self, member: Member, ctx: &mut Ctx<'_, Self>) {
-        let Some(ledger) = self.list.chain.ledgers.first().filter(|_| self.takeover_lacks_space()) else { return };
+    /// Tells a full bookie to drop the records before the list and after it. This is repeated, because it is not stored.
+    pub(super) fn tell_garbage(&self, Member { slot, disk }: Member, ctx: &mut Ctx<'_, Self>) {
+        let Chain { epoch, ledgers, .. } = &self.list.chain;
+        let (Phase::Sealing(_), Some(oldest), Some(last)) = (&self.phase, ledgers.first(), ledgers.last()) else {
+            return;
+        };
+        if !self.lacks_space() {
+            return;
+        }
         let trim = BookieRequest::Add {
-            ledger: ledger.id,
-            disk: member.disk,
-            first: ledger.first(),
+            ledger: oldest.id,
+            disk,
+            first: oldest.first(),
             records: Vec::new(),
             confirmed: LSN_MAX,
             copy: true,
         };
-        self.ask(member.slot as usize, trim, ctx);
+        self.ask(slot as usize, trim, ctx);
+        self.ask(slot as usize, BookieRequest::Seal { ledger: last.id, disk, epoch: *epoch, from: LSN_MAX }, ctx);
     }
 
     /// Handles a bookie's reply to copies, or a timeout.

@@ -310,6 +310,11 @@ impl Store {
         self.index.ledgers.range(LedgerId::origin(log)..).next().is_some_and(|(ledger, _)| ledger.log == log)
     }
 
+    /// The ledgers after `first`, up to and including `last`.
+    pub(super) fn ledgers_between(&self, first: LedgerId, last: LedgerId) -> Vec<LedgerId> {
+        self.index.ledgers.range(first..=last).map(|(id, _)| *id).filter(|id| *id != first).collect()
+    }
+
     /// The disk's id.
     pub fn disk(&self) -> u64 {
         self.index.disk

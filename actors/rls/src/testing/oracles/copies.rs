@@ -87,9 +87,9 @@ impl Follows for Copies {
                 *highest = lsn.max(*highest);
             }
             Event::Shortened { ledger, start } => {
-                let first = self.lists.get(&ledger.log).and_then(|list| list.parts.first()).map_or(1, |part| part.from);
-                if first < start {
-                    let facts = format!("the log begins at LSN {first}, and ledger {ledger:?} now at {start}");
+                let parts = self.lists.get(&ledger.log).map_or(&[][..], |list| &list.parts);
+                if let Some(part) = parts.iter().find(|part| part.ledger == ledger && part.from < start) {
+                    let facts = format!("the list has LSN {} of ledger {ledger:?}", part.from);
                     return Err(Self::broken("Q1", "bookie dropped a listed record", facts));
                 }
                 self.bookies
