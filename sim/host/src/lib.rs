@@ -62,6 +62,7 @@ pub mod recording;
 #[cfg(feature = "cluster")]
 pub mod run;
 pub mod storage;
+mod unsynced;
 mod vitals;
 
 #[cfg(feature = "cluster")]

@@ -5,6 +5,7 @@
 //! not followed. A handle number is never used twice, so a stale handle is an error and never another file.
 
 use crate::machine::{Call, MACHINE};
+use crate::unsynced::{Unsynced, open_dir_at};
 use crate::vitals::Vitals;
 use contract::disk::{Space, Stat, Storage};
 use contract::{DiskError, Duration, File, Open};
@@ -28,6 +29,7 @@ const SLOW_SYNC: Duration = Duration::from_millis(200);
 pub struct DirStorage {
     root: OwnedFd,
     files: BTreeMap<u32, OpenFile>,
+    unsynced: Unsynced,
     next: u32,
     open_files_max: usize,
     faults: BTreeMap<DiskError, u64>,
@@ -81,7 +83,17 @@ impl DirStorage {
         let files = BTreeMap::new();
         let faults = BTreeMap::new();
         let vitals = Arc::default();
-        Ok(DirStorage { root, files, next: 1, open_files_max, faults, injected: BTreeMap::new(), vitals, hook: None })
+        Ok(DirStorage {
+            root,
+            files,
+            unsynced: Unsynced::default(),
+            next: 1,
+            open_files_max,
+            faults,
+            injected: BTreeMap::new(),
+            vitals,
+            hook: None,
+        })
     }
 
     /// Measures its syncs.
@@ -131,6 +143,13 @@ impl DirStorage {
         result
     }
 
+    /// Like [`relative`], for a name that is about to change.
+    fn changing(&mut self, path: &str) -> Result<String, DiskError> {
+        let path = relative(path)?;
+        self.unsynced.before_change(&self.root, &path);
+        Ok(path)
+    }
+
     fn file(&self, file: File) -> Result<&OpenFile, Errno> {
         self.files.get(&file.0).ok_or(Errno::BADF)
     }
@@ -158,6 +177,9 @@ impl Storage for DirStorage {
         }
         if let (Some(hook), Open::Create | Open::CreateNew) = (&self.hook, mode) {
             hook.before_create(&path);
+        }
+        if matches!(mode, Open::Create | Open::CreateNew) {
+            self.unsynced.before_change(&self.root, &path);
         }
         let access = match mode {
             Open::Read => OFlags::RDONLY,
@@ -236,19 +258,19 @@ impl Storage for DirStorage {
 
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
         let path = relative(path)?;
-        let directory = self.call(|disk| open_dir_at(&disk.root, &path))?;
+        let directory = self.call(|disk| disk.unsynced.for_sync(&disk.root, &path))?;
         self.sync_call(|_| rustix::fs::fsync(&directory))
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        let from = relative(from)?;
-        let to = relative(to)?;
+        let from = self.changing(from)?;
+        let to = self.changing(to)?;
         self.device(Call::Change, |disk| rustix::fs::renameat(&disk.root, from.as_str(), &disk.root, to.as_str()))
     }
 
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
         let existing = relative(existing)?;
-        let to = relative(to)?;
+        let to = self.changing(to)?;
         let flags = AtFlags::empty();
         self.device(Call::Change, |disk| {
             rustix::fs::linkat(&disk.root, existing.as_str(), &disk.root, to.as_str(), flags)
@@ -256,17 +278,17 @@ impl Storage for DirStorage {
     }
 
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        let path = relative(path)?;
+        let path = self.changing(path)?;
         self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::empty()))
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        let path = relative(path)?;
+        let path = self.changing(path)?;
         self.device(Call::Change, |disk| rustix::fs::mkdirat(&disk.root, path.as_str(), Mode::from_raw_mode(0o755)))
     }
 
     fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
-        let path = relative(path)?;
+        let path = self.changing(path)?;
         self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::REMOVEDIR))
     }
 
@@ -299,11 +321,6 @@ impl Storage for DirStorage {
         }
         Ok(Space::new(usage.f_bavail.saturating_mul(usage.f_frsize), usage.f_blocks.saturating_mul(usage.f_frsize)))
     }
-}
-
-fn open_dir_at(root: &OwnedFd, path: &str) -> Result<OwnedFd, Errno> {
-    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC | OFlags::NOFOLLOW;
-    rustix::fs::openat(root, path, flags, Mode::empty())
 }
 
 /// A path below the data directory, as the kernel is given it; the directory itself is `.`.

@@ -116,6 +116,7 @@ impl Host for Narrator<'_, '_> {
         }
     }
     fn machine(&mut self) -> Option<&mut dyn Machine> {
+        self.host.machine()?;
         Some(self)
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {

@@ -56,6 +56,8 @@ pub(crate) struct Process {
     pub last_now: u64,
     /// Whether it has ended for good.
     pub lost: bool,
+    /// It has asked for its machine, so it is a hosted program and no actor of the real host.
+    pub is_program: bool,
     /// How to start it.
     pub blueprint: Arc<dyn Blueprint>,
 }
@@ -78,6 +80,7 @@ impl Process {
             started: 0,
             last_now: 0,
             lost: false,
+            is_program: false,
             blueprint,
         }
     }

@@ -292,6 +292,7 @@ impl Host for ProcessHost<'_> {
     }
 
     fn machine(&mut self) -> Option<&mut dyn Machine> {
+        self.world.processes[self.process].is_program = true;
         Some(self)
     }
 

@@ -20,6 +20,8 @@ pub struct Pending {
     /// Other syncs that cover it. They matter if the first is cut short or delayed.
     others: Vec<SyncCall>,
     pub(super) writeback: Writeback,
+    /// Its process has been told that it was abandoned.
+    pub(super) is_reported: bool,
     pub(super) change: Change,
 }
 
@@ -73,7 +75,17 @@ impl Pending {
         let durable_at = u64::MAX;
         let others = Vec::new();
         let writeback = Writeback::Usual;
-        Pending { stamp, by: process, order, durable_at, synced_by: process, others, writeback, change }
+        Pending {
+            stamp,
+            by: process,
+            order,
+            durable_at,
+            synced_by: process,
+            others,
+            writeback,
+            is_reported: false,
+            change,
+        }
     }
 
     /// What it changed.

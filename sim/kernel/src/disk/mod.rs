@@ -335,9 +335,22 @@ impl FileSystem {
         let inode = self.inode_mut(ino)?;
         inode.settle(event);
         for pending in inode.pending.iter_mut().filter(|pending| pending.durable_at() == u64::MAX) {
+            pending.is_reported &= pending.writeback == Writeback::Abandoned;
             pending.writeback = Writeback::Abandoned;
         }
         Ok(())
+    }
+
+    /// Whether a failed sync has abandoned a change that `process` made since then. Reports each change once.
+    pub(crate) fn take_sync_error(&mut self, ino: Ino, process: ProcessId, since: u64) -> bool {
+        let Ok(inode) = self.inode_mut(ino) else { return false };
+        let mut has_failed = false;
+        for pending in &mut inode.pending {
+            if pending.writeback == Writeback::Abandoned && pending.by == process && pending.stamp >= since {
+                has_failed |= !std::mem::replace(&mut pending.is_reported, true);
+            }
+        }
+        has_failed
     }
 
     /// Turns the last change of the inode into one that the device accepts and never writes.
