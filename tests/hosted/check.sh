@@ -53,6 +53,8 @@ build() {
         cargo update --quiet actix-server --precise 2.8.0
         cargo update --quiet tokio-util --precise 0.7.17
         cargo update --quiet tokio --precise 1.48.0
+        # That actix-server uses these features without asking for them.
+        cargo add --quiet --package programs actix-rt@2.15 --no-default-features --features net,signal
         compile older
     )
 }
