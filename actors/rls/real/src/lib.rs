@@ -163,8 +163,8 @@ impl Log {
         Tail::new(self.clone(), from)
     }
 
-    /// Says that `holder` no longer needs the records before LSN `below`. What no [`Holder`] needs is removed, a whole
-    /// ledger at a time. This is forgotten when another process takes the log over, so repeat it now and then.
+    /// Says that `holder` no longer needs the records before LSN `below`. What no [`Holder`] needs is removed, usually
+    /// a ledger at a time. This is forgotten when another process takes the log over, so repeat it now and then.
     ///
     /// # Errors
     /// See [`Error`].

@@ -5,7 +5,7 @@
 //!
 //! The seal still refuses the former owner, so it cannot acknowledge these copies.
 //!
-//! The sealed ledger may itself fill the disks, and cannot end without the copies. So it is trimmed record by record.
+//! The sealed ledger may itself fill the disks, and cannot end without the copies. So trims may shorten it.
 
 use super::appending::add_bytes;
 use super::recovery::{Recovered, confirmed_until};
@@ -105,7 +105,7 @@ impl TerritoryLog {
         self.change_list(chain, ctx);
     }
 
-    /// Tells a full bookie to drop the records before the list and after it. This is repeated, because it is not stored.
+    /// Tells a full bookie to drop trimmed records and abandoned ledgers. This is repeated, because a restart undoes it.
     pub(super) fn tell_garbage(&self, Member { slot, disk }: Member, ctx: &mut Ctx<'_, Self>) {
         let Chain { epoch, ledgers, .. } = &self.list.chain;
         let (Phase::Sealing(_), Some(oldest), Some(last)) = (&self.phase, ledgers.first(), ledgers.last()) else {

@@ -47,7 +47,7 @@ Each line is an LSN, a tab and the record.")]
     #[command(after_help = "Examples:
   stormproof log trim 5000
   stormproof log trim 5000 --holder egress
-Records are removed when none of the holders needs them, a whole ledger at a time: see FIRST in `stormproof log status`.")]
+Records are removed when none of the holders needs them, usually a ledger at a time: see FIRST in `stormproof log status`.")]
     Trim(TrimArgs),
     /// Shows for each log who serves it, which records it has, and which bookies get new ones.
     #[command(after_help = "Examples:\n  stormproof log status\n  stormproof log status --cluster prod.toml --json")]
