@@ -251,6 +251,11 @@ impl Catalog {
         self.slots.iter().filter_map(Slot::loss)
     }
 
+    /// The first message whose deletions a quarantined segment may lack.
+    pub fn lost_since(&self) -> Option<u64> {
+        self.lost().map(|loss| loss.since).min()
+    }
+
     /// Which segment has the message with that number.
     pub fn find(&self, seq: u64) -> Option<usize> {
         let index = self.slots.partition_point(|slot| slot.seqs.0 <= seq).checked_sub(1)?;

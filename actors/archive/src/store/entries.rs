@@ -43,6 +43,8 @@ pub(super) enum Entry {
     Unmarked(String),
     /// The pending comparison with the relay. Checkpoints repeat it.
     Survey(Survey),
+    /// Whether a `#sync` has reset its account while a segment was quarantined, within a checkpoint.
+    Synced { seq: u64, is_reset: bool },
 }
 
 /// The last erasure.
@@ -116,12 +118,14 @@ pub(super) fn append(
 pub(super) struct Recovered {
     pub metadata: Option<Metadata>,
     pub lost: Vec<Loss>,
+    pub resets: BTreeMap<u64, bool>,
     /// Parts are joined into messages.
     pub tail: Vec<Entry>,
     /// Whether the files may hold more than these messages.
     pub has_leftovers: bool,
     pending_off: BTreeSet<String>,
     pending_lost: Vec<Loss>,
+    pending_resets: BTreeMap<u64, bool>,
     pending_marks: Vec<Entry>,
     pending_message: Vec<u8>,
 }
@@ -136,12 +140,19 @@ impl Recovered {
                 self.has_leftovers = true;
                 self.tail.clear();
             }
-            Entry::Begin => (self.pending_off, self.pending_lost, self.pending_marks) = Default::default(),
+            Entry::Begin => {
+                self.pending_off.clear();
+                self.pending_lost.clear();
+                self.pending_resets.clear();
+                self.pending_marks.clear();
+            }
+            Entry::Synced { seq, is_reset } => _ = self.pending_resets.insert(seq, is_reset),
             Entry::Off(did) => _ = self.pending_off.insert(did),
             Entry::Lost(loss) => self.pending_lost.push(loss),
             Entry::End(metadata) => {
                 self.metadata = Some(Metadata { off: std::mem::take(&mut self.pending_off), ..metadata });
                 self.lost = std::mem::take(&mut self.pending_lost);
+                self.resets = std::mem::take(&mut self.pending_resets);
                 self.has_leftovers |= self.tail.len() > self.pending_marks.len();
                 self.tail = std::mem::take(&mut self.pending_marks);
             }

@@ -2,6 +2,8 @@
 //!
 //! Nothing can be hidden in a segment that is quarantined. When it can be read again, all messages since then are gone through
 //! once more, as they say what they delete. Of several that delete the same record, the latest one always remains.
+//! Only a `#sync` does not say so: its effect depends on the commit before it, which compaction may remove in the meantime.
+//! So the store remembers that effect while anything is quarantined.
 
 use super::{News, PAGE, Store, StoreError};
 use crate::rules::{self, Effect, Head};
@@ -11,6 +13,14 @@ use atproto::wire::Frame;
 use contract::Disk;
 use std::collections::BTreeSet;
 use std::ops::Range;
+
+/// What a message makes out of date.
+struct Outdated {
+    /// All earlier versions of these paths. `None` stands for everything from the account.
+    paths: Vec<Option<String>>,
+    /// False if a quarantined segment may show otherwise.
+    is_certain: bool,
+}
 
 impl Store {
     /// Hides what a message makes out of date.
@@ -31,32 +41,63 @@ impl Store {
             self.marks.remove(did);
         }
         self.marks.set_inactive(did, self.metadata.off.contains(did));
-        let paths = self.outdated(did, seq, effect, disk)?;
+        let is_sync = matches!(effect, Effect::Restart(_));
+        let Outdated { paths, is_certain } = self.outdated(did, seq, effect, disk)?;
         self.window.hide(did, &paths, seq);
-        self.hide_sealed(0..self.catalog.len(), did, seq, &paths, disk)
+        self.hide_sealed(0..self.catalog.len(), did, seq, &paths, disk)?;
+        // An uncertain reset is decided again later, unless it has hidden deletions that a quarantined segment still needs.
+        if is_sync
+            && let Some(since) = self.catalog.lost_since()
+            && (is_certain || self.has_deleted(did, since..seq, disk)?)
+        {
+            self.resets.insert(seq, !paths.is_empty());
+            self.needs_heads |= self.window.head(did, seq).is_none();
+        }
+        Ok(())
     }
 
-    /// The paths of which a message makes all earlier versions out of date. `None` stands for everything from the account.
-    fn outdated(
-        &mut self,
-        did: &str,
-        seq: u64,
-        effect: Effect,
-        disk: &mut Disk<'_>,
-    ) -> Result<Vec<Option<String>>, StoreError> {
-        Ok(match effect {
+    /// Whether one of these messages can be read, and may delete records of the account.
+    fn has_deleted(&mut self, did: &str, seqs: Range<u64>, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
+        let deletes = |message: &Message| {
+            let effect = Frame::decode(&message.bytes).map(|frame| rules::effect(&frame));
+            seqs.contains(&message.seq)
+                && matches!(effect, Ok(Effect::Replace(_) | Effect::Delete | Effect::Restart(_)))
+        };
+        for index in 0..self.catalog.len() {
+            if self.catalog.seqs(index).1 >= seqs.start
+                && let Some(found) = self.sealed_messages(index, did, disk)?
+                && found.iter().any(|found| deletes(&found.message))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(self.window.of(did).any(|(message, _)| deletes(message)))
+    }
+
+    fn outdated(&mut self, did: &str, seq: u64, effect: Effect, disk: &mut Disk<'_>) -> Result<Outdated, StoreError> {
+        let mut is_certain = true;
+        let paths = match effect {
             Effect::Replace(paths) => paths.into_iter().map(Some).collect(),
             Effect::Delete => vec![None],
+            Effect::Restart(_) if let Some(&is_reset) = self.resets.get(&seq) => {
+                if is_reset {
+                    vec![None]
+                } else {
+                    Vec::new()
+                }
+            }
             Effect::Restart(tree) => {
                 let before = self.head(did, seq, disk)?.map(|head| head.tree);
                 if before.is_none() && self.catalog.lost().next().is_some() {
+                    is_certain = false;
                     self.news.push(News::Unsure(seq, did.to_owned()));
                 }
                 self.needs_heads |= tree == before && self.window.head(did, seq).is_none();
                 if tree == before { Vec::new() } else { vec![None] }
             }
             Effect::SwitchOff | Effect::SwitchOn | Effect::Nothing => Vec::new(),
-        })
+        };
+        Ok(Outdated { paths, is_certain })
     }
 
     /// Hides an account's records in some of the segments: these paths, or everything.
@@ -148,7 +189,7 @@ impl Store {
             for (Message { seq, bytes, .. }, _) in messages {
                 let Ok(frame) = Frame::decode(&bytes) else { continue };
                 let did = Subject::in_frame(&frame).did;
-                let paths = self.outdated(did, seq, rules::effect(&frame), disk)?;
+                let paths = self.outdated(did, seq, rules::effect(&frame), disk)?.paths;
                 self.hide_sealed(index..index + 1, did, seq, &paths, disk)?;
             }
         }

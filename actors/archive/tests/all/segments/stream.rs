@@ -52,6 +52,12 @@ impl Stream {
         self.push(bytes);
     }
 
+    /// A `#sync` of the account's current state.
+    pub fn sync(&mut self, did: &str) {
+        let envelope = Envelope { seq: 1 + self.messages.len() as u64, did, time: "2026-01-01T00:00:00Z" };
+        self.push(self.repositories[did].sync(envelope));
+    }
+
     /// An event without records.
     pub fn identity(&mut self, did: &str) {
         let seq = 1 + self.messages.len() as u64;

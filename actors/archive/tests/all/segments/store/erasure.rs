@@ -5,9 +5,6 @@ use archive::message::{Read, What};
 use archive::planted::Planted;
 use archive::segment::{Builder, Dictionary, Folder, Message};
 use archive::store::News;
-use atproto::wire::car::write_car;
-use atproto::wire::frame::SyncEvent;
-use atproto::wire::{Blocks, Frame};
 use contract::{Disk, DiskError, Duration};
 use kit::FakeDisk;
 
@@ -123,14 +120,58 @@ fn a_sync_stays_harmless_when_compaction_removes_the_commit_before_it() {
     for path in [PATH, "a.b.c/2", "a.b.c/3", "a.b.c/4"] {
         stream.commit(DIDS[0], &[(path, Some(path))]);
     }
-    let Ok(Frame::Commit(last)) = Frame::decode(&stream.messages[3].bytes) else { panic!("not a commit") };
-    let blocks =
-        write_car(&last.commit, [(&last.commit, Blocks::read(last.blocks).unwrap().get(&last.commit).unwrap())]);
-    stream.push(
-        Frame::Sync(SyncEvent { seq: 5, did: DIDS[0], blocks: &blocks, rev: last.rev, time: last.time }).encode(),
-    );
+    stream.sync(DIDS[0]);
     stream.commit(DIDS[0], &[("a.b.c/4", None)]);
     archive.take(&stream.messages);
     assert!(archive.compact());
     assert_eq!(archive.restarted().has(DIDS[0]), Some(true));
+}
+
+/// Seals the stream's new messages. The disk then refuses that segment, unless it `is_readable`.
+fn seal(mut archive: Archive, stream: &Stream, is_readable: bool) -> Archive {
+    let taken = archive.store.cursor() as usize;
+    archive.take(&stream.messages[taken..]);
+    archive.store.seal(&mut Disk::new(&mut archive.disk)).unwrap();
+    if !is_readable {
+        let name = format!("archive-segment-{:016}", taken + 1);
+        archive.disk.fail("open", name.leak(), u32::MAX, DiskError::Io);
+    }
+    Archive::open(archive.disk)
+}
+
+/// Whether the first account has its record after a compaction, once the disk has recovered.
+fn has_after_recovery(mut archive: Archive) -> Option<bool> {
+    assert!(!archive.stream().1.is_empty(), "a segment is quarantined");
+    assert_eq!(archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)), Ok(1));
+    archive.disk.relieve();
+    archive.restarted().has(DIDS[0])
+}
+
+#[test]
+fn a_sync_stays_harmless_for_a_segment_that_returns_after_a_compaction() {
+    let mut stream = Stream::new();
+    stream.commit(DIDS[0], &[(PATH, Some("stays"))]);
+    let archive = seal(Archive::open(FakeDisk::default()), &stream, false);
+    stream.commit(DIDS[0], &[("a.b.c/2", Some("goes"))]);
+    stream.sync(DIDS[0]);
+    stream.commit(DIDS[0], &[("a.b.c/2", None)]);
+    assert_eq!(has_after_recovery(seal(archive, &stream, true)), Some(true));
+}
+
+#[test]
+fn an_uncertain_sync_hides_a_returning_record_only_if_it_may_have_hidden_its_deletion() {
+    for is_deleted in [false, true] {
+        let mut stream = Stream::new();
+        stream.commit(DIDS[0], &[(PATH, Some("first"))]);
+        let archive = seal(Archive::open(FakeDisk::default()), &stream, false);
+        stream.identity(DIDS[0]);
+        if is_deleted {
+            stream.commit(DIDS[0], &[(PATH, None)]);
+        }
+        let archive = seal(archive, &stream, true);
+        stream.commit(DIDS[0], &[("a.b.c/2", Some("second"))]);
+        let archive = seal(archive, &stream, false);
+        stream.sync(DIDS[0]);
+        assert_eq!(has_after_recovery(seal(archive, &stream, true)), Some(!is_deleted));
+    }
 }
