@@ -16,7 +16,7 @@ use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
 use crate::planted::trust;
 use crate::repair::ChunkRequest;
-use crate::stream::intake::{self, Arrival, Intake, New, Progress, What};
+use crate::stream::intake::{self, Arrival, Intake, New, What};
 use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
@@ -25,7 +25,7 @@ use crate::wire::frame::SyncEvent;
 use crate::wire::{Blocks, Cid, Frame, without_carried_records};
 use component::{Answer, Ask, Ctx, Service};
 use contract::{Duration, Halt, limit, mark};
-use entry::Event;
+use entry::{Event, Unwritten};
 use journal::Log;
 use std::sync::Arc;
 use window::{Recovered, Window};
@@ -89,7 +89,7 @@ pub struct Relay {
     named: Log<String>,
     intake: Intake,
     /// Events that are passed on as soon as they are durable.
-    unwritten: Vec<(Event, Progress)>,
+    unwritten: Vec<Unwritten>,
     watchdog: Watchdog,
 }
 
@@ -112,7 +112,8 @@ impl Service for Relay {
         relay.intake.enable_resync(ctx)?;
         for entry in entries {
             match entry {
-                Recovered::Event(event, progress) => {
+                Recovered::Event { event, progress, statuses } => {
+                    relay.intake.replay_statuses(event.seq, &event.server.0, &statuses, ctx)?;
                     relay.intake.replay(event.seq, &event.server, &event.did, &event.what, progress, ctx)?;
                     state_relayed(*event, ctx);
                 }
@@ -252,7 +253,8 @@ impl Relay {
         for arrival in [arrival].into_iter().chain(sync) {
             self.intake.note(server, &arrival.did, &arrival.what);
             let event = self.event(arrival, self.window.next() + self.unwritten.len() as u64);
-            self.unwritten.push((event, self.intake.advance(server)));
+            let statuses = self.intake.take_statuses(server);
+            self.unwritten.push(Unwritten { event, progress: self.intake.advance(server), statuses });
         }
     }
 
@@ -288,7 +290,7 @@ impl Relay {
         if !events.is_empty() {
             // Consumers keep these numbers as cursors, so they see no event before it is durable.
             self.window.append(&events, ctx)?;
-            for (event, _) in events {
+            for Unwritten { event, .. } in events {
                 state_relayed(event, ctx);
             }
             self.window.reply_to_waiting(ctx);

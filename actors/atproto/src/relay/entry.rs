@@ -1,6 +1,6 @@
 //! The entries of the relay's log, and how events of any size get into them.
 
-use crate::stream::intake::{Progress, Recalled, What};
+use crate::stream::intake::{Progress, Recalled, StatusChange, What};
 use contract::codec::{self, BODY_MAX};
 use contract::{Blob, Disk};
 use journal::{Failure, Log};
@@ -25,6 +25,16 @@ pub(super) enum Entry {
     Copy { seq: u64, offset: u64, bytes: Blob },
     /// Precedes each cut, and follows each restore.
     Base(Base),
+    /// Belongs to the next event and its server. It is void if a base comes first.
+    Status(StatusChange),
+}
+
+/// An event, and what must become durable with it.
+#[derive(Clone, Debug)]
+pub(super) struct Unwritten {
+    pub(super) event: Event,
+    pub(super) progress: Progress,
+    pub(super) statuses: Vec<StatusChange>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -2,13 +2,13 @@
 
 mod accounts;
 
-use super::entry::Event;
-use super::window::Window;
+use super::entry::{Entry, Event, Unwritten};
+use super::window::{Recovered, Window};
 use super::{Config, Relay};
 use crate::identity::syntax::Tid;
 use crate::message::{Batch, Crawl, Subscribe};
 use crate::planted::Planted;
-use crate::stream::intake::{self, Progress, What};
+use crate::stream::intake::{self, Progress, StatusChange, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
 use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
@@ -47,7 +47,12 @@ impl Service for Owner {
     type Timer = ();
 
     fn boot(config: &Arc<outlet::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Window::open(config, ctx, drop).map(Owner)
+        let check = |recovered| {
+            if let Recovered::Event { statuses, .. } = recovered {
+                assert!(statuses.is_empty(), "this owner logs no status with its events");
+            }
+        };
+        Window::open(config, ctx, check).map(Owner)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -60,7 +65,7 @@ impl Service for Owner {
             Heard::Add(Ask { question: Add(Some(message)), .. }) => {
                 let (server, did) = Default::default();
                 let event = Event { seq: self.0.next(), server, did, what: What::Identity, message };
-                self.0.append(&[(event, Progress::default())], ctx)?;
+                self.0.append(&[Unwritten { event, progress: Progress::default(), statuses: Vec::new() }], ctx)?;
             }
         }
         self.0.reply_to_waiting(ctx);
@@ -245,6 +250,18 @@ fn a_commit_that_does_not_follow_removes_earlier_records() {
     rig.account.repository = empty;
     rig.write("b", Some("current"));
     assert!(!rig.replays("secret") && rig.replays("current"));
+}
+
+#[test]
+fn a_status_whose_event_was_cut_off_does_not_join_the_next_event() {
+    let mut rig = Rig::new();
+    let disk = &mut Disk::new(&mut rig.host.disk);
+    let mut log = journal::Log::recover(("relay.log", u64::MAX), 7, disk, |_, _: Entry| {}).unwrap();
+    log.append_all(&[Entry::Status(StatusChange::default())], disk).unwrap();
+    rig.cell = boot(&mut rig.host);
+    rig.set_status(None);
+    rig.cell = boot(&mut rig.host);
+    assert_eq!(rig.read(FEED), rig.events);
 }
 
 /// Serves as the relay's server, directory and worker.

@@ -4,9 +4,9 @@
 //! the events before that place have left the window. After a deletion it copies them forward, without the deleted records.
 
 use super::deletions::Deletions;
-use super::entry::{self, Base, Entry, Event, Parts};
+use super::entry::{self, Base, Entry, Event, Parts, Unwritten};
 use crate::message::Subscribe;
-use crate::stream::intake::{Progress, Recalled};
+use crate::stream::intake::{Progress, Recalled, StatusChange};
 use crate::stream::outlet::{self, Outlet};
 use crate::stream::parts;
 use crate::wire::without_carried_records;
@@ -69,7 +69,7 @@ struct Erasure {
 
 /// An entry that the intake replays at a start.
 pub(super) enum Recovered {
-    Event(Box<Event>, Option<Progress>),
+    Event { event: Box<Event>, progress: Option<Progress>, statuses: Vec<StatusChange> },
     Recalled(Recalled),
 }
 
@@ -82,19 +82,25 @@ impl Window {
         let mut messages = BTreeMap::new();
         let mut parts = Parts::default();
         let mut base = None;
+        let mut statuses = Vec::new();
         let log = Log::open("relay.log", ctx, |entry| match entry {
             Entry::OldEvent(event) => {
                 messages.insert(event.seq, event.message.clone());
-                each(Recovered::Event(Box::new(event), None));
+                each(Recovered::Event { event: Box::new(event), progress: None, statuses: Vec::new() });
             }
             Entry::Recalled(recalled) => each(Recovered::Recalled(recalled)),
             Entry::Part { offset, bytes } => parts.add(offset, &bytes),
             Entry::Event { event, offset, progress } => {
                 messages.insert(event.seq, parts.finish(offset, event.message.clone()));
-                each(Recovered::Event(Box::new(event), Some(progress)));
+                let statuses = std::mem::take(&mut statuses);
+                each(Recovered::Event { event: Box::new(event), progress: Some(progress), statuses });
             }
             Entry::Copy { seq, offset, bytes } => _ = messages.insert(seq, parts.finish(offset, bytes)),
-            Entry::Base(latest) => base = Some(latest),
+            Entry::Base(latest) => {
+                statuses.clear();
+                base = Some(latest);
+            }
+            Entry::Status(change) => statuses.push(change),
         })?;
         // In 0.1.0, events had the numbers of their entries.
         let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });
@@ -128,6 +134,10 @@ impl Window {
             archive,
             archive_outage: Duration::from_millis(ARCHIVE_OUTAGE_MS),
         };
+        if !statuses.is_empty() {
+            // A crash has cut off their event, and they must not join another one.
+            window.log.append(&Entry::Base(window.base.clone()), ctx)?;
+        }
         window.skip_undone(ctx)?;
         Ok(window)
     }
@@ -162,13 +172,10 @@ impl Window {
     }
 
     /// Makes events durable, and adds them.
-    pub(super) fn append<S: Service>(
-        &mut self,
-        events: &[(Event, Progress)],
-        ctx: &mut Ctx<'_, S>,
-    ) -> Result<(), Halt> {
+    pub(super) fn append<S: Service>(&mut self, events: &[Unwritten], ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         let mut entries = Vec::new();
-        for (event, progress) in events.iter().cloned() {
+        for Unwritten { event, progress, statuses } in events.iter().cloned() {
+            entries.extend(statuses.into_iter().map(Entry::Status));
             entry::split(event.message.clone(), part_bytes(ctx), &mut entries, |offset, message| Entry::Event {
                 event: Event { message, ..event },
                 offset,
@@ -176,7 +183,7 @@ impl Window {
             });
         }
         entry::append(&mut self.log, &entries, &mut ctx.disk())?;
-        for (event, _) in events {
+        for Unwritten { event, .. } in events {
             self.deletions.note(&event.message);
             self.outlet.add(event.seq, event.message.clone(), &self.config);
         }

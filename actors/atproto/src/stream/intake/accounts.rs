@@ -1,7 +1,8 @@
 //! A bounded cache of accounts in front of [the store](crate::stream::store).
 //!
 //! The owner's log is the write-ahead log for whatever follows from events: a checkpoint names the last event that it covers, and
-//! later ones are replayed. Which key is trusted does not follow from events, so the store logs it itself, before the owner writes
+//! later ones are replayed. A relay also logs the [statuses](StatusChange) that it does not pass on.
+//! Which key is trusted does not follow from events, so the store logs it itself, before the owner writes
 //! a cursor that has passed the `#identity`.
 //!
 //! An intake that is not attached to a store keeps everything in memory.
@@ -17,11 +18,20 @@ use crate::stream::store::keys::{self, Keys};
 use crate::stream::store::records::{Account, Record, Server, Trust};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, limit, mark};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 /// With more accounts in memory, the less recently used half is evicted.
 const CACHED_MAX: usize = 40_000;
+
+/// A change of an account's status on one server that was not passed on.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StatusChange {
+    did: String,
+    /// Why the account is inactive, if it is.
+    status: Option<String>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Accounts {
@@ -30,6 +40,8 @@ pub(super) struct Accounts {
     keys: Keys,
     /// Accounts whose identity is not durable yet.
     resolved: BTreeSet<String>,
+    /// By server, the accounts whose status there is in neither the log nor a checkpoint.
+    pub(super) unlogged: BTreeMap<u32, BTreeSet<String>>,
     /// Only a relay has them.
     pub(super) omissions: Option<Omissions>,
     /// The servers as the store has them, by number.
@@ -189,6 +201,35 @@ impl Intake {
         Ok(())
     }
 
+    /// The changes since the last call. Log them atomically with the server's progress, after which they are not read again.
+    pub(crate) fn take_statuses(&mut self, server: u32) -> Vec<StatusChange> {
+        let mut changes = Vec::new();
+        for did in self.accounts.unlogged.remove(&server).unwrap_or_default() {
+            let status = self.accounts.get(&did).and_then(|account| account.status(self.address(server)));
+            changes.push(StatusChange { status: status.map(str::to_owned), did });
+        }
+        changes
+    }
+
+    /// Applies the changes that were logged with the owner's event of that number, unless a checkpoint covers it.
+    pub(crate) fn replay_statuses<S: Service>(
+        &mut self,
+        number: u64,
+        server: &str,
+        changes: &[StatusChange],
+        ctx: &mut Ctx<'_, S>,
+    ) -> Result<(), Halt> {
+        if number > self.accounts.covered() {
+            let server = self.number(server);
+            for StatusChange { did, status } in changes {
+                self.fetch(did, ctx)?;
+                self.set_status(server, did, status.as_deref());
+            }
+            self.accounts.unlogged.remove(&server);
+        }
+        Ok(())
+    }
+
     /// Applies an entry of 0.1.0. The first checkpoint covers all of them.
     pub(crate) fn migrate<S: Service>(&mut self, recalled: Recalled, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         if self.accounts.covered() == 0 {
@@ -246,6 +287,7 @@ impl Intake {
     /// Makes accounts and cursors durable. All noted events must be durable, and `last` is the number of the last one.
     pub(crate) fn checkpoint<S: Service>(&mut self, last: u64, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         self.before_write(ctx)?;
+        self.accounts.unlogged.clear();
         let server = |number| Server { progress: self.progress(number), accounts: self.accounts(number) };
         let current: Vec<Server> = (0..self.sources.len() as u32).map(server).collect();
         let Accounts { cached, store: Some(store), servers, .. } = &mut self.accounts else { return Ok(()) };

@@ -66,7 +66,12 @@ impl Intake {
         // Any server may send an `#identity`, so it says nothing about where the account is.
         let announced = match what {
             What::Identity => return,
-            What::Account(off) => off.clone(),
+            What::Account(off) => {
+                if let Some(unlogged) = self.accounts.unlogged.get_mut(&server) {
+                    unlogged.remove(did);
+                }
+                off.clone()
+            }
             What::Commit(_) | What::Restated => self.announced(did).map(str::to_owned),
         };
         self.place(server, did);
@@ -90,8 +95,13 @@ impl Intake {
     pub(super) fn set_status(&mut self, server: u32, did: &str, off: Option<&str>) {
         let account = self.accounts.change(did);
         let announced = account.announced().map(str::to_owned);
-        account.set_status(&self.sources[server as usize].address, off);
+        let address = &self.sources[server as usize].address;
+        let has_changed = account.status(address) != off;
+        account.set_status(address, off);
         account.set_announced(announced.as_deref());
+        if has_changed {
+            self.accounts.unlogged.entry(server).or_default().insert(did.to_owned());
+        }
     }
 
     /// Why consumers take the account for inactive.
