@@ -26,8 +26,6 @@ const FORMAT: u32 = 1;
 pub(crate) const RESTORING: &str = "restoring";
 /// Marks a node's folder in a backup, so that it does not start if it is copied back by hand.
 pub(crate) const BACKUP: &str = "backup-part";
-/// Disks write this many bytes atomically.
-pub(crate) const SECTOR: usize = 512;
 /// A disk with fewer free bytes counts as full.
 const FREE_MIN: u64 = 1 << 20;
 /// How long to wait for a lock: someone who looks whether the node runs has it for a moment.
@@ -100,7 +98,7 @@ impl Folder {
     pub fn begin(&mut self) -> Result<u32, FolderError> {
         let next = Identity { incarnation: self.identity.incarnation.saturating_add(1), ..self.identity.clone() };
         let written = match next.save(&self.path) {
-            // A copy-on-write file system needs space even to overwrite, and the number only labels logs and metrics.
+            // A power loss could destroy a file that is overwritten in place, and the number only labels logs and metrics.
             Err(error) if is_out_of_space(&error) && !is_new(&self.path) => Ok(()),
             written => written,
         };
@@ -146,7 +144,15 @@ pub(crate) fn make(path: &Path) -> io::Result<()> {
 /// # Errors
 /// If the disk does not take it, which the node survives.
 pub fn show(path: &Path, status: &Status) -> io::Result<()> {
-    update(&path.join("status.json"), &serde_json::to_vec(status)?, false)
+    let path = path.join("status.json");
+    let bytes = serde_json::to_vec(status)?;
+    match replace(&path, &bytes, false) {
+        // Overwriting needs no space.
+        Err(error) if is_out_of_space(&error) && path.exists() => {
+            overwrite(&OpenOptions::new().write(true).open(&path)?, &bytes)
+        }
+        replaced => replaced,
+    }
 }
 
 /// The process that uses the folder; `None` if no node runs there.
@@ -278,11 +284,11 @@ pub(crate) fn inherit_starts(restored: &Path, present: &Path) -> io::Result<()> 
 
 impl Identity {
     fn save(&self, folder: &Path) -> io::Result<()> {
-        update(&folder.join("node.toml"), toml::to_string(self).map_err(io::Error::other)?.as_bytes(), true)
+        replace(&folder.join("node.toml"), toml::to_string(self).map_err(io::Error::other)?.as_bytes(), true)
     }
 }
 
-fn is_out_of_space(error: &io::Error) -> bool {
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
@@ -291,22 +297,6 @@ fn overwrite(file: &File, bytes: &[u8]) -> io::Result<()> {
     let mut padded = bytes.to_vec();
     padded.resize(bytes.len().max(file.metadata()?.len().min(SMALL_FILE) as usize), b' ');
     file.write_all_at(&padded, 0)
-}
-
-/// Like [`replace`], for text that may end in blanks. On a full disk it overwrites the file, which needs no space.
-pub(crate) fn update(path: &Path, bytes: &[u8], durably: bool) -> io::Result<()> {
-    match replace(path, bytes, durably) {
-        Err(error) if is_out_of_space(&error) && path.exists() => {
-            let file = OpenOptions::new().write(true).open(path)?;
-            // A power failure could tear a write that spans sectors or changes the length.
-            if durably && bytes.len() as u64 > file.metadata()?.len().min(SECTOR as u64) {
-                return Err(error);
-            }
-            overwrite(&file, bytes)?;
-            if durably { file.sync_all() } else { Ok(()) }
-        }
-        replaced => replaced,
-    }
 }
 
 /// Replaces a file in one step. `durably` makes it survive a power failure.

@@ -1,17 +1,22 @@
 //! The files that hold a node's cookie. Each is one line: the format, a checksum, and JSON. Peers get the same encoding.
+//! The stamp has its line twice, in separate blocks, so that it can be overwritten safely when the disk is full.
 
 use crate::folder;
 use contract::admission::{Cookie, Roster, Stamp, is_data};
 use host::storage::STAMP;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::fs::OpenOptions;
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The roster is outside `disk/`, so it remains when that volume is missing.
 pub(crate) const ROSTER: &str = "roster";
 const FORMAT: &str = "identity/1";
+/// A power loss may destroy all of a block that is being written.
+pub(super) const BLOCK: usize = 4_096;
 
 /// The content of the file [`STAMP`].
 #[derive(Serialize, Deserialize)]
@@ -50,7 +55,10 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 /// `None` if the file does not exist.
 pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, ReadError> {
     match std::fs::read(path) {
-        Ok(bytes) => decode(&bytes).map(Some).ok_or_else(|| ReadError::Malformed(path.into())),
+        Ok(bytes) => {
+            let value = decode(&bytes).or_else(|| bytes.chunks(BLOCK).find_map(decode));
+            value.map(Some).ok_or_else(|| ReadError::Malformed(path.into()))
+        }
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
         Err(error) => Err(ReadError::Io(path.into(), error)),
     }
@@ -71,10 +79,32 @@ pub(crate) fn read_cookie(folder: &Path, node: &str) -> Result<Cookie, ReadError
 }
 
 pub(super) fn write_stamp(folder: &Path, file: &StampFile) -> io::Result<()> {
-    // The padding leaves room for renewals on a full disk.
-    let mut bytes = encode(file);
-    bytes.resize(bytes.len().max(folder::SECTOR), b' ');
-    folder::update(&folder.join("disk").join(STAMP), &bytes, true)
+    let mut block = encode(file);
+    assert!(block.len() <= BLOCK, "a stamp has few renewals, and its node's name is that of a folder");
+    block.resize(BLOCK, b' ');
+    let path = folder.join("disk").join(STAMP);
+    match folder::replace(&path, &block.repeat(2), true) {
+        Err(error) if folder::is_out_of_space(&error) && path.exists() => {
+            let Some(offsets) = overwrite_order(&std::fs::read(&path)?) else { return Err(error) };
+            let file = OpenOptions::new().write(true).open(&path)?;
+            // A process that crashed may have left the other copy unsynced.
+            file.sync_all()?;
+            for offset in offsets {
+                file.write_all_at(&block, offset as u64)?;
+                file.sync_all()?;
+            }
+            Ok(())
+        }
+        replaced => replaced,
+    }
+}
+
+/// The offsets of a stamp's two copies. The one that readers use comes last.
+pub(super) fn overwrite_order(stored: &[u8]) -> Option<[usize; 2]> {
+    if stored.len() != 2 * BLOCK {
+        return None;
+    }
+    Some(if decode::<StampFile>(&stored[..BLOCK]).is_some() { [BLOCK, 0] } else { [0, BLOCK] })
 }
 
 pub(crate) fn write_roster(folder: &Path, roster: &Roster) -> io::Result<()> {

@@ -22,13 +22,31 @@ fn a_cookie_reads_back_and_damage_never_yields_another() {
 }
 
 #[test]
-fn a_stamp_fits_in_one_sector() {
+fn a_stamp_stays_short() {
     let (node, late) = ("n".repeat(100), Wall(i64::MAX));
     let mut cookie = Cookie::new(&node, Some(Stamp::replacement(&node, u64::MAX, late, &[])), Roster::default());
     for _ in 0..100 {
         cookie.renew(0, late);
     }
-    assert!(encode(&StampFile { node, stamp: cookie.stamp.unwrap(), running: false }).len() <= crate::folder::SECTOR);
+    assert!(encode(&StampFile { node, stamp: cookie.stamp.unwrap(), running: false }).len() <= 512);
+}
+
+#[test]
+fn a_stamp_survives_a_torn_overwrite_even_after_an_earlier_one() {
+    use super::stored::{BLOCK, overwrite_order, read_stamp, write_stamp};
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("disk")).unwrap();
+    let path = folder.path().join("disk").join(host::storage::STAMP);
+    let file = StampFile { node: "a".to_owned(), stamp: Stamp::replacement("a", 7, Wall(1), &[]), running: true };
+    for earlier in [0, BLOCK] {
+        write_stamp(folder.path(), &file).unwrap();
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[earlier..][..BLOCK].fill(0xff);
+        let [next, _] = overwrite_order(&bytes).unwrap();
+        bytes[next..][..BLOCK].fill(0xff);
+        std::fs::write(&path, bytes).unwrap();
+        assert_eq!(read_stamp(folder.path()).unwrap().unwrap().stamp, file.stamp);
+    }
 }
 
 #[test]
