@@ -10,7 +10,7 @@ perform() {
     case $?,$action in
         0,read) outcome=ok ;;
         0,write | 1,read) outcome=ok output=null ;;
-        3,*) outcome=fail output=null ;;
+        3,* | 5,write) outcome=fail output=null ;;
         4,*) outcome=info output=null ;;
         *) exit 1 ;;
     esac
