@@ -7,6 +7,7 @@ use crate::message::{Action, Claim, Holder, Reply, Request};
 use component::{Answer, Backoff, Ctx};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, limit};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The most records of a reply.
@@ -22,6 +23,8 @@ pub struct Tail {
     node: usize,
     /// How often in a row no process had the log.
     refusals: usize,
+    /// The nodes whose last refusal was a timeout.
+    silent: BTreeSet<usize>,
     /// The id of the open request.
     question: u64,
     /// The read that got no reply in time, while its process is asked whether it still has the log.
@@ -47,6 +50,7 @@ impl Tail {
             log,
             node,
             refusals: 0,
+            silent: BTreeSet::new(),
             question: 0,
             overdue: None,
             next: from,
@@ -95,12 +99,21 @@ impl Tail {
             }
             // It was opened, or a pause has ended.
             (Action::Open(_), Some(Reply::Opened { .. })) | (Action::Status, _) if overdue.is_none() => self.read(ctx),
-            _ => {
+            (_, reply) => {
+                if reply.is_none() {
+                    self.silent.insert(self.node);
+                } else {
+                    self.silent.remove(&self.node);
+                }
                 self.refusals += 1;
                 let nodes = self.config.nodes.len();
                 self.node = (self.node + 1) % nodes;
                 // No multiple of the number of nodes, so that each of them is asked some time.
                 if self.refusals.is_multiple_of(2 * nodes + 1) {
+                    // Asking a silent node would waste this turn, and the next one is two rounds of timeouts away.
+                    while self.silent.contains(&self.node) && self.silent.len() < nodes {
+                        self.node = (self.node + 1) % nodes;
+                    }
                     self.ask(Action::Open(Claim::Reader), ctx);
                 } else if !self.refusals.is_multiple_of(nodes) {
                     self.read(ctx);
