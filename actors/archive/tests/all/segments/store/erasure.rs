@@ -127,23 +127,32 @@ fn a_sync_stays_harmless_when_compaction_removes_the_commit_before_it() {
     assert_eq!(archive.restarted().has(DIDS[0]), Some(true));
 }
 
-/// Seals the stream's new messages. The disk then refuses that segment, unless it `is_readable`.
+/// Damages a segment, or undoes that.
+fn flip_manifest(disk: &mut FakeDisk, first_seq: u64) {
+    let is_hit = |path: &&str| path.contains(&format!("segment-{first_seq:016}")) && path.ends_with(".manifest");
+    let path = disk.paths().into_iter().find(is_hit).unwrap().to_owned();
+    disk.change(&path, |bytes| bytes[0] ^= 1);
+}
+
+/// Seals the stream's new messages, and damages that segment unless it `is_readable`.
 fn seal(mut archive: Archive, stream: &Stream, is_readable: bool) -> Archive {
     let taken = archive.store.cursor() as usize;
     archive.take(&stream.messages[taken..]);
     archive.store.seal(&mut Disk::new(&mut archive.disk)).unwrap();
     if !is_readable {
-        let name = format!("archive-segment-{:016}", taken + 1);
-        archive.disk.fail("open", name.leak(), u32::MAX, DiskError::Io);
+        flip_manifest(&mut archive.disk, taken as u64 + 1);
     }
     Archive::open(archive.disk)
 }
 
-/// Whether the first account has its record after a compaction, once the disk has recovered.
+/// Whether the first account has its record after a compaction, once all segments are restored.
 fn has_after_recovery(mut archive: Archive) -> Option<bool> {
-    assert!(!archive.stream().1.is_empty(), "a segment is quarantined");
-    assert_eq!(archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)), Ok(1));
-    archive.disk.relieve();
+    let (_, missing) = archive.stream();
+    assert!(!missing.is_empty(), "a segment is quarantined");
+    archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)).unwrap();
+    for (first_seq, _) in missing {
+        flip_manifest(&mut archive.disk, first_seq);
+    }
     archive.restarted().has(DIDS[0])
 }
 
