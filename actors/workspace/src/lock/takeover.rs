@@ -6,7 +6,7 @@
 //! A slow waiter that found `T` dead long ago gets the guard after the takeover and finds another token.
 //!
 //! A guard's holder may die, too. Then its guard is taken over like any lock, under a guard with both names. Each level
-//! takes one more death in the middle of a takeover; there are at most [`DEPTH_MAX`].
+//! takes one more death in the middle of a takeover.
 
 use super::ticket::Found;
 use super::{Holder, Locker, look, obtain, planted, release};
@@ -17,9 +17,12 @@ use crate::{Error, Step, Turn};
 use contract::{Time, mark};
 use serde_json::json;
 use shared::{Over, Tried};
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The maximum nesting of guards; a name with this many tokens fits into 255 bytes.
-pub const DEPTH_MAX: usize = 8;
+/// A guard's name with this many tokens fits into 255 bytes.
+const TOKENS_MAX: usize = 8;
+/// Bounds the recursion of one takeover. Sweeps shorten a longer chain from its end.
+const DEPTH_MAX: usize = 32;
 
 /// Replaces the lock at `path` if it is still the one that was `judged`; returns whether this locker now holds it.
 pub fn replace(
@@ -34,7 +37,7 @@ pub fn replace(
         return planted::remove_and_publish(turn, locker, path, judged);
     }
     let guard = guard(path, judged);
-    if depth == DEPTH_MAX {
+    if depth >= DEPTH_MAX {
         return Err(Error::LockTooDeep(guard).into());
     }
     let held = obtain(turn, locker, &guard, deadline, depth + 1)?;
@@ -71,9 +74,17 @@ pub(super) fn tell_of(turn: &mut Turn<'_>, locker: &Locker, path: &str, judged: 
 }
 
 /// If `T` holds `locks/events.lock`, its guard is `locks/events.T.break`; if `U` holds that, `locks/events.T.U.break`.
+/// Once a name is full, its last token is hashed together with the next. Earlier releases take no guard that deep.
 fn guard(path: &str, judged: Found) -> String {
     let stem = path.strip_suffix(Paths::LOCK).or_else(|| path.strip_suffix(Paths::GUARD)).unwrap_or(path);
-    format!("{stem}.{}{}", whom(judged).0, Paths::GUARD)
+    let holder = whom(judged).0;
+    let tokens = stem.rsplit('/').next().unwrap_or(stem).matches('.').count();
+    match stem.rsplit_once('.') {
+        Some((front, last)) if tokens >= TOKENS_MAX => {
+            format!("{front}.{:016x}{}", xxh3_64(format!("{last}.{holder}").as_bytes()), Paths::GUARD)
+        }
+        _ => format!("{stem}.{holder}{}", Paths::GUARD),
+    }
 }
 
 /// The holder whose lock is replaced: short, for the names of guards, and in full.
@@ -96,9 +107,12 @@ mod tests {
     fn guards_nest_in_names_that_a_file_system_takes() {
         let owner = Identity { pid: Pid(u32::MAX), started: u64::MAX, boot: u64::MAX, host: u64::MAX };
         let mut path = Paths::of("w").lock(&"d".repeat(100));
+        let mut names = std::collections::BTreeSet::new();
         for random in 0..DEPTH_MAX as u64 {
             let next = guard(&path, Found::Taken(Token { owner, random: u64::MAX - random }));
-            assert_ne!(next, path);
+            assert!(names.insert(next.clone()), "{next} guards two locks");
+            let is_plain = next.starts_with(path.rsplit_once('.').unwrap().0);
+            assert_eq!(is_plain, random < 8, "the first eight names are those of earlier releases");
             path = next;
         }
         let name = path.rsplit('/').next().unwrap_or_default();
