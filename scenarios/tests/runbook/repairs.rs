@@ -149,7 +149,8 @@ pub(super) fn damaged_edge(site: &mut Site) {
     site.clients.write();
     site.run("cluster down edge-0");
     let files = fs::read_dir(site.path("data/edge-0/disk")).unwrap().map(|entry| entry.unwrap().path());
-    let largest = files.max_by_key(|file| file.metadata().unwrap().len()).unwrap();
+    let logs = files.filter(|file| !file.ends_with("stormproof-stamp"));
+    let largest = logs.max_by_key(|file| file.metadata().unwrap().len()).unwrap();
     let mut bytes = fs::read(&largest).unwrap();
     let middle = bytes.len() / 2;
     // More than a seal between two appends, whose loss would cost no record.
