@@ -15,7 +15,7 @@ use crate::Wall;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many renewals a stamp remembers. They must fit in one sector.
+/// How many renewals a stamp remembers. They must fit in one block of its file.
 const RENEWALS_MAX: usize = 16;
 /// How many gaps a roster keeps while a peer is out of reach. They must fit in a frame.
 const GAPS_MAX: usize = 1024;

@@ -2,8 +2,8 @@
 //!
 //! The owner's log is the write-ahead log for whatever follows from events: a checkpoint names the last event that it covers, and
 //! later ones are replayed. A relay also logs the [statuses](StatusChange) that it does not pass on.
-//! Which key is trusted does not follow from events, so the store logs it itself, before the owner writes
-//! a cursor that has passed the `#identity`.
+//! Which key is trusted does not follow from events, so the store logs it itself, before the owner writes a cursor
+//! that has passed the `#identity`.
 //!
 //! An intake that is not attached to a store keeps everything in memory.
 
