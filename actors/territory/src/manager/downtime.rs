@@ -53,8 +53,9 @@ impl Downtime {
             *self.booked.entry(epoch).or_default() += silence;
         }
         self.starting = None;
-        // The first host ends no outage.
-        self.booked.retain(|first, _| *first > logged.max(1));
+        // The first host ends no outage. If it crashes before it reports, its time belongs to the next host's outage.
+        let settled = if epoch == 1 { 1 } else { logged };
+        self.booked.retain(|first, _| *first > settled);
     }
 
     /// The outage that the host of this epoch has ended, once it is up.
@@ -103,6 +104,26 @@ mod tests {
         down.pass(2, SECOND);
         down.up(2, 0);
         assert_eq!(down.outage(2), Some(24 * SECOND));
+    }
+
+    #[test]
+    fn a_host_that_crashes_before_its_first_report_costs_the_same_in_one_term_or_two() {
+        for epoch in 1..=3 {
+            for has_new_term in [false, true] {
+                let mut down = Downtime::default();
+                down.appoint(epoch);
+                down.pass(epoch, 6 * SECOND);
+                if has_new_term {
+                    down = Downtime::resume(&down.booked());
+                }
+                down.pass(epoch, 14 * SECOND);
+                down.appoint(epoch + 1);
+                down.up(epoch + 1, 0);
+                assert_eq!(down.outage(epoch + 1), Some(20 * SECOND), "epoch {epoch}, new term: {has_new_term}");
+                down.up(epoch + 1, epoch + 1);
+                assert_eq!(down.total(), Duration::ZERO);
+            }
+        }
     }
 
     #[test]
