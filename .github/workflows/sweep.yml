@@ -2,17 +2,23 @@
 #
 #   jobs:
 #     sweep:
-#       uses: ./.github/workflows/sweep.yml
-#       with: { paths: scenarios/fast scenarios/regress, time: 20m, shards: "[1, 2, 3, 4]", of: 4 }
+#       uses: OWNER/stormproof/.github/workflows/sweep.yml@TAG
+#       with: { time: 20m, shards: "[1, 2, 3, 4]", of: 4 }
+#
+# You can also copy this file into your project, and call it as ./.github/workflows/sweep.yml.
 name: sweep
 
 on:
   workflow_call:
     inputs:
       paths:
-        description: Scenario files and folders, with blanks between them.
+        description: Scenario files and folders, separated by spaces. By default scenarios/fast if it exists, or else scenarios.
         type: string
-        default: scenarios/fast
+        default: ""
+      program:
+        description: The binary that runs scenarios. By default the one named stormproof, or the only one that Cargo builds.
+        type: string
+        default: ""
       time:
         description: How long each machine sweeps.
         type: string
@@ -38,18 +44,48 @@ jobs:
         shard: ${{ fromJSON(inputs.shards) }}
     steps:
       - uses: actions/checkout@v5
-      - run: cargo build --release --locked
+      - id: rust
+        name: identify the compiler
+        run: echo "version=$(rustc --version | cut -d ' ' -f 2)" >>"$GITHUB_OUTPUT"
+      - id: cache
+        uses: actions/cache/restore@v5
+        with:
+          path: &build-folders |
+            ~/.cargo/git
+            ~/.cargo/registry
+            target/release
+          key: stormproof-build-${{ inputs.program }}-${{ steps.rust.outputs.version }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
+      - name: build
+        env:
+          PROGRAM: ${{ inputs.program }}
+        run: |
+          set -- --release --message-format json-render-diagnostics
+          test ! -f Cargo.lock || set -- "$@" --locked
+          test -z "$PROGRAM" || set -- "$@" --workspace --bin "$PROGRAM"
+          cargo build "$@" >"$RUNNER_TEMP/build.json"
+          jq --raw-output --slurp '
+            map(.executable // empty)
+            | (.[] | select(endswith("/stormproof"))) // (select(length == 1) | .[0])
+              // error("Cargo built \(length) binaries: name the one that runs scenarios in the input program")
+            | "SIMULATOR=\(.)"' "$RUNNER_TEMP/build.json" >>"$GITHUB_ENV"
+      # Saving at the end of the job would leave a failing sweep without a cache.
+      - if: steps.cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v5
+        with:
+          path: *build-folders
+          key: ${{ steps.cache.outputs.cache-primary-key }}
       - name: sweep
         env:
-          PATHS: ${{ inputs.paths }}
+          PATHS: ${{ inputs.paths || (hashFiles('scenarios/fast/*.toml') && 'scenarios/fast') || 'scenarios' }}
           SHARD: ${{ matrix.shard }}/${{ inputs.of }}
           TIME: ${{ inputs.time }}
         run: |
-          # PATHS is split into its words on purpose.
-          target/release/stormproof sweep $PATHS --time "$TIME" --shard "$SHARD" \
+          # shellcheck disable=SC2086 # PATHS is a list, and may have wildcards.
+          "$SIMULATOR" sweep $PATHS --time "$TIME" --shard "$SHARD" \
             --out results --save-regressions=results/regress --junit results/junit.xml --github
       - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: sweep-${{ matrix.shard }}
           path: results
+          overwrite: true

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Lints all scripts but those in unlinted.txt: ruff and mypy for Python, shellcheck for shell, eslint for JavaScript.
+# Also lints the workflows with actionlint.
 # Usage, from the top of the checkout: scripts.sh FOLDER_OF_THE_LINTERS [OPTION_OF_MYPY]...
 set -euo pipefail
 linters=$1
@@ -37,6 +38,8 @@ done < <(find . -type d \( -name .git -o -name target -o -name node_modules -o -
 "$linters/bin/ruff" check --no-cache --config tests/scripts/lint/ruff.toml "${python[@]}"
 "$linters/bin/mypy" --config-file tests/scripts/lint/mypy.ini --cache-dir "$linters/cache" "$@" "${python[@]}"
 "$linters/bin/shellcheck" "${shell[@]}"
+"$linters/bin/actionlint" -config-file .github/actionlint.yaml -shellcheck "$linters/bin/shellcheck" \
+    .github/workflows/*.yml sim/runner/src/cli/new/test.yml
 
 # eslint's configuration is always one of them, and is not worth making everybody install Node.js.
 if ((${#javascript[@]} > 1)); then
