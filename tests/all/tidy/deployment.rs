@@ -4,8 +4,15 @@ use super::demand;
 use super::tree::{self, TextFile};
 
 /// The first major version of each action that runs on Node.js 24. GitHub has retired Node.js 20.
-const ACTIONS: [(&str, u32); 5] =
-    [("checkout", 5), ("cache/restore", 5), ("cache/save", 5), ("upload-artifact", 6), ("download-artifact", 7)];
+const ACTIONS: [(&str, u32); 7] = [
+    ("checkout", 5),
+    ("setup-node", 5),
+    ("cache", 5),
+    ("cache/restore", 5),
+    ("cache/save", 5),
+    ("upload-artifact", 6),
+    ("download-artifact", 7),
+];
 
 /// Whether the last stage installs the authorities while it is still root.
 fn trusts_authorities(containerfile: &str) -> bool {
