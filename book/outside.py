@@ -1,6 +1,7 @@
 """An mdBook preprocessor for links that lead out of the book, which would be dead once it is rendered.
 
-A linked Markdown file becomes a chapter of the last part. A link to any other file becomes text with its path.
+A linked Markdown file that the summary does not list, such as a decision record or a crate's README, becomes a page
+at the end of the book, which sidebar.css hides. A link to any other file becomes text with its path.
 """
 
 import json
@@ -11,6 +12,7 @@ from pathlib import Path
 
 BOOK = Path(__file__).resolve().parent / "src"
 ROOT = BOOK.parent.parent
+IN_SIDEBAR = [ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "ARCHITECTURE.md"]
 # Code comes first, so that nothing in it is taken for a link.
 LINK = re.compile(r"```.*?```|`[^`]*`|\[((?:`[^`]*`|[^\]`])*)\]\(([^):#\s]+)(#[^)]*)?\)", re.DOTALL)
 
@@ -30,7 +32,7 @@ def relinked(text, file, outside):
         target = (file.parent / target).resolve()
         if (target / "README.md").exists():
             target /= "README.md"
-        if not target.is_relative_to(BOOK):
+        if not target.is_relative_to(BOOK) or target.is_relative_to(BOOK / "decisions"):
             if target.suffix != ".md":
                 path = target.relative_to(ROOT)
                 return f"`{path}`" if str(path).endswith(words.strip("`/")) else f"{words} (`{path}`)"
@@ -51,7 +53,7 @@ def chapters(items):
 
 def main():
     _, book = json.load(sys.stdin)
-    outside, added = [ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *ROOT.glob("actors/*/README.md")], {}
+    outside, added = [*IN_SIDEBAR, *ROOT.glob("actors/*/README.md")], {}
     for chapter in chapters(book["items"]):
         chapter["content"] = relinked(chapter["content"], BOOK / chapter["source_path"], outside)
     # The list grows while its files are read.
@@ -59,8 +61,8 @@ def main():
         content = relinked(file.read_text(), file, outside)
         path = str(page(file).relative_to(BOOK)).replace("README.md", "index.md")
         name = content.partition("\n")[0].lstrip("# ")
-        added[len(file.parts), path] = dict(name=name, content=content, path=path, sub_items=[], parent_names=[])
-    book["items"] += [{"PartTitle": "Inside the repository"}] + [{"Chapter": added[key]} for key in sorted(added)]
+        added[file] = dict(name=name, content=content, path=path, sub_items=[], parent_names=[])
+    book["items"] += [{"Chapter": added[file]} for file in IN_SIDEBAR + sorted(added.keys() - IN_SIDEBAR)]
     json.dump(book, sys.stdout)
 
 

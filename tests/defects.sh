@@ -6,7 +6,7 @@ set -euo pipefail
 table() { "$program" defects --table --keep "$kept" "$@" | cut -d'|' -f1-7,12; }
 program=$1 kept=$2
 {
-    printf '# The table of defects\n\n`make defects` writes this page. book/src/proof.md explains it.\n\n## Every defect\n\n'
+    printf '# The table of defects\n\n`make defects` writes this page. It is the best case: many scenarios were tuned on their defect.\n\n## Every defect\n\n'
     table
     printf '\n## The two that need threads\n\n```text\n'
     make --no-print-directory loom 2>/dev/null | grep -oE '[0-9]+ orders are right; P.*'

@@ -199,16 +199,20 @@ pub fn real_world() -> Option<&'static dyn RealWorld> {
 /// The examples of these chapters are compiled as doc tests of this crate, because it knows all client libraries.
 #[cfg(all(doctest, feature = "real"))]
 mod book {
-    #[doc = include_str!("../../book/src/atproto.md")]
-    mod atproto {}
-    #[doc = include_str!("../../book/src/operations.md")]
-    mod operations {}
-    #[doc = include_str!("../../book/src/programs.md")]
-    mod programs {}
-    #[doc = include_str!("../../book/src/rcs.md")]
-    mod rcs {}
-    #[doc = include_str!("../../book/src/territories.md")]
-    mod territories {}
-    #[doc = include_str!("../../book/src/workspace.md")]
+    #[doc = include_str!("../../book/src/systems/audit.md")]
+    mod audit {}
+    #[doc = include_str!("../../book/src/systems/clients.md")]
+    mod clients {}
+    #[doc = include_str!("../../book/src/systems/deploy.md")]
+    mod deploy {}
+    #[doc = include_str!("../../book/src/systems/edge.md")]
+    mod edge {}
+    #[doc = include_str!("../../book/src/systems/graph.md")]
+    mod graph {}
+    #[doc = include_str!("../../book/src/systems/log.md")]
+    mod log {}
+    #[doc = include_str!("../../book/src/systems/routing.md")]
+    mod routing {}
+    #[doc = include_str!("../../book/src/systems/workspace.md")]
     mod workspace {}
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fetches the public test data that is missing, into STORMPROOF_SHARED or else ../shared. book/src/testing.md has its licences.
+# Fetches the public test data that is missing, into STORMPROOF_SHARED or else ../shared. CONTRIBUTING.md has its licences.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 shared=${STORMPROOF_SHARED:-../shared}

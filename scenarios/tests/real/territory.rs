@@ -314,7 +314,7 @@ fn managers_take_every_transition_of_migrations() {
 
 #[test]
 fn the_book_shows_every_transition_of_migrations() {
-    let book = include_str!("../../../book/src/territories.md");
+    let book = include_str!("../../../book/src/systems/graph.md");
     let word = |state| serde_json::to_value(state).unwrap().as_str().unwrap().to_owned();
     for (before, after, when) in TRANSITIONS {
         let row = format!("| {} | {} | {when} |", word(before), word(after));

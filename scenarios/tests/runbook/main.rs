@@ -1,4 +1,4 @@
-//! Follows each procedure of the book's chapter "Operations" on a new cluster of real processes, and then reads back
+//! Follows each of the book's procedures for operators on a new cluster of real processes, and then reads back
 //! all that was acknowledged.
 //!
 //! `STORMPROOF_RUNBOOK` selects the runs whose names contain one of its words; see `make procedures`.

@@ -13,7 +13,7 @@
 //! Without the feature `cluster` only what a plain program needs is built: no runtime, no sockets.
 //!
 //! No component is known here, and no simulator: a process is a [`contract::cell::Blueprint`], and what it
-//! states about itself leaves as [`contract::Observed`] lines. The book's `hosts.md` says what each fault kind
+//! states about itself leaves as [`contract::Observed`] lines. The book's `real-runs.md` says what each fault kind
 //! means on real machines and which kinds this host cannot make.
 
 // The one library in which clocks, threads, sockets and files are the subject itself.

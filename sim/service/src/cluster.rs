@@ -114,7 +114,7 @@ impl Cluster {
             path: path.to_owned(),
             line: None,
             message: format!("cannot read it: {}", error.reason()),
-            help: "name a cluster file; the book's chapter Operations has one to start from".to_owned(),
+            help: "name a cluster file; the book's chapter \"Start a cluster\" has one to start from".to_owned(),
         })?;
         Cluster::parse(path, &source, catalog)
     }

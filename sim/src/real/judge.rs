@@ -23,7 +23,7 @@ pub const ABOUT: &str = "Checks the invariants of a real cluster whose nodes run
 const AFTER: &str = "Examples:
   stormproof judge --oracles leadership,agreement
   stormproof judge secure.toml --oracles custody --follow
-Choose oracles that need no marks of clients; the book's chapter on real runs names them.
+Choose oracles that need no marks of clients; the book's chapter \"Test on real processes\" names them.
 
 Exit codes:
   0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 an oracle had nothing to check";

@@ -1,25 +1,54 @@
-//! Checks the book and other prose: links lead to files, chapters are in the summary, and tables are complete.
+//! Checks the book and other prose: links lead to files and headings, chapters are in the summary, and tables are complete.
 
 use super::demand;
 use super::tree::{self, TextFile};
 use kernel::FaultKind;
 
-/// The relative link targets of a Markdown file, without anchors. Code is ignored.
-fn links(text: &str) -> Vec<String> {
+const SUMMARY: &str = "book/src/SUMMARY.md";
+const DECISIONS: &str = "book/src/decisions/";
+const DECISION_INDEX: &str = "book/src/decisions/README.md";
+
+/// The lines of a Markdown file that are outside code blocks.
+fn prose(text: &str) -> impl Iterator<Item = &str> {
     let mut fenced = false;
-    let mut targets = Vec::new();
-    for line in text.lines() {
+    text.lines().filter(move |line| {
         fenced ^= line.trim_start().starts_with("```");
+        !fenced
+    })
+}
+
+/// The relative link targets of a Markdown file, with their anchors. Code is ignored.
+fn links(text: &str) -> Vec<String> {
+    let mut targets = Vec::new();
+    for line in prose(text) {
         // Every second part is inside backquotes.
-        let prose: String = if fenced { String::new() } else { line.split('`').step_by(2).collect() };
-        for part in prose.split("](").skip(1) {
-            let target = part.split([')', '#', ' ']).next().unwrap_or_default();
+        let words: String = line.split('`').step_by(2).collect();
+        for part in words.split("](").skip(1) {
+            let target = part.split([')', ' ']).next().unwrap_or_default();
             if !target.is_empty() && !target.contains("://") && !target.starts_with("mailto:") {
                 targets.push(target.to_owned());
             }
         }
     }
     targets
+}
+
+/// The anchors that mdBook and GitHub give to a file's headings. A repeated heading gets a number.
+fn anchors(text: &str) -> Vec<String> {
+    let mut anchors = Vec::new();
+    for heading in prose(text).filter(|line| line.starts_with('#')) {
+        let mut name = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        name.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');
+        let numbered = (1..=anchors.len()).map(|number| format!("{name}-{number}"));
+        let unused = std::iter::once(name.clone()).chain(numbered).find(|anchor| !anchors.contains(anchor));
+        anchors.extend(unused);
+    }
+    anchors
+}
+
+/// Whether the file at `path` has this anchor. An empty anchor stands for the top of any file.
+fn has_anchor(files: &[TextFile], path: &str, anchor: &str) -> bool {
+    anchor.is_empty() || files.iter().any(|file| file.path == path && anchors(&file.text).iter().any(|it| it == anchor))
 }
 
 /// Resolves a link in the file `path` to a path from the repository's top.
@@ -40,7 +69,9 @@ fn dead_links(files: &[TextFile], exists: impl Fn(&str) -> bool) -> Vec<String> 
     let mut complaints = Vec::new();
     for file in files.iter().filter(|file| file.path.ends_with(".md")) {
         for target in links(&file.text) {
-            if !exists(&resolve(&file.path, &target)) {
+            let (page, anchor) = target.split_once('#').unwrap_or((&target, ""));
+            let path = if page.is_empty() { file.path.clone() } else { resolve(&file.path, page) };
+            if !exists(&path) || !has_anchor(files, &path, anchor) {
                 complaints.push(format!("{}: {target}", file.path));
             }
         }
@@ -48,13 +79,39 @@ fn dead_links(files: &[TextFile], exists: impl Fn(&str) -> bool) -> Vec<String> 
     complaints
 }
 
+/// The Markdown file behind an address of the built book. `book/outside.py` puts files from outside under `repository/`.
+fn source_of(address: &str) -> String {
+    let file = address.trim_start_matches('/').replace("index.html", "README.md").replace(".html", ".md");
+    file.strip_prefix("repository/").map_or_else(|| format!("book/src/{file}"), str::to_owned)
+}
+
+/// The redirects in the book's configuration that lead to no page or to no heading.
+fn dead_redirects(config: &str, files: &[TextFile]) -> Vec<String> {
+    let config: toml::Table = config.parse().expect("the book's configuration is TOML");
+    let mut complaints = Vec::new();
+    for (old, new) in config["output"]["html"]["redirect"].as_table().expect("the redirects are a table") {
+        let new = new.as_str().expect("an address is a string");
+        let (page, anchor) = new.split_once('#').unwrap_or((new, ""));
+        let path = source_of(&resolve(old, page));
+        if !files.iter().any(|file| file.path == path) || !has_anchor(files, &path, anchor) {
+            complaints.push(format!("{old}: {new}"));
+        }
+    }
+    complaints
+}
+
+/// Chapters that the summary does not list, and decision records that their index does not list.
 fn lost_chapters(files: &[TextFile]) -> Vec<String> {
-    const SUMMARY: &str = "book/src/SUMMARY.md";
-    let summary = files.iter().find(|file| file.path == SUMMARY);
-    let listed: Vec<String> =
-        summary.map(|file| links(&file.text)).unwrap_or_default().iter().map(|link| resolve(SUMMARY, link)).collect();
-    let chapters = files.iter().filter(|file| file.under("book/src/") && file.path.ends_with(".md"));
-    let lost = chapters.filter(|file| file.path != SUMMARY && !listed.contains(&file.path));
+    let listed_in = |index: &str| -> Vec<String> {
+        let targets = files.iter().filter(|file| file.path == index).flat_map(|file| links(&file.text));
+        targets.map(|link| resolve(index, &link)).chain([index.to_owned()]).collect()
+    };
+    let (chapters, records) = (listed_in(SUMMARY), listed_in(DECISION_INDEX));
+    let pages = files.iter().filter(|file| file.under("book/src/") && file.path.ends_with(".md"));
+    let lost = pages.filter(|file| {
+        let listed = if file.under(DECISIONS) { &records } else { &chapters };
+        !listed.contains(&file.path)
+    });
     lost.map(|file| file.path.clone()).collect()
 }
 
@@ -101,29 +158,55 @@ fn every_link_leads_to_a_file() {
 #[test]
 fn a_dead_link_is_seen() {
     let text = "[a](b.md#x) `[no](code.md)` [w](https://example.org)\n```text\n[no](fence.md)\n```\n[up](../c.md)\n";
-    let files = [TextFile::made_up("book/src/a.md", text)];
+    let files = [TextFile::made_up("book/src/a.md", text), TextFile::made_up("book/src/b.md", "# X")];
     assert_eq!(dead_links(&files, |path| path == "book/src/b.md"), ["book/src/a.md: ../c.md"]);
     assert!(dead_links(&files, |path| ["book/src/b.md", "book/c.md"].contains(&path)).is_empty());
 }
 
 #[test]
+fn a_link_to_a_missing_heading_is_seen() {
+    let headings = "# A node's `log_id`\n## Twice\n## Twice\n```sh\n# comment\n```\n";
+    let text = format!("{headings}[a](#a-nodes-log_id) [b](a.md#twice-1) [c](a.md#twice-2) [d](#comment)");
+    assert_eq!(dead_links(&[TextFile::made_up("a.md", &text)], |_| true), ["a.md: a.md#twice-2", "a.md: #comment"]);
+}
+
+#[test]
+fn every_redirect_leads_to_a_page() {
+    let config = tree::file("book/book.toml").text;
+    demand("these redirects in book/book.toml lead nowhere:", &dead_redirects(&config, &tree::texts()));
+}
+
+#[test]
+fn a_dead_redirect_is_seen() {
+    let config = "[output.html.redirect]\n'/a.html' = 'gone.html'\n'/b.html' = 'repository/TOP.html#gone'\n\
+        '/c.html' = 'repository/TOP.html#top'\n'/d/e.html' = 'index.html'";
+    let files = [TextFile::made_up("TOP.md", "# Top"), TextFile::made_up("book/src/d/README.md", "")];
+    assert_eq!(dead_redirects(config, &files), ["/a.html: gone.html", "/b.html: repository/TOP.html#gone"]);
+}
+
+#[test]
 fn every_chapter_is_in_the_summary() {
-    demand("add these chapters to book/src/SUMMARY.md:", &lost_chapters(&tree::texts()));
+    demand(
+        &format!("list each chapter in {SUMMARY}, and each decision record in {DECISION_INDEX}:"),
+        &lost_chapters(&tree::texts()),
+    );
 }
 
 #[test]
 fn a_lost_chapter_is_seen() {
-    let summary = TextFile::made_up("book/src/SUMMARY.md", "- [A](a.md)\n- [D](decisions/d.md)\n");
-    let chapter = |path: &str| TextFile::made_up(path, "");
-    let files = [summary, chapter("book/src/a.md"), chapter("book/src/decisions/d.md"), chapter("book/src/lost.md")];
-    assert_eq!(lost_chapters(&files), ["book/src/lost.md"]);
+    let mut files =
+        vec![TextFile::made_up(SUMMARY, "- [A](a.md)\n"), TextFile::made_up(DECISION_INDEX, "- [D](d.md)\n")];
+    for page in ["a", "lost", "decisions/d", "decisions/lost"] {
+        files.push(TextFile::made_up(&format!("book/src/{page}.md"), ""));
+    }
+    assert_eq!(lost_chapters(&files), ["book/src/lost.md", "book/src/decisions/lost.md"]);
 }
 
 #[test]
 fn the_fault_table_names_every_kind() {
     demand(
-        "add these kinds to the table of book/src/faults.md:",
-        &missing_faults(&tree::file("book/src/faults.md").text),
+        "add these kinds to the table of book/src/reference/faults.md:",
+        &missing_faults(&tree::file("book/src/reference/faults.md").text),
     );
 }
 

@@ -7,8 +7,9 @@ use super::tree::{self, TextFile};
 use toml::Value;
 
 /// The pages and files that tell operators how to build.
-const FOR_OPERATORS: [&str; 5] =
-    ["book/src/operations.md", "book/src/etcd.md", "book/src/hosts.md", "book/src/secure.md", "deploy/"];
+const FOR_OPERATORS: [&str; 3] = ["book/src/systems/", "book/src/upgrading.md", "deploy/"];
+/// This page installs the default build for a trial, and links to the production build.
+const FOR_A_TRIAL: &str = "book/src/systems/install.md";
 
 /// Lines of components that name a defect by its id, such as `Defect::P01`.
 fn numbered(sources: &[TextFile]) -> Vec<String> {
@@ -51,7 +52,9 @@ fn builds_with_defects(files: &[TextFile]) -> Vec<String> {
     let builds = |line: &str| line.contains("cargo build") || line.contains("--path scenarios");
     let is_clean = |line: &str| line.contains("--no-default-features --features real") && !line.contains("planted");
     let mut complaints = Vec::new();
-    for file in files.iter().filter(|file| FOR_OPERATORS.iter().any(|path| file.under(path))) {
+    for file in
+        files.iter().filter(|file| file.path != FOR_A_TRIAL && FOR_OPERATORS.iter().any(|path| file.under(path)))
+    {
         let lines = file.text.lines().enumerate().filter(|(_, line)| builds(line) && !is_clean(line));
         complaints.extend(lines.map(|(index, _)| format!("{}:{}", file.path, index + 1)));
     }

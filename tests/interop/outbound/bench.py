@@ -11,7 +11,7 @@ import rig
 
 PROXY, ROUNDS, SECONDS = 8789, 3, 3
 WAYS = {"direct": rig.DESTINATION, "nginx": PROXY, "gateway": rig.GATEWAY}
-TEXT = "".join(path.read_text() for path in sorted((Path(__file__).resolve().parents[3] / "book/src").glob("*.md")))
+TEXT = "".join(path.read_text() for path in sorted((Path(__file__).resolve().parents[3] / "book/src").rglob("*.md")))
 SCRIPT = """
 wrk.method, wrk.body, wrk.headers["content-type"] = "POST", io.open("payload"):read("*a"), "application/json"
 function done(all, latency)

@@ -1,4 +1,4 @@
-"""Follows the book's chapter "A secured cluster" in an empty folder, and checks what an operator would look at.
+"""Follows the book's chapter "Secure a cluster" in an empty folder, and checks what an operator would look at.
 
 The commands are taken from the chapter. Then the cluster with all services takes the place of the small one, and every query
 of the dashboard and of the alert rules must find data in a real Prometheus. Takes the path of the program.
@@ -29,7 +29,7 @@ def await_data(query):
 
 
 def follow_chapter(background):
-    for block in re.findall(r"```sh\n(.*?)```", (ROOT / "book/src/secure.md").read_text(), re.S):
+    for block in re.findall(r"```sh\n(.*?)```", (ROOT / "book/src/systems/secure.md").read_text(), re.S):
         for line in block.splitlines():
             if line.endswith("&"):
                 background.append(subprocess.Popen(f"exec {line[:-1]}", shell=True))

@@ -3,7 +3,7 @@
     foreign.py DIR COUNT NAME      appends COUNT events with the keys NAME-0, NAME-1, ...; prints "id key" for each
                                    that is durable; then checks every line of the ledger
 
-The formats are those of book/src/workspace-format.md. Only the standard library is used. Like programs written for
+The formats are in book/src/systems/workspace-format.md. Only the standard library is used. Like programs written for
 older releases, it takes no kernel lock and cuts at the watermark.
 """
 
