@@ -193,6 +193,12 @@ fn every_chapter_is_in_the_summary() {
 }
 
 #[test]
+fn the_first_chapter_is_in_the_top_folder() {
+    let first = &links(&tree::file(SUMMARY).text)[0];
+    assert!(!first.contains('/'), "mdBook copies {first} to index.html, where its relative links would be dead");
+}
+
+#[test]
 fn a_lost_chapter_is_seen() {
     let mut files =
         vec![TextFile::made_up(SUMMARY, "- [A](a.md)\n"), TextFile::made_up(DECISION_INDEX, "- [D](d.md)\n")];
