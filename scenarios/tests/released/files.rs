@@ -1,8 +1,8 @@
 //! Copies a fixture out of the repository, and restores what the repository cannot keep as the release wrote it.
 
-use std::fs;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
+use std::{fs, io};
 
 /// The large values in fixtures consist almost entirely of this byte.
 pub const FILLER: u8 = b'x';
@@ -20,6 +20,28 @@ pub fn copy(from: &Path, to: &Path) {
             copy(&entry.path(), &to.join(entry.file_name()));
         }
     }
+    // The checksums of a backup cover the names of its files.
+    if !from.with_file_name("backup-placeholders.txt").exists() {
+        renew_values(to).unwrap();
+    }
+}
+
+/// Moves the gateway's files of values in a folder to the current period.
+pub fn renew_values(folder: &Path) -> io::Result<()> {
+    let period = UNIX_EPOCH.elapsed().unwrap().as_secs() / PERIOD_SECONDS;
+    for name in names(folder)?.iter().filter(|name| name.contains(".values-")) {
+        let path = folder.join(name);
+        fs::rename(&path, path.with_extension(format!("values-{period}")))?;
+    }
+    Ok(())
+}
+
+pub fn names(folder: &Path) -> io::Result<Vec<String>> {
+    fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+pub fn remove(path: &Path) -> io::Result<()> {
+    if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
 }
 
 fn copy_file(from: &Path, to: &Path) {
@@ -27,9 +49,6 @@ fn copy_file(from: &Path, to: &Path) {
     let extension = from.extension().unwrap_or_default().to_string_lossy();
     if extension == "packed" {
         fs::write(to.with_extension(""), unpack(&bytes)).unwrap();
-    } else if extension.starts_with("values-") {
-        let period = UNIX_EPOCH.elapsed().unwrap().as_secs() / PERIOD_SECONDS;
-        fs::write(to.with_extension(format!("values-{period}")), bytes).unwrap();
     } else {
         fs::write(to, bytes).unwrap();
     }

@@ -1,7 +1,7 @@
 //! Reads stored data that no command prints, through the libraries.
 
 use super::sandbox::Sandbox;
-use super::{RELEASES, SECOND, TIMEOUT, transcript};
+use super::{FIRST, SECOND, TIMEOUT, transcript};
 use archive::identities::{Identity, Name, Server, Status};
 use atproto::message::{Batch, Follow, Sighting, Subscribe};
 use atproto::stream::parts::Joiner;
@@ -16,7 +16,8 @@ use runner::sweep::reach::{self, Share};
 use serde::de::DeserializeOwned;
 use std::fs;
 
-const RETRY: Retry = Retry { first: Duration::from_secs(1), longest: Duration::from_secs(5), deadline: Some(TIMEOUT) };
+pub const RETRY: Retry =
+    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(5), deadline: Some(TIMEOUT) };
 
 /// Decodes a list of replies that the release gave.
 fn replies<T: DeserializeOwned>(sandbox: &Sandbox, file: &str) -> Vec<T> {
@@ -25,7 +26,7 @@ fn replies<T: DeserializeOwned>(sandbox: &Sandbox, file: &str) -> Vec<T> {
     replies
 }
 
-fn client_of(sandbox: &Sandbox, role: &str) -> Client {
+pub fn client_of(sandbox: &Sandbox, role: &str) -> Client {
     let cluster = Cluster::read(sandbox.folder.join("cluster.toml")).unwrap();
     Client::new(&cluster.role(role).unwrap()).unwrap()
 }
@@ -92,7 +93,7 @@ fn an_identity_table_opens() {
     let expires = Wall(60_000_000_000);
     let identity =
         |number| Identity { key: None, server: Server::new(number).unwrap(), status: Status::TakenDown, expires };
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         let sandbox = Sandbox::copy_of(release, "identities");
         let mut table = archives::IdentityFiles::open(&sandbox.folder, 8, 0).unwrap();
         table.put(name(4), &identity(4), Wall(0)).unwrap();

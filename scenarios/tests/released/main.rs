@@ -8,12 +8,17 @@
 )]
 #![cfg(all(feature = "real", feature = "planted"))]
 
+mod actors;
 mod files;
+mod formats;
 mod http;
 mod libraries;
+mod locks;
 mod names;
 #[path = "../program/mod.rs"]
 mod program;
+#[cfg(all(feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod programs;
 mod sandbox;
 mod transcript;
 
@@ -24,7 +29,8 @@ use std::time::Duration;
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 const FIRST: &str = "a085d81";
 const SECOND: &str = "6e590f6";
-const RELEASES: [&str; 2] = [FIRST, SECOND];
+const THIRD: &str = "1ecfe18";
+const RELEASES: [&str; 3] = [FIRST, SECOND, THIRD];
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -32,7 +38,10 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 fn program(args: &str) -> Command {
     let mut command = Command::new(std::env::var("STORMPROOF_PROGRAM").unwrap_or(program::PROGRAM.to_owned()));
     // A variable such as STORMPROOF_CLUSTER would send the writes to a developer's own cluster.
-    command.args(args.split_whitespace()).env_clear();
+    command.env_clear();
+    let mut words = args.split_whitespace().peekable();
+    command.envs(words.next_if(|word| word.contains('=')).and_then(|variable| variable.split_once('=')));
+    command.args(words);
     command
 }
 
@@ -63,7 +72,7 @@ fn keys_logs_snapshots_and_edge_records_open() {
 
 #[test]
 fn old_folders_get_an_identity() {
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         let sandbox = Sandbox::copy_of(release, "services");
         let start = |nodes: &str| {
             let output = program(&format!("cluster up {nodes}")).current_dir(&sandbox.folder).output().unwrap();
@@ -83,12 +92,14 @@ fn territories_open() {
 
 #[test]
 fn a_relay_opens() {
-    check_all_releases("atproto");
+    check(FIRST, "atproto");
+    check(SECOND, "atproto");
 }
 
 #[test]
 fn outbound_evidence_and_budgets_open() {
-    check_all_releases("outbound");
+    check(FIRST, "outbound");
+    check(SECOND, "outbound");
 }
 
 #[test]
@@ -124,11 +135,37 @@ fn placeholders_jobs_and_detailed_evidence_open() {
 #[test]
 fn shrunk_files_with_operator_actions_and_host_limits_replay() {
     check(SECOND, "operator");
+    check(THIRD, "operator");
 }
 
 #[test]
 fn coverage_results_merge() {
     check(SECOND, "cover");
+}
+
+#[test]
+fn stamps_rosters_permits_and_cordons_are_honoured() {
+    check(THIRD, "identity");
+}
+
+#[test]
+fn a_backup_with_placeholders_is_restored() {
+    check(THIRD, "backup");
+}
+
+#[test]
+fn a_paged_list_of_ledgers_opens() {
+    check(THIRD, "pages");
+}
+
+#[test]
+fn an_intake_resumes_at_its_position() {
+    check(THIRD, "intake");
+}
+
+#[test]
+fn members_remember_that_all_are_upgraded() {
+    check(THIRD, "members");
 }
 
 #[test]

@@ -25,22 +25,29 @@ pub struct Sandbox {
     pub folder: PathBuf,
     ports: BTreeMap<String, ReservedPort>,
     background: Vec<Background>,
+    /// Whether `cluster up` has started nodes, which are no children of the test.
+    has_daemons: bool,
     /// Removed after the processes have been killed.
     _scratch: TempDir,
 }
 
 impl Sandbox {
     pub fn copy_of(release: &str, fixture: &str) -> Sandbox {
+        Sandbox::new(Path::new(FIXTURES).join(release).join(fixture))
+    }
+
+    fn new(original: PathBuf) -> Sandbox {
         let scratch = data_folder("released");
         let mut sandbox = Sandbox {
-            original: Path::new(FIXTURES).join(release).join(fixture),
+            original,
             folder: scratch.path().to_owned(),
             ports: BTreeMap::new(),
             background: Vec::new(),
+            has_daemons: false,
             _scratch: scratch,
         };
         files::copy(&sandbox.original, &sandbox.folder);
-        for file in ["cluster.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
+        for file in ["cluster.toml", "variant.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
             if let Ok(text) = fs::read_to_string(&file) {
                 fs::write(file, sandbox.expand(&text)).unwrap();
             }
@@ -79,7 +86,21 @@ impl Sandbox {
     pub fn run(&mut self, line: &str) -> std::io::Result<Reply> {
         let line = self.expand(line);
         let read = |file| fs::read_to_string(self.folder.join(file));
+        let done = |()| Reply::default();
+        self.has_daemons |= line.starts_with("cluster up");
         match line.split(' ').collect::<Vec<_>>()[..] {
+            ["reset"] => {
+                *self = Sandbox::new(self.original.clone());
+                Ok(Reply::default())
+            }
+            ["ls", folder] => {
+                Ok(Reply { body: files::names(&self.folder.join(folder))?.join("\n"), ..Reply::default() })
+            }
+            ["mv", from, to] => fs::rename(self.folder.join(from), self.folder.join(to)).map(done),
+            ["rm", ref paths @ ..] => {
+                paths.iter().try_for_each(|path| files::remove(&self.folder.join(path))).map(done)
+            }
+            ["renew", folder] => files::renew_values(&self.folder.join(folder)).map(done),
             ["cat", file] => Ok(Reply { body: read(file)?, ..Reply::default() }),
             ["GET", address, path] => http::send(address, &format!("GET {path} HTTP/1.0"), ""),
             ["GET", address, path, header] => http::send(address, &format!("GET {path} HTTP/1.0\r\n{header}"), ""),
@@ -91,6 +112,14 @@ impl Sandbox {
                 body: String::from_utf8_lossy(&output.stdout).into_owned(),
                 stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
             }),
+        }
+    }
+}
+
+impl Drop for Sandbox {
+    fn drop(&mut self) {
+        if self.has_daemons {
+            let _ = self.run("cluster down --force");
         }
     }
 }

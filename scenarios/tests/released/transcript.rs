@@ -22,6 +22,8 @@ struct Step<'a> {
     statuses: Vec<i32>,
     json: Vec<Value>,
     fragments: Vec<&'a str>,
+    absent: Vec<&'a str>,
+    errors: Vec<&'a str>,
 }
 
 pub fn replay(sandbox: &mut Sandbox) -> Result<()> {
@@ -37,8 +39,16 @@ pub fn replay(sandbox: &mut Sandbox) -> Result<()> {
 fn parse(text: &str) -> Vec<Step<'_>> {
     let mut steps: Vec<Step> = Vec::new();
     for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.is_empty() && !text.starts_with('#')) {
-        let step =
-            |mode, command| Step { line, mode, command, statuses: vec![0], json: Vec::new(), fragments: Vec::new() };
+        let step = |mode, command| Step {
+            line,
+            mode,
+            command,
+            statuses: vec![0],
+            json: Vec::new(),
+            fragments: Vec::new(),
+            absent: Vec::new(),
+            errors: Vec::new(),
+        };
         match text.split_once(' ') {
             Some(("$", command)) => steps.push(step(Mode::Once, command)),
             Some(("~", command)) => steps.push(step(Mode::Retry, command)),
@@ -54,6 +64,10 @@ impl<'a> Step<'a> {
     fn add_expectation(&mut self, text: &'a str) {
         if let Some(statuses) = text.strip_prefix("status ") {
             self.statuses = statuses.split(' ').map(|status| status.parse().expect(text)).collect();
+        } else if let Some(fragment) = text.strip_prefix("absent ") {
+            self.absent.push(fragment);
+        } else if let Some(fragment) = text.strip_prefix("stderr ") {
+            self.errors.push(fragment);
         } else if text.starts_with('{') {
             self.json.push(serde_json::from_str(text).expect(text));
         } else {
@@ -82,6 +96,12 @@ impl<'a> Step<'a> {
         ensure!(self.statuses.contains(status), "status {status}, expected {:?}\n{body}{stderr}", self.statuses);
         if let Some(missing) = self.fragments.iter().find(|fragment| !body.contains(*fragment)) {
             bail!("`{missing}` is missing from\n{body}");
+        }
+        for fragment in &self.absent {
+            ensure!(!body.contains(fragment), "`{fragment}` must not be in\n{body}");
+        }
+        for fragment in &self.errors {
+            ensure!(stderr.contains(fragment), "`{fragment}` is missing from\n{stderr}");
         }
         if self.json.is_empty() {
             return Ok(());

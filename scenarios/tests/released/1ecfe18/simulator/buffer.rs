@@ -1,0 +1,1 @@
+//! Stands for a source file in ran.txt.
