@@ -31,7 +31,7 @@ pub struct CrashPointsArgs {
     #[arg(long)]
     faults: Option<Background>,
     /// Crashes only at this boundary, given as a failed certificate prints it, and shows the trace around it.
-    #[arg(long, value_name = "TOKEN")]
+    #[arg(long, value_name = "TOKEN", help_heading = "Crash points")]
     at: Option<String>,
 }
 

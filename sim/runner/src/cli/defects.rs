@@ -22,30 +22,35 @@ pub struct DefectsArgs {
     ids: Vec<String>,
     /// Number of disjoint ranges of seeds.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(help_heading = "Search")]
     ranges: u64,
     /// Seeds in each range.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    #[arg(help_heading = "Search")]
     budget: u64,
     /// Searches with each of these strategies.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "uniform")]
+    #[arg(help_heading = "Search")]
     strategy: Vec<Strategy>,
     /// Also shrinks each defect's first failure under uniform seeds, for at most this long.
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(help_heading = "Search")]
     shrink: Option<Duration>,
     /// Searches for N random pairs instead: two defects of the same roles at once, which could hide each other.
-    #[arg(long, value_name = "N", conflicts_with = "shrink")]
+    #[arg(long, value_name = "N", conflicts_with = "shrink", help_heading = "Search")]
     pairs: Option<usize>,
     /// Keeps the results in this file, and skips searches whose results are already in it.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     keep: Option<PathBuf>,
     /// Worker threads; by default one per core.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Search")]
     jobs: Option<u16>,
     /// Prints a table in Markdown.
-    #[arg(long, conflicts_with = "json")]
+    #[arg(long, conflicts_with = "json", help_heading = "Output")]
     table: bool,
     /// Prints a JSON object for each defect and strategy.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
 }
 

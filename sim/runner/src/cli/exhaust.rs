@@ -50,7 +50,7 @@ pub fn exhaust(session: &mut Session<'_, '_>, args: &ExhaustArgs) -> Outcome {
     if known.is_empty() {
         return Err(Error::usage(
             "this program has no file protocol to check: implement `contract::FileProtocol` for yours and add it to \
-             `Registry::file_protocols` (in the book: Exhaustive crash tests of a file protocol)",
+             `Registry::file_protocols` (in the book: Disks and crashes)",
         ));
     }
     if args.names.is_empty() {

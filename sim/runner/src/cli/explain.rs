@@ -23,22 +23,22 @@ pub struct ExplainArgs {
     #[command(flatten)]
     run: ChosenRun,
     /// Writes the page to this file; by default to explain.html, unless only other outputs are requested.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Writes a trace for ui.perfetto.dev or chrome://tracing to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     perfetto: Option<PathBuf>,
     /// A commit at which the run passed. Builds it, and shows the first event that differs there.
-    #[arg(long, value_name = "COMMIT")]
+    #[arg(long, value_name = "COMMIT", help_heading = "Analysis")]
     since: Option<String>,
     /// Also guesses the lines that hold the bug, by experiments that take up to a minute. Most guesses are wrong.
-    #[arg(long)]
+    #[arg(long, help_heading = "Analysis")]
     guess: bool,
     /// Prints up to 100 steps in full, and the chains of causes.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     text: bool,
     /// Prints one JSON object: the verdict, the story, the deciding event and any guessed places.
-    #[arg(long, conflicts_with = "text")]
+    #[arg(long, conflicts_with = "text", help_heading = "Output")]
     json: bool,
     /// Writes what each event did to this file, for --against in another build, and prints the story as JSON.
     #[arg(long, value_name = "FILE", hide = true)]

@@ -1,8 +1,9 @@
-//! The commands, their flags and their help.
+//! Parses the command line, and runs the command that it names.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
 mod bisect;
+mod commands;
 mod compare;
 mod crash_points;
 mod debug;
@@ -17,6 +18,7 @@ mod explore;
 mod history;
 #[cfg(feature = "cover")]
 mod instrumented;
+mod list;
 mod new;
 mod overview;
 mod progress;
@@ -37,7 +39,8 @@ pub use version::set_version;
 
 use crate::console::Console;
 use crate::real::RealWorld;
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches};
+use commands::{Cli, Command};
 use destinations::{Checked, check_folder, write_file};
 use error::Error;
 use output::Escaped;
@@ -57,221 +60,15 @@ use std::time::{Duration, Instant};
 /// The time between two lines of progress.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-const EXIT_CODES: &str = "Exit codes:
-  0 passed · 1 an invariant was broken · 2 usage or a bad file · 3 not converged (liveness)
-  4 an actor panicked · 5 not deterministic · 6 vacuous (a requested fault never took effect)
-  7 infrastructure";
+/// What the book's reference is generated from. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::commands::EXIT_CODES;
 
-/// Tests distributed systems of actors in a deterministic, seeded simulator.
-#[derive(Parser)]
-#[command(name = "stormproof", version = version::get(), max_term_width = 110, after_help = EXIT_CODES)]
-struct Cli {
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Subcommand)]
-enum Command {
-    /// Runs one seed of a scenario.
-    #[command(after_help = "Prints the plan, the verdict and the command that replays the run.
-
-Examples:
-  stormproof run scenarios/fast/edge_custody.toml
-  stormproof run scenarios/fast/edge_custody.toml --seed 43 --trace
-  stormproof run scenarios/fast/edge_custody.toml --seed 43 --check-determinism
-  stormproof run scenarios/negative/p01_teardown_unlink.toml --seed 0 --record lost.recording
-  stormproof run scenarios/fast/edge_custody.toml --real
-  stormproof run scenarios/fast/rcs_engines.toml --real --engine rcs=etcd://127.0.0.1:2379
-A negative scenario (with `defect`) is reported like any other: exit 1 when its defect breaks an invariant.")]
-    Run(run::RunArgs),
-    /// Compares a simulated run with one on real processes.
-    #[command(after_help = "Reports where the simulator's model differs from this machine.
-
-Examples:
-  stormproof compare scenarios/fast/edge_custody.toml --out both.html
-  stormproof compare scenarios/fast/edge_custody.toml --seed 7 --json
-Faults that cannot be injected into real processes are left out of all runs.
-The exit code is that of the first run that fails.")]
-    Compare(compare::CompareArgs),
-    /// Runs many seeds on all cores and groups failures by signature.
-    #[command(after_help = "Examples:
-  stormproof sweep scenarios/fast
-  stormproof sweep scenarios/fast --seeds 0..10000 --out results --junit results/junit.xml
-  stormproof sweep scenarios/fast --time 10m --shard 2/8 --github
-  stormproof sweep scenarios/fast --seeds 0..1000000 --out results --resume
-  stormproof sweep scenarios/fast scenarios/regress --time 1m --changed $(git diff --name-only origin/main)
-  stormproof sweep scenarios/fast --until-quiet --save-regressions
-  stormproof sweep scenarios/fast/edge_custody.toml --strategy biased --events 1000000
-  stormproof sweep scenarios/fast --seeds 0..1000000 --queue nats://queue.example.com:4222
-A positive scenario passes when no seed fails and every fault kind it asks for fired in some run.
-A negative scenario (with `defect`) passes when its first failing seed is caught by `caught_by`.")]
-    Sweep(Box<sweep::SweepArgs>),
-    #[cfg(feature = "cover")]
-    #[command(flatten)]
-    Instrumented(instrumented::Command),
-    /// Runs the seeds that `sweep --queue` posts, until Ctrl-C.
-    #[command(after_help = "Any number of machines can share a queue.
-
-Examples:
-  stormproof worker --queue nats://queue.example.com:4222
-  stormproof worker --queue nats://127.0.0.1:4222/nightly --jobs 8 --idle 10m
-A worker needs the same executable and scenario files as the sweep, and exits with 2 otherwise.
-If it dies, another worker runs its seeds.")]
-    Worker(worker::WorkerArgs),
-    /// Replays a failure from its token, scenario file or recording.
-    #[command(after_help = "Reports whether it still fails the same way.
-
-Examples:
-  stormproof replay SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof replay scenarios/regress/lost_ack.toml
-  stormproof replay lost.recording
-  stormproof replay data/rcs-0/recordings/member-1.recording --until 500
-A recording (--record of run, sweep and shrink) also says where the run first departs from the recorded one.
-The exit code is that of the run: 0 means that the failure is gone.")]
-    Replay(replay::ReplayArgs),
-    /// Explains why a run failed, as HTML, text or a Perfetto trace.
-    #[command(
-        after_help = "Tells the steps that led to the failure: who heard what, what changed, and where in the code.
-
-Examples:
-  stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
-  stormproof explain SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof explain scenarios/fast/edge_custody.toml --seed 43 --text
-  stormproof explain lost_ack.toml --since origin/main
-  stormproof explain scenarios/fast/edge_custody.toml --seed 43 --perfetto trace.json
-The page is one self-contained file. The exit code is that of the run."
-    )]
-    Explain(explain::ExplainArgs),
-    /// Steps through a run, forward and back.
-    #[command(after_help = "Shows states, disks, messages and oracles; injects faults and switches seeds.
-
-Examples:
-  stormproof debug scenarios/negative/p01_teardown_unlink.toml --seed 0
-  stormproof debug SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof debug scenarios/fast/edge_custody.toml --seed 43 --script commands.txt
-  printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
-On the terminal, `?` shows the keys. A script exits with the code of the run, or with 0 if the run is not over.")]
-    Debug(debug::DebugArgs),
-    /// Reduces a failing run to a small, commented scenario file.
-    #[command(after_help = "Examples:
-  stormproof shrink scenarios/fast/edge_custody.toml --seed 43 --out lost_ack.toml
-  stormproof shrink SP1:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef
-  stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 3 --time 20s --json
-Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
-    Shrink(shrink::ShrinkArgs),
-    /// Finds the commit that made a scenario fail.
-    #[command(after_help = "It builds in a separate clone, so your files stay as they are.
-
-Examples:
-  stormproof bisect lost_ack.toml
-  stormproof bisect lost_ack.toml --good v1.2.0 --seeds 0..2000 -- --release
-Exit 0 if it names one commit, 6 if it can only narrow them down.")]
-    Bisect(bisect::BisectArgs),
-    /// Checks a fix against other seeds, schedules and crashes.
-    #[command(after_help = "The failure must be gone, and no oracle may have changed.
-
-Examples:
-  stormproof prove lost_ack.toml
-  stormproof prove lost_ack.toml --before origin/main --runs 10000
-Run it from a build that has the fix. Exit 6 if nothing fails but the evidence is too weak.")]
-    Prove(prove::ProveArgs),
-    /// Checks recovery from a crash at every effect boundary of a run.
-    #[command(after_help = "It also tries a second crash during recovery.
-
-Examples:
-  stormproof crash-points scenarios/fast/edge_custody.toml
-  stormproof crash-points scenarios/fast/edge_custody.toml --seed 7 --second all --jobs 8
-  stormproof crash-points scenarios/negative/p01_teardown_unlink.toml --faults drawn
-Exit 6 if --limit-time ends the check early, or if the run has no effects.")]
-    CrashPoints(crash_points::CrashPointsArgs),
-    /// Exports the history of a run as JSON lines or Jepsen's EDN.
-    #[command(after_help = "Examples:
-  stormproof history scenarios/fast/edge_custody.toml --seed 43 > marks.jsonl
-  stormproof history scenarios/fast/edge_custody.toml --seed 43 --format edn --out history.edn
-The exit code says whether it was written. How the run ended is printed on standard error.")]
-    History(history::HistoryArgs),
-    /// Checks a file protocol exhaustively for crash safety.
-    #[command(
-        after_help = "Tries all short sequences of operations, every crash point and every legal state of the disk.
-
-Examples:
-  stormproof exhaust
-  stormproof exhaust edge-buffer
-  stormproof exhaust all --length 3 --profile all
-  stormproof exhaust edge-ledger --profile ext4-ordered --json
-Exit 6 if states were left out: that certificate is not complete."
-    )]
-    Exhaust(exhaust::ExhaustArgs),
-    /// Measures the seeds and time needed to find each planted defect.
-    #[command(after_help = "Examples:
-  stormproof defects
-  stormproof defects P01 --ranges 20 --budget 1000
-  stormproof defects --strategy uniform,pct --shrink 5s --table --keep defects.jsonl
-  stormproof defects --pairs 50
-Exit 1 if a defect is missed in some range, or first caught by an oracle other than `caught_by`.")]
-    Defects(defects::DefectsArgs),
-    /// Makes a project: an actor or a tokio service, with tests.
-    #[command(
-        after_help = "It depends on the git URL and revision from which this program was installed, if other machines
-can fetch them. Otherwise it gets a copy of the framework.
-
-Examples:
-  stormproof new counter
-  stormproof new shop --async
-  stormproof new counter --git https://example.com/stormproof.git --rev v0.1.0"
-    )]
-    New(new::NewArgs),
-    /// Prints a shell completion script.
-    #[cfg(feature = "terminal")]
-    #[command(after_help = "Examples:
-  stormproof completions bash > ~/.local/share/bash-completion/completions/stormproof
-  stormproof completions zsh > ~/.zfunc/_stormproof
-  stormproof completions fish > ~/.config/fish/completions/stormproof.fish")]
-    Completions {
-        /// The shell.
-        shell: clap_complete::Shell,
-    },
-    /// Validates scenario files and their plans without running them.
-    #[command(after_help = "Examples:\n  stormproof check scenarios/fast/*.toml")]
-    Check {
-        /// Scenario files, or folders of them.
-        #[arg(required = true)]
-        paths: Vec<String>,
-        /// Prints a JSON object for each file.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Prints the JSON Schema of scenario files or a command's output.
-    #[command(after_help = "The schema of scenario files has this build's roles, knobs, faults and oracles.
-
-Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema explain")]
-    Schema {
-        /// The command whose lines of JSON to describe.
-        #[arg(value_parser = clap::builder::PossibleValuesParser::new(crate::outputs::commands()))]
-        command: Option<String>,
-    },
-    /// Lists roles, workloads, knobs, faults, oracles and defects.
-    #[command(after_help = "Examples:\n  stormproof list\n  stormproof list --json")]
-    List {
-        /// Prints one JSON object.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Deprecated: runs `sweep --strategy` with `--events` or `--time`.
-    #[command(hide = true)]
-    Explore(explore::ExploreArgs),
-    /// Runs one process of a scenario. `run --real` starts it and passes it its addresses on standard input.
-    #[command(hide = true)]
-    RealProcess {
-        #[command(flatten)]
-        args: real_run::RealArgs,
-        /// The process to run, as node/process.
-        #[arg(long)]
-        process: String,
-    },
-    /// Runs all processes of a scenario on this machine, without faults, until its clients are done.
-    #[command(hide = true)]
-    RealQuiet(real_run::RealArgs),
+    /// The simulator's commands with their flags and help.
+    pub fn commands() -> clap::Command {
+        <super::Cli as clap::CommandFactory>::command()
+    }
 }
 
 /// The run that a command works on.
@@ -376,7 +173,7 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::Completions { shell } => completions(session, shell),
         Command::Check { paths, json } => describe::check(session, &paths, json),
         Command::Schema { command } => describe::schema(session, command.as_deref()),
-        Command::List { json } => describe::list(session, json),
+        Command::List(args) => list::list(session, &args),
         Command::Explore(args) => explore::explore(session, &args),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),

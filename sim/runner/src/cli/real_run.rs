@@ -21,7 +21,7 @@ pub struct RealArgs {
     #[arg(long, env = "STORMPROOF_SEED")]
     pub seed: Option<u64>,
     /// For real runs: an external service that replaces a role's own processes, as ROLE=URL. Can be repeated.
-    #[arg(long, value_name = "ROLE=URL")]
+    #[arg(long, value_name = "ROLE=URL", help_heading = "Real processes")]
     pub engine: Vec<Engine>,
 }
 

@@ -19,19 +19,19 @@ pub struct RunArgs {
     #[command(flatten)]
     what: real_run::RealArgs,
     /// Prints one JSON object and nothing else.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
     /// Prints every event.
-    #[arg(long, conflicts_with = "json")]
+    #[arg(long, conflicts_with = "json", help_heading = "Output")]
     trace: bool,
     /// Runs the seed twice in lock-step, together with a copied world, and reports the first difference.
     #[arg(long, conflicts_with = "real")]
     check_determinism: bool,
     /// Uses real processes, sockets, disks and clocks instead of simulated ones.
-    #[arg(long, conflicts_with = "trace")]
+    #[arg(long, conflicts_with = "trace", help_heading = "Real processes")]
     real: bool,
     /// If the run fails, writes a recording to this file (*.recording), for `replay` with a later build.
-    #[arg(long, value_name = "FILE", conflicts_with = "real")]
+    #[arg(long, value_name = "FILE", conflicts_with = "real", help_heading = "Output")]
     record: Option<PathBuf>,
 }
 

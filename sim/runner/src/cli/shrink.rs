@@ -16,23 +16,26 @@ pub struct ShrinkArgs {
     #[command(flatten)]
     run: ChosenRun,
     /// Writes the shrunk scenario to this file instead of standard output.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Stops the search after this long, as Ctrl-C does; the file then says that it may not be the smallest.
     #[arg(long, default_value = "60s", value_parser = units::duration)]
+    #[arg(help_heading = "Search")]
     time: Duration,
     /// How hard to look for a smaller file after the first minimal one; 0 takes the first. The file is the same on
     /// every machine, unless `--time` ends the search.
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=100_000))]
+    #[arg(help_heading = "Search")]
     effort: u32,
     /// Worker threads; by default one per core. Results do not depend on it.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Search")]
     jobs: Option<u16>,
     /// Writes a recording of the shrunk run to this file (*.recording), for `replay` with a later build.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     record: Option<PathBuf>,
     /// Prints one JSON object and nothing else.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
 }
 

@@ -35,28 +35,31 @@ pub struct SweepArgs {
     /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
     /// signature that holds its smallest scenario, report, token and facts. Replaces the results of an earlier sweep
     /// there, and no other files.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Resumes the sweep whose results are in --out, or starts it if there is none. --time starts from zero again.
-    #[arg(long, requires = "out")]
+    #[arg(long, requires = "out", help_heading = "Output")]
     resume: bool,
     /// Writes a recording of the first failure to this file (*.recording), for `replay` with a later build.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     record: Option<PathBuf>,
     /// How long to shrink the first failure of each signature, for --out and --save-regressions; 0 to skip shrinking.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = time_or_zero)]
+    #[arg(help_heading = "Output")]
     shrink_time: Duration,
-    /// Saves the smallest scenario of each new signature in this folder; never overwrites a file.
+    /// Saves the smallest scenario of each new signature in this folder, by default scenarios/regress. Never
+    /// overwrites a file.
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = "scenarios/regress")]
+    #[arg(help_heading = "Output")]
     save_regressions: Option<PathBuf>,
     /// Writes JUnit XML, one test case per scenario.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
     /// Prints GitHub annotations, and appends the job's summary to the file that GITHUB_STEP_SUMMARY names.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     github: bool,
     /// Prints a JSON object for each failed run, and one for the sweep at the end.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
     /// Where GitHub expects the summary.
     #[arg(long, env = "GITHUB_STEP_SUMMARY", hide = true)]

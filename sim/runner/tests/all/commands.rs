@@ -236,6 +236,43 @@ fn the_schema_and_the_list_name_everything_of_the_registry() {
 }
 
 #[test]
+fn a_subject_selects_its_part_of_the_list() {
+    let list = |args: &[&str]| command(&registry(), &[&["list"], args].concat());
+    let all: Value = serde_json::from_str(&list(&["--json"]).out).unwrap();
+    let entries = [
+        ("roles", "teller"),
+        ("workloads", "burst"),
+        ("faults", "late_replay"),
+        ("actions", "rolling_restart"),
+        ("oracles", "promise"),
+        ("defects", "T01"),
+    ];
+    for (subject, _) in entries {
+        let text = list(&[subject]).out;
+        for (owner, name) in entries {
+            assert_eq!(text.contains(&format!("\n  {name} ")), owner == subject, "{name} in:\n{text}");
+        }
+        let part: Value = serde_json::from_str(&list(&[subject, "--json"]).out).unwrap();
+        assert_eq!(part, serde_json::json!({ subject: all[subject] }));
+    }
+    assert!(list(&["knobs"]).out.contains("0..=64"));
+    assert!(!list(&["roles"]).out.contains("0..=64"));
+    assert!(list(&["faults"]).out.contains("defaults: every 3s..20s, lasts 50ms..3s\n"));
+    assert_eq!(list(&["fault"]).exit, Exit::Usage);
+}
+
+#[test]
+fn no_heading_of_the_help_has_more_than_eight_flags() {
+    for command in runner::cli::internal::commands().get_subcommands() {
+        let flags = || command.get_arguments().filter(|it| !it.is_positional() && !it.is_hide_set());
+        for heading in flags().map(clap::Arg::get_help_heading) {
+            let count = flags().filter(|flag| flag.get_help_heading() == heading).count();
+            assert!(count <= 8, "`{command}` has {count} flags under {heading:?}: group them with `help_heading`");
+        }
+    }
+}
+
+#[test]
 fn the_help_groups_only_the_commands_that_a_program_has() {
     let mut registry = registry();
     let headings = |registry: &runner::Registry| {

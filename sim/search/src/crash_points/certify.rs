@@ -22,15 +22,18 @@ use std::time::Instant;
 pub struct Options {
     /// Number of second crashes to try during recoveries, spread evenly and drawn from the seed, or `all`.
     #[arg(long, value_name = "SAMPLE", default_value = "20000", value_parser = Second::parse)]
+    #[arg(help_heading = "Crash points")]
     second: Second,
     /// Power losses to try at each boundary. Each draws anew which unsynced changes survive.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(help_heading = "Crash points")]
     pub variants: u32,
     /// Worker threads; by default one per core. Results do not depend on it.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub jobs: Option<u16>,
     /// Stops after this long; an incomplete certificate exits 6.
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(help_heading = "Crash points")]
     limit_time: Option<Duration>,
 }
 

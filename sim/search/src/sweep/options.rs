@@ -19,54 +19,62 @@ const SHORT_TURN: u64 = 2;
 #[derive(Args, Clone)]
 pub struct Options {
     /// Seeds A..B, excluding B; by default each scenario's own, or 0..1000.
-    #[arg(long, value_parser = units::seeds)]
+    #[arg(long, value_parser = units::seeds, help_heading = "What to run")]
     pub seeds: Option<Range<u64>>,
     /// The strategy that chooses each seed's run. It first learns from eight runs of each scenario; the sweep then also
     /// reports how many new states it has reached.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = "What to run")]
     pub strategy: Option<Strategy>,
     /// Runs consecutive seeds for this long, alternating between the scenarios.
-    #[arg(long, value_parser = units::duration)]
+    #[arg(long, value_parser = units::duration, help_heading = "When to stop")]
     pub time: Option<Duration>,
     /// Runs consecutive seeds until N events were handled, alternating between the scenarios.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(help_heading = "When to stop")]
     pub events: Option<u64>,
     /// Keeps running a negative scenario after its first failure.
-    #[arg(long)]
+    #[arg(long, help_heading = "When to stop")]
     pub all: bool,
     /// Worker threads; by default one per core. Results do not depend on it.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Parallelism")]
     pub jobs: Option<u16>,
     /// Distributes the seeds to `stormproof worker` on any number of machines, through this NATS JetStream server.
-    #[arg(long, value_name = "URL", conflicts_with = "jobs")]
+    #[arg(long, value_name = "URL", conflicts_with = "jobs", help_heading = "Parallelism")]
     pub queue: Option<String>,
     /// Seeds in each range that a worker takes from the queue.
     #[arg(long, value_name = "N", default_value_t = 64, requires = "queue",
           value_parser = clap::value_parser!(u64).range(1..=65_536))]
+    #[arg(help_heading = "Parallelism")]
     pub range: u64,
     /// Runs only the I-th of N parts of the seeds, I from 1.
     #[arg(long, value_parser = Shard::parse, value_name = "I/N", default_value = "1/1", hide_default_value = true)]
+    #[arg(help_heading = "Parallelism")]
     pub shard: Shard,
-    /// Alternates between the scenarios until the chance of new behaviour has fallen below this in each of them.
+    /// Runs each scenario until the chance that another seed shows new behaviour is below this; by default 1e-3.
     #[arg(long, value_name = "CHANCE", num_args = 0..=1, require_equals = true, default_missing_value = "1e-3",
-          value_parser = chance)]
+          value_parser = chance, help_heading = "When to stop")]
     pub until_quiet: Option<f64>,
-    /// A run that takes more processor time is aborted and counts as a failure (exit 3); 0 for no limit.
+    /// A run that takes more processor time is aborted and counts as a failure (exit 3); 0 for no limit. The time
+    /// that executables spend in their own processes is not counted.
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = time_or_zero)]
+    #[arg(help_heading = "When to stop")]
     pub run_limit: Duration,
     /// Stops after N failed runs.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(help_heading = "When to stop")]
     pub stop_after_failures: Option<u64>,
     /// Runs every N-th seed twice and compares the runs; 0 for none.
-    #[arg(long, value_name = "N", default_value_t = 256)]
+    #[arg(long, value_name = "N", default_value_t = 256, help_heading = "Extra checks")]
     pub recheck: u64,
-    /// Writes the marks that each scenario reached to reach.txt beside it. Later sweeps exit with 6 if they no longer
+    /// Writes the facts that each scenario reached to reach.txt beside it. Later sweeps exit with 6 if they no longer
     /// reach one of them.
-    #[arg(long, conflicts_with = "strategy")]
+    #[arg(long, conflicts_with = "strategy", help_heading = "Extra checks")]
     pub learn: bool,
-    /// Spends --time on testing these changed files: on the scenarios that ran them, faults right after their marks, and
+    /// Spends --time on testing these changed files: on the scenarios that ran them, faults right after their facts, and
     /// saved failures. Needs ran.txt, which `cover --learn` writes; for files that it lacks, guesses from reach.txt.
     #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
+    #[arg(help_heading = "What to run")]
     pub changed: Option<Vec<PathBuf>>,
     /// Each scenario's share of a sweep with `--changed`.
     #[arg(skip)]

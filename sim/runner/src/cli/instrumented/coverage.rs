@@ -24,34 +24,37 @@ pub struct CoverArgs {
     #[arg(required = true)]
     paths: Vec<String>,
     /// Seeds A..B, excluding B; by default each scenario's own, or 0..1000.
-    #[arg(long, value_parser = units::seeds)]
+    #[arg(long, value_parser = units::seeds, help_heading = "What to run")]
     seeds: Option<Range<u64>>,
     /// Runs consecutive seeds for this long, alternating between the scenarios.
-    #[arg(long, value_parser = units::duration)]
+    #[arg(long, value_parser = units::duration, help_heading = "What to run")]
     time: Option<Duration>,
     /// Runs only the I-th of N parts of the seeds, I from 1.
     #[arg(long, value_parser = Shard::parse, value_name = "I/N", default_value = "1/1", hide_default_value = true)]
+    #[arg(help_heading = "What to run")]
     shard: Shard,
     /// Worker threads; by default one per core.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "What to run")]
     jobs: Option<u16>,
     /// Adds up earlier results. Nothing is built or run.
     #[arg(long, conflicts_with_all = ["seeds", "time", "shard", "jobs", "only", "skip", "cargo"])]
+    #[arg(help_heading = "What to run")]
     merge: bool,
     /// Writes how much of each source file each scenario ran to ran.txt beside it, for `sweep --changed`.
-    #[arg(long, conflicts_with_all = ["time", "shard", "merge"])]
+    #[arg(long, conflicts_with_all = ["time", "shard", "merge"], help_heading = "Output")]
     learn: bool,
     /// Reports only the lines that have changed since this commit.
-    #[arg(long, value_name = "COMMIT")]
+    #[arg(long, value_name = "COMMIT", help_heading = "Output")]
     diff: Option<String>,
     /// Writes coverage.html, lcov.info and coverage.json to this folder.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// How many gaps of each kind to print. The page and --json have all.
-    #[arg(long, value_name = "N", default_value_t = 10)]
+    #[arg(long, value_name = "N", default_value_t = 10, help_heading = "Output")]
     show: usize,
     /// Prints one JSON object and nothing else.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
     #[command(flatten)]
     build: BuildArgs,

@@ -46,12 +46,12 @@ Survivors do not change the exit code: some are harmless."
 /// What to instrument, and how to build it.
 #[derive(Args)]
 struct BuildArgs {
-    /// Instruments only this file or folder, even if it is test equipment. By default: all of the workspace but the
+    /// Instruments only this file or folder, even if it is test code. By default: all of the workspace but the
     /// framework. May be repeated.
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = "What to instrument")]
     only: Vec<PathBuf>,
     /// Leaves this file or folder out. May be repeated.
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = "What to instrument")]
     skip: Vec<PathBuf>,
     /// Arguments for `cargo build`, such as --release or -p NAME.
     #[arg(last = true)]

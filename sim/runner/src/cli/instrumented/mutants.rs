@@ -27,27 +27,32 @@ pub struct MutantsArgs {
     paths: Vec<String>,
     /// How many mutants to draw, a third of each kind: wrong conditions, wrong values and missing calls.
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(help_heading = "What to run")]
     count: u32,
     /// Selects the sample. After tuning scenarios on one sample, measure on another.
-    #[arg(long, default_value_t = 0)]
+    #[arg(long, default_value_t = 0, help_heading = "What to run")]
     seed: u64,
     /// The processor time that a sweep may spend on each mutant.
     #[arg(long, default_value = "40s", value_parser = units::duration)]
+    #[arg(help_heading = "Time limits")]
     time: Duration,
     /// How long to shrink a failure before it is explained; 0 to do neither.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = time_or_zero)]
+    #[arg(help_heading = "Time limits")]
     shrink_time: Duration,
     /// How long each test program of a survivor's crate may take without a mutant; 0 to run no tests.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = time_or_zero)]
+    #[arg(help_heading = "Time limits")]
     test_time: Duration,
     /// How many mutants to try at once; by default one per core.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "What to run")]
     jobs: Option<u16>,
     /// Keeps mutants.jsonl and the shrunk failures in this folder; by default below Cargo's target folder.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Prints one JSON object and nothing else.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
     #[command(flatten)]
     build: BuildArgs,
