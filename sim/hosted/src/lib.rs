@@ -46,6 +46,8 @@ mod child;
 pub mod delivery;
 #[allow(unsafe_code, reason = "it implements functions of the C library")]
 mod guest;
+#[doc(hidden)]
+pub mod internal;
 mod lines;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks and handles signals")]
 mod machine;

@@ -47,6 +47,19 @@ pub fn decode_remote<T>(child: Remote, registers: &Registers, answer: impl FnOnc
     })
 }
 
+/// Shows `inspect` what a call of Linux decodes to, with arguments that select a simulated form if it has one.
+pub fn decode_sample<T>(number: i64, inspect: impl FnOnce(Syscall<'_>) -> T) -> T {
+    assert!((0..private::SPAWN).contains(&number), "a private call needs valid pointers");
+    let (a, b) = match number {
+        SYS_prctl => (PR_SET_NAME as usize, 0),
+        SYS_sched_getaffinity => (0, size_of::<u64>()),
+        _ => (0, 0),
+    };
+    let registers = [number as usize, a, b, 0, 0, 0, 0];
+    // SAFETY: every pointer is null, and a permission checks for that before each access.
+    inspect(unsafe { decode(&registers) })
+}
+
 #[inline(never)]
 unsafe fn any_call(registers: &Registers) -> Syscall<'_> {
     // SAFETY: as in `decode`.

@@ -9,7 +9,8 @@
 //! An executable has [its own memory](remote), so nothing about its pointers is trusted.
 //! A hosted function shares the simulator's address space: this is no sandbox. It must keep these promises, as safe Rust does:
 //!
-//! 1. No pointer argument points to the simulator's own memory. One that points to nothing gives `EFAULT`.
+//! 1. No pointer argument points to the simulator's own memory. One that points to nothing gives `EFAULT`, or counts
+//!    as absent if the argument is optional.
 //! 2. An array of `iovec` does not change during its call, neither by another thread nor as the call's own output.
 //! 3. It makes no [`private`] call itself, and calls the C library with the documented preconditions.
 //! 4. It does not write to memory that it does not own, or change its thread pointer.
@@ -28,7 +29,7 @@ pub mod remote;
 pub mod signal;
 pub mod syscall;
 
-pub use decode::{decode, decode_remote};
+pub use decode::{decode, decode_remote, decode_sample};
 
 /// Seconds of processor time that a thread may compute without a system call.
 pub const SPIN_SECONDS: u8 = 5;

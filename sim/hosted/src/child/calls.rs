@@ -33,6 +33,25 @@ const OPTIONAL: i32 = CSIGNAL
     | CLONE_CHILD_CLEARTID
     | CLONE_DETACHED;
 
+/// The calls that `answer_here` looks at, besides those on mappings.
+pub const OWN_CALLS: [i64; 15] = [
+    SYS_brk,
+    SYS_shmget,
+    SYS_shmat,
+    SYS_shmctl,
+    SYS_shmdt,
+    SYS_clone,
+    SYS_fork,
+    SYS_vfork,
+    SYS_execve,
+    SYS_rt_sigreturn,
+    SYS_arch_prctl,
+    SYS_set_tid_address,
+    SYS_set_robust_list,
+    SYS_get_robust_list,
+    SYS_exit,
+];
+
 impl Node {
     /// Returns whether the thread keeps its turn.
     pub(super) fn attempt(&mut self, thread: &mut Thread, mut call: Call) -> bool {
@@ -89,6 +108,8 @@ impl Node {
                 return Some(refuse("a 32-bit system call", "use a build for x86-64"));
             }
             ..0 | private::SPAWN.. => Err(Errno(ENOSYS)),
+            // The book is generated from the list, so a call that is missing there must not work.
+            number if !is_mapping(number) && !OWN_CALLS.contains(&number) => return None,
             number if is_mapping(number) || number == SYS_brk => {
                 self.spaces.get_mut(&thread.space)?.answer(&mut self.os, registers)
             }

@@ -23,6 +23,7 @@ mod stepping;
 #[cfg(feature = "lines")]
 mod symbols;
 
+pub(crate) use calls::OWN_CALLS;
 pub use elf::fuzz_executable;
 pub(crate) use node::Node;
 

@@ -37,6 +37,7 @@ use threads::{ThreadId, Threads};
 
 pub use failure::End;
 pub use files::{mapped, mounted, robust};
+pub(crate) use system::OtherCall;
 
 const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.

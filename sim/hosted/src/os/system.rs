@@ -140,41 +140,12 @@ impl Os {
     }
 
     /// Answers or refuses a call whose arguments do not matter.
-    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
     pub(super) fn other_call(&mut self, number: i64) -> Reply {
-        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
-        use libc::*;
-        match number {
-            SYS_epoll_create | SYS_epoll_create1 => {
-                Ok(self.descriptors.open(Object::Epoll(Epoll::default()), O_RDWR)?.descriptor)
-            }
-            SYS_pause => Err(Stop::Wait { on: Wait::Time, until: None }),
-            SYS_getpid => Ok(self.threads.process as usize),
-            SYS_gettid => Ok(self.threads.running_mut().number as usize),
-            SYS_getppid => Ok(self.parent() as usize),
-            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(1000),
-            SYS_mknod | SYS_mknodat => refuse("`mknod` for anything but a named pipe", "use `open` or `bind`"),
-            SYS_sync => self.sync_disk().or(Ok(0)),
-            SYS_getpriority => Ok((20 - self.priority().niceness) as usize),
-            SYS_sched_getscheduler => Ok(self.priority().policy as usize),
-            // Callers fall back on `openat`, `read` and `write`.
-            SYS_openat2 | SYS_copy_file_range | SYS_sendfile | SYS_splice | SYS_preadv2 | SYS_pwritev2 => errno(ENOSYS),
-            // What an old or restricted Linux answers, and programs are prepared for.
-            SYS_prctl => errno(EINVAL),
-            SYS_memfd_create | SYS_io_uring_setup | SYS_io_setup | SYS_close_range | SYS_fchmodat2 => errno(ENOSYS),
-            SYS_sched_getattr | SYS_sched_setattr | SYS_set_mempolicy | SYS_perf_event_open => errno(ENOSYS),
-            SYS_setgroups | SYS_chroot | SYS_unshare => errno(EPERM),
-            SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => errno(ENOSYS),
-            // These change nothing that a simulated process could observe.
-            SYS_sched_yield | SYS_sched_setaffinity | SYS_mlock | SYS_munlock => Ok(0),
-            SYS_mlockall | SYS_munlockall | SYS_sched_setparam | SYS_ioprio_set | SYS_ioprio_get => Ok(0),
-            SYS_clone3 | SYS_pidfd_open | SYS_mincore | SYS_capget | SYS_seccomp | SYS_pkey_alloc
-            | SYS_timer_create
-                if self.setup.executable().is_some() =>
-            {
-                errno(ENOSYS)
-            }
-            number => match crate::abi::process::name(number) {
+        match OtherCall::of(number, self.setup.executable().is_some()) {
+            OtherCall::Handled(handler) => handler(self),
+            OtherCall::Ignored => Ok(0),
+            OtherCall::Fails(error) => errno(error),
+            OtherCall::Refused => match crate::abi::process::name(number) {
                 Some(name) if self.setup.executable().is_some() => {
                     refuse(format!("the system call `{name}`"), "switch off the option of the program that needs it")
                 }
@@ -226,6 +197,62 @@ impl Os {
             release: field("6.1.0"),
             machine: field("x86_64"),
             ..zeroed()
+        }
+    }
+}
+
+/// How a call whose arguments do not matter is answered.
+pub(crate) enum OtherCall {
+    Handled(fn(&mut Os) -> Reply),
+    /// It succeeds without an effect.
+    Ignored,
+    /// It returns this error number.
+    Fails(i32),
+    /// It fails the run.
+    Refused,
+}
+
+impl OtherCall {
+    #[allow(non_upper_case_globals, reason = "they are the names of Linux")]
+    pub fn of(number: i64, is_executable: bool) -> OtherCall {
+        use OtherCall::{Fails, Handled, Ignored, Refused};
+        #[allow(clippy::wildcard_imports, reason = "most arms name a constant of Linux")]
+        use libc::*;
+        match number {
+            SYS_epoll_create | SYS_epoll_create1 => {
+                Handled(|os| Ok(os.descriptors.open(Object::Epoll(Epoll::default()), O_RDWR)?.descriptor))
+            }
+            SYS_pause => Handled(|_| Err(Stop::Wait { on: Wait::Time, until: None })),
+            SYS_getpid => Handled(|os| Ok(os.threads.process as usize)),
+            SYS_gettid => Handled(|os| Ok(os.threads.running_mut().number as usize)),
+            SYS_getppid => Handled(|os| Ok(os.parent() as usize)),
+            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Handled(|_| Ok(1000)),
+            SYS_mknod | SYS_mknodat => {
+                Handled(|_| refuse("`mknod` for anything but a named pipe", "use `open` or `bind`"))
+            }
+            SYS_sync => Handled(|os| os.sync_disk().or(Ok(0))),
+            SYS_getpriority => Handled(|os| Ok((20 - os.priority().niceness) as usize)),
+            SYS_sched_getscheduler => Handled(|os| Ok(os.priority().policy as usize)),
+            // `Os::yields` switches threads after the call.
+            SYS_sched_yield => Handled(|_| Ok(0)),
+            // Callers fall back on `openat`, `read` and `write`.
+            SYS_openat2 | SYS_copy_file_range | SYS_sendfile | SYS_splice | SYS_preadv2 | SYS_pwritev2 => Fails(ENOSYS),
+            // What an old or restricted Linux answers, and programs are prepared for.
+            SYS_prctl => Fails(EINVAL),
+            SYS_memfd_create | SYS_io_uring_setup | SYS_io_setup | SYS_close_range | SYS_fchmodat2 => Fails(ENOSYS),
+            SYS_sched_getattr | SYS_sched_setattr | SYS_set_mempolicy | SYS_perf_event_open => Fails(ENOSYS),
+            SYS_setgroups | SYS_chroot | SYS_unshare => Fails(EPERM),
+            SYS_membarrier | SYS_rseq | SYS_mbind | SYS_get_mempolicy | SYS_epoll_pwait2 => Fails(ENOSYS),
+            // These change nothing that a simulated process could observe.
+            SYS_sched_setaffinity | SYS_mlock | SYS_munlock => Ignored,
+            SYS_mlockall | SYS_munlockall | SYS_sched_setparam | SYS_ioprio_set | SYS_ioprio_get => Ignored,
+            SYS_clone3 | SYS_pidfd_open | SYS_mincore | SYS_capget | SYS_seccomp | SYS_pkey_alloc
+            | SYS_timer_create
+                if is_executable =>
+            {
+                Fails(ENOSYS)
+            }
+            _ => Refused,
         }
     }
 }
