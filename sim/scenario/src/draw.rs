@@ -2,6 +2,9 @@
 //!
 //! Each decision has its own `rand_chacha` stream, keyed by the decision's name, so adding a fault or a knob to a
 //! scenario does not change a seed's other decisions. Only integers are used: every platform draws the same values.
+//!
+//! Either all faults are active, or each by a coin toss. Their frequency and strength range from a quarter to four
+//! times the default. Half of the seeds let actors take rare paths, and half lower some of the constants of `limit!`.
 
 mod budget;
 mod hardware;

@@ -4,6 +4,10 @@
 //! A run heals everything at its end, which hides bugs that only show while something stays broken. So some copies of
 //! the run heal only a core: at least as many nodes of each role as the role needs. The rest stays broken for good, and
 //! the core must still converge. This is modelled on TigerBeetle's liveness mode.
+//!
+//! A run is copied at up to two random moments of its safety phase, and at its end. The nodes outside the core are
+//! chosen at random, starting with those that have an active fault. If the core would then have too few nodes with
+//! intact data, damaged nodes are left out instead.
 
 use crate::draw::{Drawn, Draws, below, makes_copies};
 use crate::file::Scenario;

@@ -2,6 +2,10 @@
 //!
 //! This is spectrum-based fault localisation. Unlike [forcing](super::switching), it also finds a wrong
 //! value or call, provided that the line is on a rare path.
+//!
+//! A line is named if every failing run reaches it, significantly fewer passing runs do, and no line in another
+//! function separates the runs equally well. Significance is by Fisher's exact test, at 5 % divided by the number of
+//! lines.
 
 use super::source::Sources;
 use super::{Case, Inconclusive};

@@ -6,6 +6,11 @@
 //! Some change always ranks first, so the best one is named only if it acts like a repair and has no rival.
 //!
 //! If none is named, the same is tried with the repairs of common slips: a reversed comparison, a boundary, a small constant.
+//!
+//! A change acts like a repair if the run and all similar runs (up to 24) pass with it, at least three of those fail
+//! without it, and the counts of their marks change by at most about a tenth. A rival is such a change in another
+//! function that alters the counts at most twice as much. The jumps of `.await` and the conditions inside the macros of
+//! `tracing` are never forced.
 
 use super::cohort::Runs;
 use super::source::Sources;

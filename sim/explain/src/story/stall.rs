@@ -1,6 +1,9 @@
 //! Finds the events at which the work of a stalled run came to rest.
 //!
 //! A stall has no evidence, and its cause is often an event that did too little. Such an event would otherwise tell least.
+//!
+//! The candidates are an actor's last event if it sends nothing and sets no timer, a program's last exit, and the last
+//! events with the value that the oracle waits for, apart from retries.
 
 use super::case::Case;
 use super::watch::is_handler;

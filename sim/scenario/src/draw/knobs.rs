@@ -1,4 +1,7 @@
 //! Draws the values of knobs: within the spans that the file gives, and for some of the knobs that it leaves open.
+//!
+//! Half of the seeds vary some open knobs of system roles, by up to a factor of eight. In one seed of eight, one knob
+//! is at an end of its range.
 
 use super::{Drawn, Draws, below, between, scaled};
 use crate::file::knob::{legal, reach, show};

@@ -1,6 +1,13 @@
 //! Draws a seed's tempo, from long and rare faults to short and dense ones, and fits the faults to the clients' work.
 //!
 //! The tempo changes only what the file leaves open. A written `every` stays within its range.
+//!
+//! A fault finds nothing unless it overlaps with client operations. So one without `every` occurs when its time is up
+//! or after a drawn number of operations, whichever is first. Until a client records an operation, each of its messages
+//! counts as one. The more faults are active, the shorter each is: otherwise the system would stay down until it is
+//! healed, and then do all of its work without faults. No drawn gap or duration exceeds half of `limits.safety`.
+//!
+//! Faults with `at` and the operator's actions are left alone. `TEMPOS` has the odds and factors of each tempo.
 
 use super::{Draws, below, ending_at};
 use crate::file::parse_fault::takes_peers;

@@ -1,5 +1,5 @@
-//! Declares the keys of a scenario file. The reader, the writer, error messages and the JSON Schema all use these
-//! tables.
+//! Declares the keys of a scenario file. The reader, the writer, error messages, the JSON Schema and the book's
+//! reference all use these tables.
 
 use crate::file::Scenario;
 use crate::file::procedure::Procedure;
@@ -13,7 +13,7 @@ use kernel::{FaultKind, Profile, Scope, Settings, Span};
 #[derive(Clone, Copy)]
 pub struct Key {
     pub name: &'static str,
-    /// One sentence for the schema.
+    /// Its description in the schema and the book.
     pub about: &'static str,
     pub form: Form,
     /// The field it sets; `None` for keys that need code of their own.
@@ -118,27 +118,37 @@ pub const NODES_MAX: u64 = 4096;
 
 /// The keys at the top level of a file.
 pub const TOP: &[Key] = keys! {
-    title: Form::Text, "What the scenario is about, in a sentence.";
-    like: Form::File, "The sound scenario, as a path from this file's folder, in which this one switches a planted defect on.";
-    nodes: Form::Counts, "How many nodes of each role: role = count, or a span from which each seed draws.";
+    title: Form::Text, "What the scenario tests, in one sentence. Required.";
+    like: Form::File,
+        "Reuses another scenario, and switches a planted defect on in it. The path starts at this file's folder.";
+    nodes: Form::Counts,
+        "The number of nodes of each server role, as role = count or role = range. Required unless the file has \
+         `like`.";
     limits: Form::Table(LIMITS), "When a run is over.";
-    knobs: Form::Knobs, "Knobs of system roles: [knobs.ROLE].";
-    program: Form::Settings, "The arguments, environment and files of hosted programs: [program.ROLE].";
-    date: Form::Text, "The day, or the day and time, at which a run begins; 2026-01-01 if left out.";
+    knobs: Form::Knobs,
+        "The settings of each server role, as `knobs.ROLE.KNOB` = value or range; `stormproof list knobs` shows \
+         them.";
+    program: Form::Settings, "The executable, arguments, environment and files of each role that runs a program.";
+    date: Form::Text,
+        "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
+         out.";
     machines: Form::Table(MACHINES), "Zones and process ids.";
     network: Form::Table(NETWORK), "The network's behaviour without faults.";
     disk: Form::Table(DISK), "The disks' behaviour without faults.";
     host: Form::Table(HOST), "Lowers the limits of a real host, so that small runs reach them.";
-    swarm: Form::Table(SWARM), "What each seed draws for itself.";
-    workload: Form::Workloads, "The clients that drive the system, with their knobs.";
-    fault: Form::Tables(FAULT), "What goes wrong.";
-    operator: Form::Tables(OPERATOR), "What an operator does.";
+    swarm: Form::Table(SWARM), "What varies from seed to seed. Set a key to false to stop that variation.";
+    workload: Form::Workloads, "The clients that drive the system. Any further key sets a knob of the workload.";
+    fault: Form::Tables(FAULT), "The faults to inject.";
+    operator: Form::Tables(OPERATOR), "Maintenance that a simulated operator carries out while the faults continue.";
     budget: Form::Table(BUDGET), "How much durable data the faults may destroy.";
-    expect: Form::Table(EXPECT), "The oracles, and what a negative scenario must find.";
+    expect: Form::Table(EXPECT), "What is checked, and which result is expected.";
     seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
     seeds: Form::Seeds, "The seeds of `sweep` when none are given.";
-    forks: Form::Text, "Where other seeds take over: MOMENT.SEED, the moment in nanoseconds, several joined by +.";
-    steps: Form::Tables(STEP), "The only operations that the workloads take, as `shrink` writes them.";
+    forks: Form::Text,
+        "Switches to other seeds during the run: `1500000000.7+2000000000.8` uses seed 7 from 1.5 s and seed 8 from 2 \
+         s.";
+    steps: Form::Tables(STEP),
+        "The exact client operations of a shrunk run, as `shrink` writes them. They override `limits.requests`.";
 };
 
 /// The keys of [`TOP`] that a file with `like` may have; everything else comes from the sound scenario.
@@ -147,10 +157,10 @@ pub const BESIDE_LIKE: [&str; 5] = ["title", "like", "expect", "seed", "seeds"];
 table! {
     /// `[limits]`: when a run is over.
     Limits, LIMITS, limits:
-    requests: u64 = 200, Form::Numbers(1, 1_000_000_000),
-        "Operations that all workloads together issue; each seed draws from a span.";
+    requests: u64 = 200, Form::Numbers(1, 1_000_000_000), "The number of operations of all clients together.";
     safety: Duration = Duration::from_secs(60), Form::Time, "Virtual time during which faults are injected.";
-    liveness: Duration = Duration::from_secs(60), Form::Time, "Virtual time that a healed system gets to converge.";
+    liveness: Duration = Duration::from_secs(60), Form::Time,
+        "Virtual time in which the system must finish its work once the faults have ended.";
     events: u64 = 20_000_000, Form::Integer(1, 1_000_000_000_000),
         "The most events in a run; a run that needs more is reported as a livelock.";
     restart: Span = Settings::default().restart, Form::Span,
@@ -159,7 +169,8 @@ table! {
 
 /// `[machines]`
 pub const MACHINES: &[Key] = keys! {
-    zones: Form::Integer(1, NODES_MAX) => hardware.zones, "Availability zones; node n lies in zone n modulo this.";
+    zones: Form::Integer(1, NODES_MAX) => hardware.zones,
+        "The number of availability zones. Node n of the scenario is in zone n modulo this number.";
     pid_max: Form::Integer(8, 4_194_304) => hardware.pid_max,
         "The highest process id; with a small one, ids are soon reused.";
 };
@@ -169,7 +180,7 @@ pub const NETWORK: &[Key] = keys! {
     latency: Form::Span => hardware.network.latency, "One-way latency between two nodes.";
     local: Form::Span => hardware.network.local, "One-way latency between processes of one node.";
     codec_sample: Form::Integer(0, 1_000_000) => hardware.codec_sample,
-        "Every n-th message moves as bytes through the codec; 0 for never.";
+        "Every n-th message is encoded and decoded, to test its serialisation; 0 for none.";
     buffer: Form::Integer(1, 1_000_000) => hardware.network.buffer, "Messages that a slow receiver's buffer holds.";
 };
 
@@ -178,113 +189,140 @@ pub const DISK: &[Key] = keys! {
     read: Form::Span => hardware.disk.read, "Time of one read.";
     write: Form::Span => hardware.disk.write, "Time of one write or directory operation.";
     sync: Form::Span => hardware.disk.sync, "Time of one sync.";
-    capacity: Form::Sizes => hardware.capacity, "Bytes that a node's disk can hold; each seed draws from a span.";
+    capacity: Form::Sizes => hardware.capacity,
+        "The bytes that a node's disk can hold. It varies only if you give a range.";
     inodes: Form::Numbers(1, MANY) => hardware.inodes,
-        "Files and directories that a node's disk can hold; each seed draws from a span.";
+        "The files and directories that a node's disk can hold. It varies only if you give a range.";
     profile: Form::Name(Vocabulary::Profile) => hardware.disk.profile,
         "The file system to imitate in a power loss; code that is correct under posix-min is correct under all.";
     dir_sync: Form::Switch => hardware.disk.dir_sync,
         "Whether directories can be synced; false refuses it as some file systems do.";
     sync_new_names: Form::Switch,
-        "The sync of a new file or directory also makes its name durable, as on ext4. POSIX does not promise it.";
-    atomic_sectors: Form::Switch, "A power loss leaves the old or the new bytes in each sector, and never garbage.";
+        "Syncing a new file or directory also makes its name durable, as on ext4. False if left out.";
+    atomic_sectors: Form::Switch,
+        "A power loss leaves the old or the new bytes in each sector, and never garbage. False if left out.";
 };
 
 table! {
     /// `[swarm]`: what each seed draws for itself.
     Swarm, SWARM, swarm:
     faults: bool = true, Form::Switch,
-        "Each seed draws which faults exist and the rates that the file leaves open.";
-    knobs: bool = true, Form::Switch, "Some seeds draw some of the knobs that the file leaves open.";
+        "Varies which faults are active, and the rates that the file leaves open. If false, all are active in every \
+         run.";
+    knobs: bool = true, Form::Switch,
+        "Varies the knobs of server roles that the file does not set. Half of the seeds keep their defaults.";
     capacities: bool = true, Form::Switch,
-        "Each seed draws what the file leaves open of `[machines]`, `[network]` and `[disk]`; disk sizes vary only if given as spans.";
-    choices: bool = true, Form::Switch, "Some seeds take rare legal choices inside actors.";
-    safety: bool = true, Form::Switch, "Some seeds heal the system early, in the middle of the safety phase.";
+        "Varies what the file leaves open in `[machines]`, `[network]` and `[disk]`, except the size of disks.";
+    choices: bool = true, Form::Switch,
+        "Lets `ctx.choose` return true in some seeds, so that actors take their rare paths.";
+    safety: bool = true, Form::Switch, "Ends the faults before `limits.safety` in some seeds.";
     liveness: bool = true, Form::Switch,
-        "Each seed draws at which moments, and around which core, a copy of the run is healed and must converge.";
+        "Also tests partial recovery in some seeds: only the nodes that the system needs are repaired.";
     + tempo: Form::Switch,
-        "Each seed draws how dense and how long faults are, and they keep pace with the clients; as `faults` if left out.";
-    + limits: Form::Switch, "Some seeds lower the limits that actors declare with `limit!`; as `knobs` if left out.";
+        "Varies how frequent and how long faults are, and times them by the clients' operations. Follows `faults` if \
+         left out.";
+    + limits: Form::Switch,
+        "Lowers the constants that actors read through `limit!` in some seeds. Follows `knobs` if left out.";
     + steps: Form::Switch,
-        "Each step of a hosted program has its own latencies and thread schedule; as `faults` if left out.";
+        "Gives each operation of a program its own latencies and thread schedule, which helps `shrink`. Follows \
+         `faults` if left out.";
     + threads: Form::Switch,
-        "The seed picks when the threads of hosted programs switch; if false, each runs until it waits. True if left out.";
+        "Varies when the threads of a program switch. If false, each runs until it blocks. True if left out.";
     + preempt: Form::Switch,
-        "Threads of hosted programs also switch between system calls; a list of numbers below 32 keeps some of those switches. On if `faults` or `knobs` is.";
+        "Interrupts threads between system calls to expose races. If `shrink` wrote a list here, leave it as it is. \
+         Needs `threads`; on by default if `faults` or `knobs` is.";
     + quirks: Form::Switch,
-        "Hosted programs meet spurious wake-ups, late timers, EINTR and ports in TIME_WAIT. On if `faults` or `knobs` is.";
+        "Gives programs spurious wake-ups, late timers, EINTR and ports in TIME_WAIT. On by default if `faults` or \
+         `knobs` is.";
     + overlap: Form::Switch,
-        "Other threads of a hosted program run while one waits for the disk. On if `faults` or `knobs` is.";
+        "Lets a program's other threads run while one waits for the disk. On by default if `faults` or `knobs` is.";
 }
 
 /// `[[fault]]`
 pub const FAULT: &[Key] = keys! {
-    kind: Form::Name(Vocabulary::Fault), "What goes wrong; `stormproof list` explains each kind.";
-    variant: Form::Text, "A variant of the kind; `stormproof list` shows them below their kinds.";
-    target: Form::Names(Vocabulary::Target), "The roles or nodes that the fault affects; every system node if left out.";
+    kind: Form::Name(Vocabulary::Fault), "The kind of fault; `stormproof list faults` explains each. Required.";
+    variant: Form::Text, "A variant of the kind; `stormproof list faults` shows them.";
+    target: Form::Names(Vocabulary::Target),
+        "The roles or nodes that the fault affects; every system node if left out.";
     peers: Form::Names(Vocabulary::Target),
-        "The other ends of the affected links: roles or nodes; all other nodes if left out.";
+        "Limits a network fault to the links with these roles or nodes. If left out, it affects all links, or in some \
+         seeds those to one role.";
     scope: Form::Name(Vocabulary::Scope),
-        "How many targets one occurrence affects: node, zone (every target in the zone of one) or all.";
+        "Whether an occurrence affects one target (the default), the targets in one zone, or all of them.";
     after: Form::Name(Vocabulary::Mark),
-        "An occurrence that is due waits for a target's next mark of this kind, and begins right after it.";
-    every: Form::Span, "Time from one occurrence to the next.";
+        "Delays each occurrence until just after a target reports a fact of this kind.";
+    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
     operations: Form::Numbers(1, MANY),
-        "An occurrence comes before its time once the clients have begun so many operations since the last one ended.";
-    at: Form::Span, "Time of a single occurrence; such a fault is never left out by the swarm.";
+        "Starts an occurrence early, once the clients have begun this many operations since the last one ended.";
+    at: Form::Span,
+        "When a single occurrence is due, in every seed. A crash or power loss may then wait for the node's next \
+         sends or writes, and so miss an idle node, unless `scope` is `zone` or `all`.";
     lasts: Form::Span, "How long an occurrence lasts.";
     relief: Form::Span, "Another word for `lasts`.";
     chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
     amount: Form::Span, "The length of a delay, or the size of a clock error.";
     limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the fault off.";
-    key: Form::Integer(0, u32::MAX as u64), "Selects the entry's random stream; its position in the file if left out.";
-    occurrences: Form::Occurrences, "Only these occurrences happen, counted from 1; the others are skipped.";
-    messages: Form::Identities, "Only the messages of these identities are affected.";
+    key: Form::Integer(0, u32::MAX as u64),
+        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
+         if left out.";
+    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
+    messages: Form::Identities, "Written by `shrink`: only the messages with these ids are affected.";
 };
 
 /// `[[operator]]`
 pub const OPERATOR: &[Key] = keys! {
-    action: Form::Name(Vocabulary::Action), "What the operator does; `stormproof list` explains each action.";
+    action: Form::Name(Vocabulary::Action),
+        "What the operator does; `stormproof list actions` explains each action. Required.";
     target: Form::Names(Vocabulary::Target), "Roles or nodes; every system node if left out. For `run`, workloads.";
     check: Form::Names(Vocabulary::Target), "Workloads that run as commands before and after each step.";
-    scope: Form::Name(Vocabulary::Scope), "How many targets one occurrence has: node, zone or all.";
+    scope: Form::Name(Vocabulary::Scope),
+        "Whether an occurrence affects one target, the targets in one zone, or all of them.";
     set: Form::Settings, "The knobs that `reconfigure` may change, with their new values; all open ones if left out.";
-    every: Form::Span, "Time from one occurrence to the next.";
-    at: Form::Span, "Time of a single occurrence; such an action is never left out by the swarm.";
+    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
+    at: Form::Span, "When a single occurrence is due, in every seed.";
     lasts: Form::Span, "How long nodes stay stopped, full or on the wrong volume.";
     grace: Form::Time, "How long a hosted program may run on after SIGTERM before it is killed; 10s if left out.";
     free: Form::Sizes, "The bytes that `fill_disk` leaves free; none if left out.";
     permanent: Form::Switch, "Whether `fill_disk` lasts for the rest of the run, even after healing.";
-    from: Form::Text, "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";
-    admission: Form::Switch, "If false, a node starts on a wrong volume or backup without the identity check of real nodes.";
+    from: Form::Text,
+        "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";
+    admission: Form::Switch,
+        "If false, a node starts on a wrong volume or backup without the identity check of real nodes.";
     limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the action off.";
-    key: Form::Integer(0, u32::MAX as u64), "Selects the entry's random stream; its position in the file if left out.";
-    occurrences: Form::Occurrences, "Only these occurrences happen, counted from 1; the others are skipped.";
+    key: Form::Integer(0, u32::MAX as u64),
+        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
+         if left out.";
+    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
 };
 
 /// `[host]`
 pub const HOST: &[Key] = keys! {
-    message_bytes: Form::Sizes, "The size of an encoded message between two nodes; each seed draws from a span.";
-    mailbox: Form::Numbers(1, MANY), "Messages that wait for one process, or in the send queue of one link.";
+    message_bytes: Form::Sizes, "The largest encoded message between two nodes; 1MiB if left out.";
+    mailbox: Form::Numbers(1, MANY),
+        "The most messages that may wait for one process, or in the send queue of one link; 4096 if left out.";
 };
 
 /// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
 pub(crate) const PROGRAM: &[Key] = keys! {
-    path: Form::Text, "The executable that each node runs: a path from the scenario's folder, or a name in PATH.";
+    path: Form::Text,
+        "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
-    mounts: Form::Settings, "Further files and folders that it may read: path on the node = path on this machine.";
-    draws: Form::Settings, "The random numbers in each line of /dev/steps: name = bound.";
-    core: Form::Text, "How many of its nodes the system needs to make progress: all, majority or one.";
-    args: Form::Settings, "The arguments after the program's name.";
-    env: Form::Settings, "Environment variables: name = text.";
+    mounts: Form::Settings,
+        "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";
+    draws: Form::Settings, "Adds random numbers to each line of /dev/steps, as name = exclusive upper bound.";
+    core: Form::Text,
+        "How many nodes of an executable's role must work for the system to make progress: `all` (the default), \
+         `majority` or `one`.";
+    args: Form::Settings, "The list of arguments after the program's name.";
+    env: Form::Settings, "Environment variables, as name = text. Nothing is inherited from your shell.";
     files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
 };
 
 /// An entry of `files` that is a table.
 pub(crate) const PROGRAM_FILE: &[Key] = keys! {
     from: Form::Text, "The file to copy, as a path from the scenario's folder.";
-    fallback: Form::Text, "The text to use if that file does not exist.";
-    raw: Form::Switch, "Whether placeholders in that file stay as they are.";
+    fallback: Form::Text, "The text to use, with a warning, if the file of `from` does not exist.";
+    raw: Form::Switch, "If true, placeholders in the copied file are not filled in. Those in a binary file never are.";
     hex: Form::Text, "The bytes, as two hexadecimal digits each.";
 };
 
@@ -295,35 +333,41 @@ pub const STEP: &[Key] = keys! {
     id: Form::Integer(0, 1_000_000_000), "Its number among the steps of that process; by default the next one.";
     at: Form::Time, "It begins no earlier than this.";
     // The released `Form` has no other list of numbers. This one may hold any.
-    draws: Form::Occurrences, "Its random draws, in order; a missing one is 0.";
+    draws: Form::Occurrences,
+        "Its random numbers, in order. A missing one is 0, and one that is too large counts as the largest.";
 };
 
 /// `[budget]`
 pub const BUDGET: &[Key] = keys! {
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
     unsurvivable: Form::Switch => budget.unsurvivable,
-        "Every copy may be lost: the system need not converge, but must fail loudly and never lie.";
+        "Lets faults destroy every copy. The system then need not finish its work, but must never return wrong \
+         data.";
     after_bootstrap: Form::Switch,
-        "Nothing is broken for good until an operation has succeeded; for a system that needs all of its nodes to start.";
+        "Delays permanent failures until a client operation has succeeded. Set it if your cluster needs all of its \
+         nodes for its first start.";
 };
 
 /// `[expect]`
 pub const EXPECT: &[Key] = keys! {
     oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; every known one if left out.";
-    reached: Form::Marks, "Kinds of marks that some run must reach; otherwise the sweep proves nothing.";
+    reached: Form::Marks, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
-    panic: Form::Text, "A panic of a child whose message contains this goes to its supervisor, and does not fail the run.";
-    signature: Form::Text, "The failure that this file reproduces; `replay` compares.";
-    origin: Form::Text, "The scenario that this one was shrunk from; `explain` tests its suspects there.";
+    panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
+    signature: Form::Text, "The failure that this file reproduces; `replay` says whether it is still the same.";
+    origin: Form::Text, "The scenario that this one was shrunk from, for `explain --guess` and `sweep --changed`.";
 };
 
 /// The keys of `[[workload]]` apart from the knobs.
 pub const WORKLOAD: &[Key] = keys! {
-    name: Form::Name(Vocabulary::Workload), "Which workload; `stormproof list` explains each one.";
+    name: Form::Name(Vocabulary::Workload),
+        "A workload of `stormproof list workloads`, or a role whose `program` table has a `path`. Required.";
     count: Form::Integer(1, NODES_MAX), "How many client nodes.";
-    on_demand: Form::Switch, "It starts only when the operator runs it; implied if an [[operator]] names it.";
-    ends_bootstrap: Form::Switch, "`budget.after_bootstrap`, which this implies, waits for a success of this workload.";
+    on_demand: Form::Switch,
+        "The workload starts only when the operator runs it; implied if an `[[operator]]` names it.";
+    ends_bootstrap: Form::Switch,
+        "Implies `budget.after_bootstrap`, and makes it wait for a successful operation of this workload.";
 };
 
 impl Key {

@@ -3,6 +3,8 @@
 //! A scenario may need a minimum of work. If an oracle waits for a snapshot that is taken every 100 writes, a file with
 //! one request shows the bug today and never converges once it is fixed. The bug cannot be switched off to find that
 //! out, but the faults can. Where no run without faults passes, there is no evidence and the work stays.
+//!
+//! Work is reduced only if a control run finishes with half of that work, in half of `limits.liveness`.
 
 use super::dimension::STEPS;
 use contract::time::Duration;

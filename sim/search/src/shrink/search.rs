@@ -1,4 +1,8 @@
 //! The search: which reductions are tried, in which order, and the best result so far.
+//!
+//! Delta debugging removes all items of a kind, then halves, quarters and single ones, until none can be removed. It
+//! starts with time intervals, so that steps go together with their faults. Among the results of several starts the
+//! lowest cost wins: one for each event, and four for each occurrence, message, step, request, client and setting.
 
 use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;

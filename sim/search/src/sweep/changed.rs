@@ -7,6 +7,9 @@
 //! that reach the file's own marks, above all the rare ones.
 //!
 //! A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's marks.
+//!
+//! A scenario that ran twice as much of a file gets four times the time. Run times come from `reach.txt`; without it,
+//! turns are divided instead of time.
 
 #![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
 

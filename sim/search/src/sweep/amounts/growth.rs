@@ -6,6 +6,10 @@
 //!
 //! The series run after the sweep's own runs, and their seeds are fixed. So the result depends only on the program and
 //! the scenario, and a sweep of unchanged code always agrees with what was learned from it.
+//!
+//! An amount counts as growing if it gains at least 8 in the second step, and at least twice what it gained in the
+//! first. Two series must agree for a warning, and four to contradict what was learned. That takes as many requests as
+//! 21 to 36 ordinary runs, or 79 to confirm new growth.
 
 use super::Baseline;
 use super::rest::{Load, Measured, Unmeasured};
