@@ -49,11 +49,11 @@ fn the_version_names_the_commit() {
 
 #[test]
 fn the_book_lists_every_command() {
-    let (help, chapter) = (check(&["--help"], 0), include_str!("../../../book/src/commands.md"));
+    let (help, chapter) = (check(&["--help"], 0), include_str!("../../../book/src/reference/commands.md"));
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     assert!(listed.clone().all(|line| line.len() <= 80 && !line.starts_with("   ")), "one short line each:\n{help}");
     let names = listed.filter(|line| line.starts_with("  ")).filter_map(|line| line.split_whitespace().next());
-    let missing: Vec<&str> = names.filter(|name| !chapter.contains(&format!("| `{name}` |"))).collect();
+    let missing: Vec<&str> = names.filter(|name| !chapter.contains(&format!("\n### {name}\n"))).collect();
     assert_eq!(missing, ["help"]);
 }
 

@@ -15,6 +15,7 @@ mod folder;
 #[path = "../program/mod.rs"]
 mod program;
 mod quick_start;
+mod reference;
 mod slips;
 mod starter;
 
