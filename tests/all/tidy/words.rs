@@ -40,7 +40,9 @@ const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumen
 const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
+const EXAMPLE_NODE: (&str, &str) = ("book/bank/examples/", "runs that example on real machines");
 const EXAMPLE_TEST: (&str, &str) = ("book/bank/tests/readme.rs", "runs that program");
+const GUIDE: (&str, &str) = ("book/examples/", "are ordinary programs, which run on the simulated Linux");
 const PRODUCTION: (&str, &str) = ("book/tickets/src/main.rs", "is the book's example of a production program");
 const PRODUCTION_TEST: (&str, &str) = ("book/tickets/tests/production.rs", "runs that program");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
@@ -56,7 +58,7 @@ const BANS: [Ban; 7] = [
         instead: "Context::now, Context::wall and a timer",
         allowed: &[
             CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED,
-            TRIAGE, COVER,
+            TRIAGE, COVER, GUIDE,
         ],
     },
     Ban {
@@ -87,7 +89,9 @@ const BANS: [Ban; 7] = [
             FACADE,
             ROOT,
             EXAMPLE,
+            EXAMPLE_NODE,
             EXAMPLE_TEST,
+            GUIDE,
             PRODUCTION,
             PRODUCTION_TEST,
             TESTS,
