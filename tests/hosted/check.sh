@@ -8,7 +8,7 @@ cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build axum tonic actix web bugs older ours)
+((${#steps[@]})) || steps=(build axum tonic actix web bugs guide older ours)
 out=../../target/hosted/check
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
@@ -36,7 +36,7 @@ compile() {
 
 build_locked() {
     compile locked
-    cargo test --locked --quiet
+    cargo test --locked --quiet -- --skip guide::
 }
 
 # Cargo allows one version of a semver range in a lock, so the older versions need a copy of the workspace. It lies as
@@ -106,12 +106,20 @@ finds() {
     reproduces "$1" "../../scenarios/tests/released/6e590f6/hosted/$2.toml"
 }
 
+# The guide's projects are linked to the libraries of this workspace; see guide-cargo.sh.
+follow_guide() {
+    local libraries
+    libraries=$(cargo build --locked --message-format json | grep -oE '[^"]*/lib(axum|serde|stormproof|tokio|tracing)-[0-9a-f]+\.rlib')
+    GUIDE_LIBRARIES=$libraries cargo test --locked --quiet --test starter guide::
+}
+
 for step in "${steps[@]}"; do
     case $step in
         build) build ;;
         locked) build_locked ;;
         axum | tonic | actix | web) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
+        guide) follow_guide ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
         ours)
             cargo build --locked -p ours
@@ -119,6 +127,6 @@ for step in "${steps[@]}"; do
             cp -f ../../target/hosted/debug/ours "$out/ours/programs"
             for scenario in gateway front; do repeats ours $scenario "$seeds"; done
             ;;
-        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, older or ours" ;;
+        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, guide, older or ours" ;;
     esac
 done

@@ -10,11 +10,13 @@ mod tickets;
 
 use shop::Defect;
 use std::ops::Range;
+use stormproof::hosted::{delivery::Delivery, executable};
 use stormproof::prelude::{Judge, Registry, config, judge};
 
 fn main() -> std::process::ExitCode {
-    let roles = [&shop::roles()[..], &tickets::roles(), &ids::roles()].concat();
-    let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>()];
+    // The guide's tests use this program for their executables too.
+    let roles = [&shop::roles()[..], &tickets::roles(), &ids::roles(), &[executable()]].concat();
+    let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>(), judge::<Delivery>()];
     let registry = Registry::of(roles, judges)
         .with_defect(Defect::BooksAgain, shop::Once::NAME, "scenarios/again.toml")
         .with_defect(Defect::SkipsSync, shop::Once::NAME, "scenarios/unsynced.toml")

@@ -1,0 +1,199 @@
+//! Follows pages of the guide as a reader would: saves their files, makes their edits and runs their commands.
+//!
+//! Each line of an `sh` block is a command. It must exit with 0, unless it ends with a comment such as `# exits with 1`.
+//! A `text` block is an excerpt from the output of the last `sh` block, in which `...` stands for any part of a line,
+//! or by itself for any number of lines. An HTML comment on the line before a block changes its meaning:
+//!
+//! | comment | the block |
+//! |---|---|
+//! | `file: PATH` | is saved there |
+//! | `edit: PATH` | is a diff for that file, with `@@` between its hunks |
+//! | `not run: REASON` | is skipped, but the make targets and packages that it names must exist |
+//! | `varies: A \| B` | depends on the machine's programs or libraries, so only these phrases are compared |
+//!
+//! With `STORMPROOF_EXACT=1`, blocks that vary are compared in full too. Use that when you renew them.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+/// The pages, each with the example that it belongs to. The pages of one example share a folder, in this order.
+pub const CHAPTERS: [(&str, &str); 13] = [
+    ("readme", "README.md"),
+    ("redis", "book/src/guide/quick-start.md"),
+    ("redis", "book/src/guide/how-a-run-works.md"),
+    ("orders", "book/src/guide/executables.md"),
+    ("shop", "book/src/guide/tokio.md"),
+    ("store", "book/src/guide/stores.md"),
+    ("counter", "book/src/guide/actors.md"),
+    ("counter", "book/src/guide/invariants.md"),
+    ("orders", "book/src/guide/faults.md"),
+    ("counter", "book/src/guide/failures.md"),
+    ("counter", "book/src/guide/ci.md"),
+    ("bank", "book/src/guide/production.md"),
+    ("orders", "book/src/guide/limits.md"),
+];
+
+type Outcome = Result<(), String>;
+
+/// A reader's shell.
+pub struct Reader {
+    checkout: PathBuf,
+    current: PathBuf,
+    path: OsString,
+    /// The output of the last `sh` block.
+    printed: String,
+    /// The failing seed that the page names, and the one that failed on this machine.
+    seeds: Option<(String, String)>,
+}
+
+impl Reader {
+    /// Starts in `folder`, with `programs` on the `PATH` under the given names.
+    pub fn new(checkout: &Path, folder: &Path, programs: &[(&str, &Path)]) -> Reader {
+        let bin = folder.join(".bin");
+        fs::create_dir_all(&bin).unwrap();
+        for (name, program) in programs {
+            std::os::unix::fs::symlink(program, bin.join(name)).unwrap();
+        }
+        let path = [bin.into_os_string(), env::var_os("PATH").unwrap()].join(":".as_ref());
+        Reader { checkout: checkout.into(), current: folder.into(), path, printed: String::new(), seeds: None }
+    }
+
+    /// Follows all pages of an example, and then panics if any of their blocks was wrong.
+    pub fn follow(&mut self, example: &str) {
+        let mut errors = Vec::new();
+        for (_, page) in CHAPTERS.iter().filter(|(name, _)| *name == example) {
+            let text = fs::read_to_string(self.checkout.join(page)).unwrap();
+            errors.extend(self.follow_text(&text).err().map(|error| format!("{page}:\n{error}")));
+        }
+        assert!(errors.is_empty(), "{}", errors.join("\n"));
+        assert!(!self.printed.is_empty(), "the example {example} has no command");
+    }
+
+    /// Follows one page. It continues after an error, so that a block that stops a service still runs.
+    pub fn follow_text(&mut self, page: &str) -> Outcome {
+        self.seeds = None;
+        let (mut lines, mut previous, mut errors) = (page.lines().zip(1..), "", Vec::new());
+        while let Some((line, number)) = lines.next() {
+            if let Some(language) = line.trim_start().strip_prefix("```") {
+                let body = lines.by_ref().map(|(line, _)| line).take_while(|line| line.trim() != "```");
+                let body: String = body.flat_map(|line| [line, "\n"]).collect();
+                let comment = previous.strip_prefix("<!-- ").and_then(|it| it.strip_suffix(" -->")?.split_once(": "));
+                errors.extend(self.block(language, comment, &body).err().map(|why| format!("line {number}: {why}")));
+            }
+            previous = line;
+        }
+        ensure(errors.is_empty(), errors.join("\n"))
+    }
+
+    fn block(&mut self, language: &str, comment: Option<(&str, &str)>, body: &str) -> Outcome {
+        match (language, comment) {
+            (_, Some(("not run", _))) => body.lines().try_for_each(|line| self.check_names(line)),
+            (_, Some(("file", path))) => {
+                let path = self.current.join(path);
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                fs::write(path, body).map_err(|error| error.to_string())
+            }
+            ("diff", Some(("edit", path))) => body.split("@@\n").try_for_each(|hunk| self.edit(path, hunk)),
+            ("sh", None) => {
+                self.printed.clear();
+                body.lines().try_for_each(|line| self.run_line(line))
+            }
+            ("text", None) => self.compare(body),
+            ("text", Some(("varies", phrases))) => {
+                self.seeds = first_seed(body).zip(first_seed(&self.printed)).or(self.seeds.take());
+                for phrase in phrases.split(" | ") {
+                    let is_in_both = body.contains(phrase) && self.printed.contains(phrase);
+                    ensure(is_in_both, format!("{phrase:?} does not match the block or the output"))?;
+                }
+                env::var_os("STORMPROOF_EXACT").map_or(Ok(()), |_| self.compare(body))
+            }
+            // The tidy test checks that Rust blocks quote compiled files.
+            ("rust" | "rust,ignore" | "toml", None) => Ok(()),
+            _ => Err("put commands into a block marked `sh`, and output into one marked `text`".into()),
+        }
+    }
+
+    /// Runs a command, and checks its exit code.
+    pub fn run_line(&mut self, line: &str) -> Outcome {
+        if let Some(folder) = line.strip_prefix("cd ") {
+            self.current.push(folder);
+            return Ok(());
+        }
+        let code = line.split_once("# exits with ").map_or(0, |(_, code)| code.parse().unwrap());
+        let mut script = format!("exec 2>&1; {line} ");
+        if let Some((shown, found)) = &self.seeds {
+            script = script.replace(&format!("--seed {shown} "), &format!("--seed {found} "));
+            // Shrinking an executable's run to the end takes most of a minute, and its result varies anyway.
+            if env::var_os("STORMPROOF_EXACT").is_none() {
+                script = script.replace("stormproof shrink ", "stormproof shrink --time 5s ");
+            }
+        }
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).current_dir(&self.current).env("PATH", &self.path);
+        for variable in ["RUST_BACKTRACE", "STORMPROOF_SEED", "STORMPROOF_SEEDS", "STORMPROOF_TIME"] {
+            shell.env_remove(variable);
+        }
+        let output = shell.output().map_err(|error| error.to_string())?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        // The harness shows this transcript if the test fails.
+        println!("$ {line}\n{printed}");
+        // With other builds of the programs, the few seeds of a page may all pass. A reader would then try more.
+        if code == 1 && output.status.success() && line.contains("--seeds 0..5 ") {
+            return self.run_line(&line.replace("--seeds 0..5 ", "--seeds 5..100 --stop-after-failures 1 "));
+        }
+        self.printed += &printed;
+        ensure(output.status.code() == Some(code), format!("`{line}`: {}, expected {code}\n{printed}", output.status))
+    }
+
+    fn edit(&self, path: &str, hunk: &str) -> Outcome {
+        let side = |sign| -> String {
+            hunk.lines().filter_map(|line| line.strip_prefix([sign, ' '])).flat_map(|line| [line, "\n"]).collect()
+        };
+        let (file, old) = (self.current.join(path), side('-'));
+        let text = fs::read_to_string(&file).map_err(|error| format!("{path}: {error}"))?;
+        ensure(text.matches(&old).count() == 1, format!("{path} must contain this exactly once:\n{old}"))?;
+        fs::write(file, text.replace(&old, &side('+'))).map_err(|error| error.to_string())
+    }
+
+    fn compare(&self, excerpt: &str) -> Outcome {
+        let printed: Vec<_> = self.printed.lines().collect();
+        let excerpt: Vec<_> = excerpt.lines().collect();
+        let mut rest = &printed[..];
+        for part in excerpt.split(|line| line.trim() == "...").filter(|part| !part.is_empty()) {
+            let is_part = |lines: &[&str]| part.iter().zip(lines).all(|(shown, line)| line_matches(shown, line));
+            let start = rest.windows(part.len()).position(is_part);
+            let start = start.ok_or_else(|| format!("this does not match the output:\n{}", part.join("\n")))?;
+            rest = &rest[start + part.len()..];
+        }
+        Ok(())
+    }
+
+    fn check_names(&self, line: &str) -> Outcome {
+        let (file, wanted) = match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["make", target, ..] => ("Makefile".to_owned(), format!("\n{target}:")),
+            ["cargo", "install", "--locked", "--path", folder, ..] => {
+                (format!("{folder}/Cargo.toml"), "name = \"stormproof".to_owned())
+            }
+            _ => return Ok(()),
+        };
+        let text = fs::read_to_string(self.checkout.join(&file)).unwrap_or_default();
+        ensure(text.contains(&wanted), format!("{file} does not contain {wanted:?}"))
+    }
+}
+
+fn ensure(holds: bool, otherwise: String) -> Outcome {
+    holds.then_some(()).ok_or(otherwise)
+}
+
+/// The first failing seed in the summary of a sweep. Progress lines name one too, but not at their end.
+fn first_seed(output: &str) -> Option<String> {
+    output.lines().find_map(|line| line.split_once("first seed ")?.1.parse::<u64>().ok()).map(|seed| seed.to_string())
+}
+
+/// Compares without regard to padding, so that a page can narrow wide columns.
+fn line_matches(shown: &str, line: &str) -> bool {
+    let [shown, line] = [shown, line].map(|it| format!("\n{}\n", it.split_whitespace().collect::<Vec<_>>().join(" ")));
+    shown.split("...").try_fold(line.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
+}
