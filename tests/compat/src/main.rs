@@ -1,7 +1,7 @@
 //! Compares the Rust API of every library in the workspace with a release. Exits with 1 on a breaking change.
 //!
 //! - `check` is the quick form for CI. It documents the libraries from the files that clippy left, and compares them
-//!   with a listing in `released/`. The listings are for x86-64 Linux with all features.
+//!   with the listings in `released/`, which are for x86-64 Linux with all features.
 //! - `thorough` builds the release from git history, makes the same comparison, and also runs cargo-semver-checks.
 //! - `record` writes a listing from git history. Run it for a new release, and after a change of the toolchain or of
 //!   how this program describes items.
@@ -27,13 +27,14 @@ mod tests;
 use checkout::Builder;
 use serde_json::Value;
 use side::Side;
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, absolute};
+use std::path::{Path, PathBuf, absolute};
 use std::process::{Command, ExitCode};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-const USAGE: &str = "usage: stormproof-compat check LISTING.gz CACHE_FOLDER CARGO_MESSAGES.json
+const USAGE: &str = "usage: stormproof-compat check LISTING.gz|FOLDER CACHE_FOLDER CARGO_MESSAGES.json
        stormproof-compat thorough RELEASE CACHE_FOLDER [CARGO_FEATURE_FLAG]...
        stormproof-compat record RELEASE CACHE_FOLDER LISTING.gz";
 
@@ -73,13 +74,29 @@ fn record(baseline: &Path, listing: &Path) -> Result<()> {
     interface::write(&Side::new(baseline, &rustdoc::libraries(baseline)?).interface()?, listing)
 }
 
-fn check(workspace: &Path, listing: &Path, cache: &Path, messages: &str) -> Result<Vec<String>> {
-    let old = interface::read(listing)?;
-    let libraries: Vec<String> = old.keys().filter(|path| !path.contains("::")).cloned().collect();
+fn check(workspace: &Path, listings: &Path, cache: &Path, messages: &str) -> Result<Vec<String>> {
     let folder = cache.join("checked");
     rustdoc::document(workspace, messages, &folder)?;
-    eprintln!("comparing {} items of {} libraries", old.len(), libraries.len());
-    Ok(interface::breaks(&old, &Side::new(&folder, &libraries).interface()?))
+    let mut breaks = BTreeSet::new();
+    for listing in listings_in(listings)? {
+        let old = interface::read(&listing)?;
+        let libraries: Vec<String> = old.keys().filter(|path| !path.contains("::")).cloned().collect();
+        eprintln!("comparing {} items of {} libraries in {}", old.len(), libraries.len(), listing.display());
+        breaks.extend(interface::breaks(&old, &Side::new(&folder, &libraries).interface()?));
+    }
+    Ok(breaks.into_iter().collect())
+}
+
+/// The file itself, or all files of a folder.
+fn listings_in(path: &Path) -> Result<BTreeSet<PathBuf>> {
+    if !path.is_dir() {
+        return Ok([path.to_owned()].into());
+    }
+    let files = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<Result<BTreeSet<_>>>()?;
+    if files.is_empty() {
+        return Err(format!("{} has no listing", path.display()).into());
+    }
+    Ok(files)
 }
 
 fn thorough(release: &str, builder: &Builder) -> Result<Vec<String>> {

@@ -71,6 +71,8 @@ impl<'a> Walk<'a> {
         for member in members {
             match kind(member) {
                 ("use", import) => self.visit_import(import, path),
+                // These modules serve only our own crates, so a release promises nothing about them.
+                ("module", _) if member["name"] == "internal" => {}
                 ("impl", _) if !impls::belongs_to(member, item) => {}
                 ("impl", block) if block["trait"].is_null() => {
                     // `impl Log<u8>` and `impl Log<u16>` may have methods of the same name.

@@ -182,3 +182,11 @@ fn a_projection_counts_as_its_type() {
         &["a::Other changed from `u16` to `u8`"],
     );
 }
+
+#[test]
+fn an_internal_module_may_change_unless_its_item_is_offered_elsewhere() {
+    assert_breaks(
+        "pub mod internal { «pub fn f() {}|» pub const C: «u8|u16» = 0; } pub use internal::C;",
+        &["a::C changed from `u8` to `u16`"],
+    );
+}

@@ -56,11 +56,17 @@ fn a_removed_function_or_feature_fails_the_check() {
     let scratch = Scratch::new();
     let (workspace, cache) = (scratch.0.join("workspace"), scratch.0.join("cache"));
     create(&workspace);
-    let listing = scratch.0.join("listing.gz");
-    record(&Builder { cache: cache.clone(), features: &[] }.build(&workspace).unwrap(), &listing).unwrap();
+    // Only the second of the two releases has the function.
+    let listings = scratch.0.join("listings");
+    fs::create_dir(&listings).unwrap();
+    let (first, second) = (listings.join("1.gz"), listings.join("2.gz"));
+    record(&Builder { cache: cache.clone(), features: &[] }.build(&workspace).unwrap(), &second).unwrap();
+    let mut older = interface::read(&second).unwrap();
+    older.retain(|path, _| !path.ends_with("open()"));
+    interface::write(&older, &first).unwrap();
     let breaks = || {
         let messages = cargo(&workspace, "check --workspace --all-targets --all-features --message-format=json");
-        check(&workspace, &listing, &cache, &messages).unwrap()
+        check(&workspace, &listings, &cache, &messages).unwrap()
     };
     assert_eq!(breaks(), [""; 0]);
 
