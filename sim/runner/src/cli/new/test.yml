@@ -13,6 +13,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable && rustup default stable
+      - if: github.event_name == 'schedule'
+        name: choose seeds that no earlier night has run
+        run: echo "STORMPROOF_SEEDS=${GITHUB_RUN_NUMBER}000000000..$((GITHUB_RUN_NUMBER + 1))000000000" >>"$GITHUB_ENV"
       - run: cargo test
       - uses: actions/upload-artifact@v6
         if: failure()
