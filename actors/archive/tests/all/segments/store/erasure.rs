@@ -149,7 +149,7 @@ fn seal(mut archive: Archive, stream: &Stream, is_readable: bool) -> Archive {
 fn has_after_recovery(mut archive: Archive) -> Option<bool> {
     let (_, missing) = archive.stream();
     assert!(!missing.is_empty(), "a segment is quarantined");
-    archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)).unwrap();
+    assert_eq!(archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)), Ok(1));
     for (first_seq, _) in missing {
         flip_manifest(&mut archive.disk, first_seq);
     }
