@@ -356,11 +356,10 @@ fn visit(browser: &str, folder: &Folder, page: &str, view: &str, picture: &str) 
         let mut attempts = (0..3).map(|_| command.output().expect("the browser starts"));
         attempts.find(|output| output.status.success()).expect("the browser finishes")
     };
-    let shot = run(&[&format!("--screenshot={picture}")]);
-    let dom = run(&["--dump-dom"]);
+    let dom = run(&[&format!("--screenshot={picture}"), "--dump-dom"]);
     let html = String::from_utf8_lossy(&dom.stdout);
     let root = html.split("<html").nth(1).and_then(|rest| rest.split('>').next()).unwrap_or_default().to_owned();
-    let said = String::from_utf8_lossy(&shot.stderr).into_owned() + &String::from_utf8_lossy(&dom.stderr);
+    let said = String::from_utf8_lossy(&dom.stderr);
     let console = said.lines().filter(|line| line.contains("CONSOLE")).map(str::to_owned).collect();
     let size = std::fs::metadata(&picture).map_or(0, |it| it.len());
     assert!(size > 20_000, "the picture of {view} shows something: {size} bytes");

@@ -82,7 +82,7 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     let verdict = (0..500).filter(passes).map(forked).find(Verdict::failed).expect("some seed fails in a fork only");
     assert!(verdict.token().to_string().contains(":forks=500000000."), "{}", verdict.token());
     let out = folder.path("small.toml");
-    let shrunk = command(&registry(), &["shrink", &verdict.token().to_string(), "--out", &out]);
+    let shrunk = command(&registry(), &["shrink", &verdict.token().to_string(), "--effort", "2", "--out", &out]);
     assert_eq!(shrunk.exit, Exit::Passed, "{}{}", shrunk.out, shrunk.err);
     let small = Scenario::load(&out, &registry()).unwrap_or_else(|_| panic!("the shrunk file is sound"));
     assert!(small.forks.len() <= verdict.forks.len());

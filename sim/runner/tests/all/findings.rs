@@ -25,7 +25,7 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     let file = folder.write("T01.toml", &planted("T01", ""));
     let (out, saved) = (folder.path("out"), folder.path("regress"));
     let save = format!("--save-regressions={saved}");
-    let sweep = ["sweep", &file, "--seeds", "0..200", "--out", &out, "--shrink-time", "10s", &save];
+    let sweep = ["sweep", &file, "--seeds", "0..200", "--out", &out, "--shrink-time", "2s", &save];
     let printed = command(&registry(), &sweep);
     assert_eq!(printed.exit, Exit::Passed, "{}{}", printed.out, printed.err);
     let found = entries(&format!("{out}/failures"));
@@ -52,7 +52,7 @@ fn a_regression_is_saved_once_and_swept_with_its_own_seed() {
     let file = folder.write("late.toml", &late());
     let saved = folder.path("regress");
     let save = format!("--save-regressions={saved}");
-    let sweep = ["sweep", &file, "--seeds", "3..6", "--shrink-time", "5s", &save];
+    let sweep = ["sweep", &file, "--seeds", "3..6", "--shrink-time", "2s", &save];
     let printed = command(&registry(), &sweep);
     assert_eq!(printed.exit, Exit::NotConverged, "{}{}", printed.out, printed.err);
     let files = entries(&saved);

@@ -160,7 +160,9 @@ fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
 fn the_power_loss_decides_whether_a_missing_sync_loses_data() {
     let folder = Folder::new("deciding");
     let (file, small) = (folder.write("T01.toml", &planted("T01", "")), folder.path("small.toml"));
-    let shrink = |seed: u64| command(&registry(), &["shrink", &file, "--seed", &seed.to_string(), "--out", &small]);
+    let shrink = |seed: u64| {
+        command(&registry(), &["shrink", &file, "--seed", &seed.to_string(), "--effort=2", "--out", &small])
+    };
     assert!((0..50).any(|seed| shrink(seed).exit != Exit::Usage), "some seed fails");
     let Printed { out: text, err, .. } = command(&registry(), &["explain", &small, "--text"]);
     assert!(text.lines().any(|line| line.contains(" decides, at ") && line.contains("power_loss")), "{text}{err}");

@@ -119,7 +119,7 @@ fn a_sweep_and_a_search_for_the_smallest_record_as_well() {
     let seed = Recording::decode(&std::fs::read(&first).unwrap()).unwrap().seed;
     assert!(swept.out.contains(&format!("(seed {seed})\n")), "{}", swept.out);
     let out = folder.path("small.toml");
-    let shrink = ["shrink", &file, "--seed", &seed.to_string(), "--out", &out, "--record", &small];
+    let shrink = ["shrink", &file, "--seed", &seed.to_string(), "--effort", "2", "--out", &out, "--record", &small];
     assert_eq!(command(&registry(), &shrink).exit, Exit::Passed);
     for recording in [&first, &small] {
         let (exit, object) = replayed(&registry(), recording);

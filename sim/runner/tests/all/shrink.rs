@@ -34,7 +34,7 @@ fn a_broken_promise_shrinks_to_a_commented_file_that_breaks_it_again() {
     let folder = Folder::new("shrink");
     let file = folder.write("T01.toml", &planted("T01", ""));
     let (seed, out) = (failing_seed(&file), folder.path("small.toml"));
-    let printed = command(&registry(), &["shrink", &file, "--seed", &seed, "--out", &out]);
+    let printed = command(&registry(), &["shrink", &file, "--seed", &seed, "--effort", "2", "--out", &out]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.err);
     assert!(printed.out.contains("certified 1-minimal"), "{}", printed.out);
     assert!(
@@ -60,7 +60,7 @@ fn a_certified_file_fails_no_more_without_any_one_part() {
     for defect in ["T01", "T02", "T04"] {
         let file = folder.write(&format!("{defect}.toml"), &planted(defect, "caught_by = \"promise\""));
         // On a busy machine, the default time may end the search before it is certified.
-        let result = shrunk(&file, &failing_seed(&file), &["--time", "10m"]);
+        let result = shrunk(&file, &failing_seed(&file), &["--effort", "10", "--time", "10m"]);
         assert_eq!(result["minimal"], true, "{result}");
         let text = result["text"].as_str().unwrap();
         let fails = signature(text);
@@ -134,7 +134,7 @@ fn a_token_brings_its_own_seed() {
     let seed = failing_seed(&file);
     let run = command(&registry(), &["run", &file, "--seed", &seed]);
     let token = run.out.lines().last().unwrap().split(' ').next_back().unwrap();
-    let printed = command(&registry(), &["shrink", token, "--json"]);
+    let printed = command(&registry(), &["shrink", token, "--effort", "0", "--json"]);
     let result: Json = serde_json::from_str(&printed.out).unwrap();
     assert_eq!(result["seed"].to_string(), seed);
 }
