@@ -52,14 +52,10 @@ ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territ
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests hosted madsim outside bench/peers
-SIDE_CARGO = env -u RUSTFLAGS $(ALONE)
+SIDE_CARGO := env -u RUSTFLAGS -u MAKEFLAGS -u MFLAGS cargo
 # Their lints and unit tests need no optimisation, and share a folder.
 SIDE_FLAGS := --locked --target-dir $(abspath $(TARGET))/side --config profile.dev.opt-level=0 --config profile.dev.debug=false
 HAS_PROTOC = "$${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto 2>/dev/null
-# What did not run in `make test`, and why; tests/skip writes it.
-SKIPS := $(abspath $(TARGET))/skipped.txt
-LIST_SKIPS = if test -s $(SKIPS); then echo 'These tests were skipped, and all others passed:'; sort -u -k 1,2 $(SKIPS); \
-	else echo 'All tests passed, and none was skipped.'; fi
 
 ##@ Getting started
 
@@ -81,11 +77,8 @@ run: ## Finds a planted bug in a small bank, then shrinks, explains and replays 
 	@printf '\n== 4. Run it again: replay\n'
 	@$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-test: ## Builds and runs all tests. Lists those that lack a program or data.
-	cargo build --workspace --locked --tests
-	@rm -f $(SKIPS)
-	@STORMPROOF_SKIPS=$(SKIPS) $(MAKE) --no-print-directory -j2 computing-tests waiting-tests
-	@$(LIST_SKIPS)
+test: ## Builds and runs all tests, or those with ONLY in their name. Says what was skipped, and why.
+	@tests/scripts/test.sh $(TARGET)
 
 quick: ## Formats, lints and tests the crates that changed, or CRATES='edge kernel'.
 	@tests/scripts/quick.sh $(CRATES)
@@ -105,12 +98,12 @@ lint-features: ## Checks the format, and runs clippy with every feature and with
 	cargo fmt --all --check
 	@mkdir -p $(TARGET)
 	@$(HAS_PROTOC) || { echo 'Clippy skips the optional features: protoc or its imports are missing; run `make tools`.'; test -z "$$CI"; }
-	cargo clippy --workspace --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) \
+	cargo clippy --workspace --exclude stormproof-unoptimised --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) \
 		--message-format=json-render-diagnostics -- -D warnings >$(TARGET)/clippy.json
 	cargo clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
-lint-api: lint-features ## Checks the Rust API against that of 6e590f6, from the files that clippy left; needs protoc.
-	cargo run --quiet --locked -p stormproof-compat -- check tests/compat/released/6e590f6.tsv.gz $(TARGET)/compat $(TARGET)/clippy.json
+lint-api: lint-features ## Checks the Rust API against those of the releases, from the files that clippy left; needs protoc.
+	cargo run --quiet --locked -p stormproof-compat -- check tests/compat/released $(TARGET)/compat $(TARGET)/clippy.json
 
 lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,bench/peers}.
 	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- -D warnings) || exit 1; done
@@ -121,7 +114,7 @@ side-tests: ## Runs the unit tests of the separate workspaces tests/{madsim,benc
 locks: ## Updates every Cargo.lock after a change of a manifest, and keeps the locked versions.
 	for folder in . $(addprefix tests/,$(SIDE)); do (cd $$folder && cargo update --workspace) || exit 1; done
 
-lint-scripts: $(LINTERS)/installed ## Checks scripts with ruff, mypy, shellcheck and eslint, which it installs; needs Python 3.11.
+lint-scripts: $(LINTERS)/installed ## Checks scripts and workflows with ruff, mypy, shellcheck, eslint and actionlint, which it installs; needs Python 3.11.
 	tests/scripts/lint/scripts.sh $(LINTERS)
 
 $(LINTERS)/installed: tests/scripts/lint/requirements.txt
@@ -129,15 +122,10 @@ $(LINTERS)/installed: tests/scripts/lint/requirements.txt
 	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
 
-# Together these two run the tests of `cargo test --workspace`, which would leave the cores idle while tests wait for real processes.
-# Cargo would complain that it cannot reach the job server of `make -j`.
-ALONE := env -u MAKEFLAGS -u MFLAGS cargo
-LANE = $(ALONE) test --quiet --workspace --locked --tests --no-fail-fast --config "target.'cfg(all())'.runner = ['$(CURDIR)/tests/lane.sh', '$@']"
 computing-tests: ## Runs the CPU-bound tests.
-	@nice $(LANE)
+	@tests/scripts/test.sh $(TARGET) $@
 waiting-tests: ## Runs the other tests and the doc tests.
-	@$(LANE)
-	@nice $(ALONE) test --quiet --workspace --locked --doc
+	@tests/scripts/test.sh $(TARGET) $@
 
 compat: ## Compares the Rust API with that of RELEASE; needs cargo-semver-checks.
 	cargo test --quiet --locked -p stormproof-compat --features semver-checks
@@ -158,7 +146,7 @@ new: ## Creates both projects of `stormproof new` and tests each from a clean bu
 package: ## Packages the framework and the program into target/package, and builds each package unless PACKAGE=--no-verify.
 	cargo package --locked $(PACKAGE) $(PUBLISHED)
 
-installed: ## Installs the last commit from packages and from a git URL, and tests each program without its sources; QUICK=1 does not optimise.
+installed: ## Installs the last commit from packages and from a git URL, and tests each program without its sources; PROGRAMS=simulator tests only that one, and QUICK=1 does not optimise.
 	tests/scripts/installed.sh $(TARGET)/installed $(FROM)
 
 tuned: ## Builds target/tuned/stormproof, which sweeps faster, with profile-guided optimisation; needs `rustup component add llvm-tools`.
@@ -179,9 +167,10 @@ picture: run ## Takes the README's screenshot of a report; needs Chromium.
 
 ##@ Long simulations and other checks
 
-sweep: ## Checks regressions and crash points, and sweeps scenarios/fast over SEEDS (0..10000).
+sweep: ## Checks planted defects, regressions and crash points, and sweeps scenarios/fast over SEEDS (0..10000).
 	cargo test $(RELEASE_TESTS) --test all determinism::
 	STORMPROOF_NIGHTS=1000 cargo test --locked -p stormproof-triage
+	$(STORMPROOF) defects --ranges 1
 	$(STORMPROOF) sweep scenarios/regress
 	$(STORMPROOF) crash-points scenarios/fast/archive_seals.toml --second 4000
 	$(STORMPROOF) crash-points scenarios/fast/outbound_one.toml

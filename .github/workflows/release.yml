@@ -21,11 +21,12 @@ jobs:
     strategy:
       matrix:
         include:
-          - { name: stormproof-simulator, crate: sim, features: cli }
-          - { name: stormproof, crate: scenarios, features: default }
+          - { name: stormproof-simulator, crate: sim, features: cli, profile: cli }
+          - { name: stormproof, crate: scenarios, features: default, profile: release }
     env:
       CRATE: ${{ matrix.crate }}
       FEATURES: ${{ matrix.features }}
+      PROFILE: ${{ matrix.profile }}
       NAME: ${{ matrix.name }}-${{ github.ref_name }}-x86_64-linux
     steps:
       - uses: actions/checkout@v5
@@ -41,7 +42,7 @@ jobs:
             exit 1
           fi
       - name: build
-        run: cargo install --locked --path "$CRATE" --features "$FEATURES" --root "$RUNNER_TEMP/installed"
+        run: cargo install --locked --path "$CRATE" --features "$FEATURES" --profile "$PROFILE" --root "$RUNNER_TEMP/installed"
       - name: collect the licences
         run: |
           licences=$RUNNER_TEMP/$NAME/third-party

@@ -21,6 +21,7 @@
 //!
 //! | feature | adds |
 //! |---|---|
+//! | `cli` | the program `stormproof` without the shipped systems, for `cargo install` |
 //! | `cover` | the commands `cover` and `mutants`: what sweeps miss |
 //! | `files` | `shared`: operations on files that several processes share |
 //! | `hosted` | `hosted`: unchanged tokio programs as simulated processes |

@@ -7,48 +7,21 @@
 
 #![allow(clippy::disallowed_methods)] // a test reads its golden file and its environment
 
+use crate::sweeps::{FIRST_SEEDS, Sweep, files, root, stormproof};
 use contract::cell::{Blueprint, blueprint};
 use contract::plan::{Core, Plan, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Context, Halt, NodeId, ProcessId, Time, inbox, message};
 use kernel::{FaultKind, FaultSpec, Settings, Span, World};
-use runner::{Console, Registry};
+use runner::Registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use support::bench::{growth, pingpong, quorum, steady};
 use support::faults::neighbour;
 
 const SEEDS: u64 = 3;
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().expect("the crate lies in the project")
-}
-
-/// The scenario files of a folder, relative to the project's root.
-fn files(folder: &str) -> Vec<String> {
-    let mut names: Vec<String> = std::fs::read_dir(root().join(folder))
-        .expect("the folder exists")
-        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".toml"))
-        .map(|name| format!("{folder}/{name}"))
-        .collect();
-    names.sort();
-    assert!(!names.is_empty(), "{folder} holds scenarios");
-    names
-}
-
-/// Runs a command line and returns its output and exit code.
-fn stormproof(registry: &Registry, args: &[&str]) -> (String, ExitCode) {
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let mut console = Console { out: &mut out, err: &mut err, colour: false, live: false };
-    let args = std::iter::once("stormproof").chain(args.iter().copied()).map(OsString::from);
-    let exit = runner::cli::execute(registry, None, args, &mut console);
-    (String::from_utf8(out).expect("output is text"), exit.into())
-}
 
 fn fingerprint(registry: &Registry, file: &str, seed: u64) -> String {
     let path = root().join(file);
@@ -84,7 +57,9 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
     let mut lines = String::new();
     for file in files("scenarios/fast").into_iter().chain(files("scenarios/negative")) {
         for seed in 0..SEEDS {
-            lines.push_str(&format!("{file} {seed} {}\n", fingerprint(&registry, &file, seed)));
+            let fingerprint =
+                FIRST_SEEDS.fingerprint(&file, seed).unwrap_or_else(|| fingerprint(&registry, &file, seed));
+            lines.push_str(&format!("{file} {seed} {fingerprint}\n"));
         }
     }
     agrees_with("fingerprints.txt", &lines);
@@ -154,19 +129,10 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
 
 #[test]
 fn sweeps_on_one_and_on_eight_threads_are_equal_to_the_byte() {
-    let registry = scenarios::registry();
-    let folder = root().join("scenarios/fast");
-    let folder = folder.to_string_lossy();
-    let results = ["1", "8"].map(|jobs| {
-        let out = std::env::temp_dir().join(format!("stormproof-threads-{}-{jobs}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&out);
-        stormproof(&registry, &["sweep", &folder, "--seeds", "0..2", "--jobs", jobs, "--out", &out.to_string_lossy()]);
-        let results = std::fs::read_to_string(out.join("results.jsonl")).expect("a sweep writes its results");
-        std::fs::remove_dir_all(&out).expect("the folder is ours");
-        results
-    });
-    assert!(results[0].lines().count() >= 64);
-    assert_eq!(results[0], results[1]);
+    let on_one = Sweep::of(&files("scenarios/fast"), 0..2, 1).results;
+    let on_eight: Vec<_> = FIRST_SEEDS.results.iter().filter(|result| result.seed < 2).cloned().collect();
+    assert!(on_one.len() >= 64);
+    assert_eq!(on_one, on_eight);
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -211,13 +177,11 @@ fn unrelated(name: &'static str) -> Role {
 
 #[test]
 fn an_unrelated_actor_in_the_registry_changes_nothing() {
-    let plain = scenarios::registry();
     let mut crowded = scenarios::registry();
     crowded.roles.insert(0, unrelated("aardvark"));
     crowded.roles.push(unrelated("zebra"));
-    let run = |registry: &Registry, file: &String| fingerprint(registry, file, 0);
     for file in files("scenarios/fast").into_iter().step_by(3) {
-        assert_eq!(run(&plain, &file), run(&crowded, &file), "{file}");
+        assert_eq!(FIRST_SEEDS.fingerprint(&file, 0), Some(fingerprint(&crowded, &file, 0)), "{file}");
     }
 }
 

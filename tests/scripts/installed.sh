@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the last commit as a user would, removes its sources, and uses the program in an empty folder.
-# Usage: [QUICK=1] tests/scripts/installed.sh TARGET [packages] [git]
-# All builds share the folder TARGET. QUICK builds the program without optimisation.
+# Usage: [QUICK=1] [PROGRAMS='simulator whole'] tests/scripts/installed.sh TARGET [packages] [git]
+# All builds share the folder TARGET. QUICK builds the whole program without optimisation. The simulator needs Redis.
 set -euo pipefail
 
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -38,21 +38,40 @@ expect() {
     fi
 }
 
+# Both installers take the crate, and flags for `cargo install`.
 install_from_packages() {
     rm -rf "$CARGO_TARGET_DIR/package"
     make -C "$work/clone" package PACKAGE=--no-verify
     mv "$work/clone" "$work/moved"
-    "$work/moved/tests/install-packages.sh" "$CARGO_TARGET_DIR/package" "$work/unpacked" --root "$work/root"
+    CRATE=$1 "$work/moved/tests/install-packages.sh" "$CARGO_TARGET_DIR/package" "$work/unpacked" --root "$work/root" "${@:2}"
     rm -rf "$work/unpacked"
 }
 
 install_from_git() {
-    cargo install --locked --git "file://$work/clone" stormproof-scenarios --root "$work/root"
+    cargo install --locked --git "file://$work/clone" --root "$work/root" "$@"
     mv "$work/clone" "$work/moved"
     rm -rf "$CARGO_HOME/git"
 }
 
-use_the_program() (
+use_the_simulator() (
+    local seed whole='cargo install --locked --force'
+    PATH=$work/root/bin:$PATH
+    cp -R "$top/book/examples/redis" "$work/redis" && cd "$work/redis"
+    expect 0 'simulator only' stormproof --version
+    expect 1 durability/ stormproof sweep redis.toml --seeds 0..10 --shrink-time 0 --out results
+    seed=$(grep -m 1 '"verdict":"violated"' results/results.jsonl | grep -o '"seed":[0-9]*' | cut -d : -f 2)
+    expect 0 lost.toml stormproof shrink redis.toml --seed "$seed" --effort 0 --out lost.toml
+    expect 1 'not synced' stormproof explain lost.toml
+    sed -i s/everysec/always/ redis.toml
+    expect 0 PASSED stormproof sweep redis.toml --seeds 0..10
+
+    expect 2 "$whole" stormproof sweep "$top/scenarios/fast"
+    expect 2 "$whole" stormproof cluster up
+    expect 0 'cargo test' stormproof new counter
+    expect 0 counter/stormproof/sim/kernel cargo tree --manifest-path counter/Cargo.toml
+)
+
+use_the_whole_program() (
     local bug=scenarios/negative/p01_teardown_unlink.toml
     PATH=$work/root/bin:$PATH
     mkdir "$work/empty" && cd "$work/empty"
@@ -73,11 +92,18 @@ use_the_program() (
     cargo test
 )
 
-for way in "$@"; do
-    echo "== $way"
-    git clone --quiet "$top" "$work/clone"
-    "install_from_$way"
-    use_the_program
-    rm -rf "${work:?}"/*
+for program in ${PROGRAMS:=simulator whole}; do
+    for way in "$@"; do
+        echo "== $program, from $way"
+        git clone --quiet "$top" "$work/clone"
+        if [ "$program" = simulator ]; then
+            time "install_from_$way" stormproof --features cli --profile cli
+            use_the_simulator
+        else
+            time "install_from_$way" stormproof-scenarios
+            use_the_whole_program
+        fi
+        rm -rf "${work:?}"/*
+    done
 done
-echo "passed: $*"
+echo "passed: $PROGRAMS, from $*"

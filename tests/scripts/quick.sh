@@ -57,7 +57,7 @@ packages=() flags=(--locked)
 for package in "${!selected[@]}"; do
     packages+=(-p "$package")
     # Each further edit then compiles only the modules that it touches.
-    flags+=(--config "profile.dev.package.$package.codegen-units=256")
+    flags+=(--config "profile.dev.package.$package.codegen-units=256" --config "profile.dev.package.$package.incremental=true")
     for feature in ${features_of[$package]}; do flags+=(--features "$package/$feature"); done
 done
 echo "Checking ${!selected[*]}"

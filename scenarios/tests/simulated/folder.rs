@@ -64,21 +64,6 @@ fn every_planted_defect_has_its_negative_scenario_and_every_negative_scenario_it
     assert_eq!(registered, files("negative"));
 }
 
-/// `make defects` does the same in twenty ranges of seeds.
-#[test]
-fn every_planted_defect_is_caught_by_its_oracle() {
-    let defects = scenarios::registry().defects;
-    let (rare, usual): (Vec<&str>, Vec<&str>) =
-        defects.iter().map(|defect| defect.id).partition(|id| RARE.contains(id));
-    for (budget, ids) in [("200", usual), ("1000", rare)] {
-        let text = check(&[&["defects", "--ranges", "1", "--budget", budget], &ids[..]].concat(), 0);
-        assert_eq!(text.matches("missed in 0 of 1 range ").count(), ids.len(), "{text}");
-    }
-}
-
-/// Defects that occasionally need more than 200 seeds of a sound scenario.
-const RARE: [&str; 5] = ["P36", "P37", "P62", "P63", "P68"];
-
 /// Whether a negative scenario reuses a sound one and only switches a defect on.
 fn is_like_another(file: &str) -> bool {
     std::fs::read_to_string(root().join(file)).unwrap().contains("\nlike ")
@@ -101,29 +86,6 @@ fn without_its_defect_no_negative_scenario_fails() {
     }
     args.extend(["--seeds", "0..10"].map(String::from));
     check(&args.iter().map(String::as_str).collect::<Vec<_>>(), 0);
-}
-
-/// A scenario gets more seeds only until each of its faults has fired. `make sweep` runs 10,000 of each.
-#[test]
-fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
-    let mut open: BTreeMap<String, Option<Vec<Value>>> = files("fast").into_iter().map(|file| (file, None)).collect();
-    for first in (0..40).step_by(4) {
-        let seeds = format!("{first}..{}", first + 4);
-        let args = ["sweep", "--json", "--seeds", &seeds].into_iter().chain(open.keys().map(String::as_str));
-        let text = check_either(&args.collect::<Vec<_>>());
-        let summary: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
-        for swept in summary["scenarios"].as_array().unwrap() {
-            // A complaint is settled by any range that does not repeat it.
-            let now = swept["why"].as_array().unwrap();
-            let complaints = open.get_mut(swept["scenario"].as_str().unwrap()).unwrap();
-            complaints.get_or_insert_with(|| now.clone()).retain(|why| now.contains(why));
-        }
-        open.retain(|_, complaints| complaints.as_ref().is_none_or(|complaints| !complaints.is_empty()));
-        if open.is_empty() {
-            return;
-        }
-    }
-    panic!("{open:#?}");
 }
 
 /// Seeds never turn a shortcut on. If it let sound code fail, `shrink` could end at a failure that is none.

@@ -10,12 +10,15 @@
 mod commits;
 mod crash_points;
 mod debugger;
+mod defects;
 mod files;
 mod folder;
 #[path = "../program/mod.rs"]
 mod program;
 mod quick_start;
 mod reference;
+#[cfg(feature = "executables")]
+mod simulator_alone;
 mod slips;
 mod starter;
 

@@ -174,7 +174,7 @@ pub fn hits(bits: u64, ppm: u32) -> bool {
 /// `bits` scaled into `least..=most`.
 #[inline]
 pub fn within(bits: u64, least: u64, most: u64) -> u64 {
-    debug_assert!(least <= most);
+    // The overflow check of the subtraction rejects a reversed range.
     least + ((u128::from(bits) * (u128::from(most - least) + 1)) >> 64) as u64
 }
 

@@ -7,6 +7,8 @@
 
 pub mod cli;
 mod console;
+#[doc(hidden)]
+pub mod internal;
 pub mod outputs;
 mod real;
 mod show;
@@ -29,9 +31,7 @@ pub use console::Console;
 pub use real::{Engine, Inputs, RealJob, RealReport, RealWorld};
 pub use search::{shrink, sweep};
 
-use ::scenario::program;
 use std::ffi::OsString;
-use std::io::IsTerminal;
 use std::process::ExitCode;
 
 /// Runs the `stormproof` command with the contents of `registry`, on the process's standard streams.
@@ -41,14 +41,5 @@ pub fn main(registry: &Registry, real: Option<&dyn RealWorld>, args: impl IntoIt
     if let Some(extra) = registry.extras.iter().find(named) {
         return (extra.main)(&args);
     }
-    let _ = std::env::current_exe().map(|file| program::FILE.set(file));
-    let stdout = std::io::stdout();
-    let stderr = std::io::stderr();
-    let live = stderr.is_terminal();
-    // https://no-color.org: any non-empty value turns colours off.
-    let colour = stdout.is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let mut out = stdout.lock();
-    let mut err = stderr;
-    let mut console = Console { out: &mut out, err: &mut err, colour, live };
-    cli::execute(registry, real, args, &mut console).into()
+    internal::on_standard_streams(|console| cli::execute(registry, real, args, console))
 }

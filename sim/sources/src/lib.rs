@@ -6,6 +6,8 @@
 #![allow(clippy::disallowed_methods, reason = "it reads the sources of a build")]
 
 mod git;
+#[doc(hidden)]
+pub mod internal;
 mod layout;
 mod manifest;
 

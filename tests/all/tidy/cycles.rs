@@ -53,7 +53,7 @@ fn imports(files: &[TextFile], folder: &str) -> Imports {
 /// The words and the punctuation of a file's code, without tests and colons.
 fn tokens(file: &TextFile) -> Vec<String> {
     let Source { code, test, .. } = Source::read(&file.text);
-    let lines = code.iter().zip(test).filter(|(_, test)| !test).flat_map(|(line, _)| line.chars().chain([' ']));
+    let lines = code.iter().zip(test).filter(|(_, test)| !**test).flat_map(|(line, _)| line.chars().chain([' ']));
     let spaced = |c: char| if c.is_alphanumeric() || c == '_' { c.to_string() } else { format!(" {c} ") };
     lines.map(spaced).collect::<String>().split_whitespace().filter(|it| *it != ":").map(str::to_owned).collect()
 }

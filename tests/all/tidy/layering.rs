@@ -123,6 +123,7 @@ const LAYERS: &[Layer] = &[
             "kit",
             "service",
             "shared",
+            "sources",
             "stormproof-node",
         ],
         tests_may_know: &[],
@@ -144,6 +145,7 @@ const LAYERS: &[Layer] = &[
     // The facade of the systems only re-exports them.
     Layer { folder: "actors", may_know: EVERYONE, tests_may_know: &[], real: false },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: &[], real: true },
+    Layer { folder: "tests/unoptimised", may_know: EVERYONE, tests_may_know: &[], real: false },
     Layer { folder: "tests/", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "tests", may_know: EVERYONE, tests_may_know: &[], real: true },
 ];
@@ -202,7 +204,8 @@ fn allowed(layer: &Layer, name: &str, test: bool, projects: &[String]) -> bool {
         return CONTRACT_IS_BUILT_FROM.contains(&name);
     }
     // Only the contract may use the codec's crate, so that it can be replaced.
-    let foreign_codec = name == "bincode";
+    // tests/unoptimised builds the contract's own tests.
+    let foreign_codec = name == "bincode" && layer.folder != "tests/unoptimised";
     let real = REAL_WORLD.iter().any(|start| name.starts_with(start));
     !foreign_codec && (layer.real || !real)
 }

@@ -21,6 +21,7 @@ mod sizes;
 mod skips;
 mod source;
 mod tree;
+mod unoptimised;
 mod words;
 
 /// Fails with all complaints, one per line.

@@ -9,8 +9,8 @@ fn hidden_skips(files: &[TextFile]) -> Vec<String> {
     let is_exempt = |file: &&TextFile| file.under("tests/skip/") || file.under("tests/all/tidy/skips.rs");
     let mut complaints = Vec::new();
     for file in files.iter().filter(|file| file.is_test() && !is_exempt(file)) {
-        let code = Source::read(&file.text).code;
-        for (index, (line, code)) in file.text.lines().zip(&code).enumerate() {
+        let code = &Source::read(&file.text).code;
+        for (index, (line, code)) in file.text.lines().zip(code).enumerate() {
             let prints_skip = code.contains("println!") && (code.contains("return ") || line.contains("skipped"));
             let finds_data =
                 ["\"STORMPROOF_SHARED\"", "../shared\"", "../../shared/"].iter().any(|it| line.contains(it));

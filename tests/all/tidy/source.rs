@@ -1,6 +1,8 @@
 //! Separates code from comments, strings and tests, and measures functions.
 
 use proc_macro2::{TokenStream, TokenTree};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 /// A parsed source file. Each text has the line breaks of the original.
 pub struct Source {
@@ -24,8 +26,14 @@ pub struct Function {
 }
 
 impl Source {
-    /// Parses a file's text.
-    pub fn read(text: &str) -> Source {
+    /// Parses a file's text. Many rules read every file, so the result is kept.
+    pub fn read(text: &str) -> &'static Source {
+        static PARSED: Mutex<BTreeMap<String, &Source>> = Mutex::new(BTreeMap::new());
+        let mut parsed = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
+        parsed.entry(text.to_owned()).or_insert_with(|| Box::leak(Box::new(Source::parse(text))))
+    }
+
+    fn parse(text: &str) -> Source {
         let tokens = text.parse().unwrap_or_else(|error| panic!("{error}:\n{text}"));
         let mut kinds = vec![Kind::Comment; text.len()];
         classify(tokens, text, &mut kinds);
@@ -39,7 +47,7 @@ impl Source {
     /// Every function with a body, in order.
     pub fn functions(&self) -> Vec<Function> {
         let code: Vec<char> = self.code.join("\n").chars().collect();
-        let starts = (0..code.len()).filter(|&at| word_at(&code, at, "fn"));
+        let starts = (0..code.len()).filter(|&at| code[at] == 'f' && word_at(&code, at, "fn"));
         starts.filter_map(|at| function(&code, at)).collect()
     }
 }
@@ -168,7 +176,7 @@ mod tests {
     fn test_code_is_told_from_the_rest() {
         let text =
             "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nfn c() {}\n#[cfg(test)]\nmod more;\nfn d() {}\n";
-        let test = Source::read(text).test;
-        assert_eq!(test, [false, true, true, true, true, false, true, true, false, false]);
+        let test = &Source::read(text).test;
+        assert_eq!(*test, [false, true, true, true, true, false, true, true, false, false]);
     }
 }

@@ -145,13 +145,17 @@ fn banned(files: &[TextFile], bans: &[Ban]) -> Vec<String> {
     let mut complaints = Vec::new();
     // Build scripts run on the build machine.
     for file in files.iter().filter(|file| !file.path.ends_with("/build.rs")) {
-        let code = Source::read(&file.text).code;
+        let code = &Source::read(&file.text).code;
+        // Grouped imports are expanded, so that they cannot hide a path.
+        let code = code.iter().map(|line| flatten(line)).collect::<Vec<_>>().join("\n");
         for ban in bans.iter().filter(|ban| !ban.allowed.iter().any(|(folder, _)| file.under(folder))) {
-            for (index, line) in code.iter().enumerate() {
-                // Grouped imports are expanded, so that they cannot hide a path.
-                let line = flatten(line);
-                let found = ban.words.iter().find(|word| contains(&line, word) && !reads_snapshots(&file.path, word));
-                if let Some(word) = found {
+            let suspects: Vec<_> =
+                ban.words.iter().filter(|word| code.contains(**word) && !reads_snapshots(&file.path, word)).collect();
+            if suspects.is_empty() {
+                continue;
+            }
+            for (index, line) in code.lines().enumerate() {
+                if let Some(word) = suspects.iter().find(|word| contains(line, word)) {
                     complaints.push(format!("{}:{}: {word}; write {}", file.path, index + 1, ban.instead));
                 }
             }
@@ -189,7 +193,7 @@ const UNFINISHED: [(&str, &str); 4] = [
 
 fn unfinished(files: &[TextFile]) -> Vec<String> {
     let mut complaints = Vec::new();
-    for file in files {
+    for file in files.iter().filter(|file| UNFINISHED.iter().any(|(word, _)| file.text.contains(word))) {
         for (index, line) in Source::read(&file.text).code.iter().enumerate() {
             for (word, remedy) in UNFINISHED.iter().filter(|(word, _)| contains(line, word)) {
                 complaints.push(format!("{}:{}: {word}: {remedy}", file.path, index + 1));

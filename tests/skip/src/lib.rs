@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 /// Reports that the current test, or a part of it, does not run. The reason should name the remedy.
 ///
-/// The report is appended to the file `STORMPROOF_SKIPS`, which `make test` prints at its end. Without that variable
+/// The report is appended to the file `STORMPROOF_SKIPS`, which `make test` sums up at its end. Without that variable
 /// it goes to standard error.
 ///
 /// # Panics
@@ -19,11 +19,17 @@ use std::path::{Path, PathBuf};
 /// If `CI` is set, because every test must run there.
 #[track_caller]
 pub fn because(reason: impl Display) {
+    report(&reason.to_string().replace(['\t', '\n'], " "), "");
+}
+
+/// `make test` prints one line for each reason, so what differs from test to test belongs in `detail`.
+#[track_caller]
+fn report(reason: &str, detail: &str) {
     let in_ci = var_os("CI").is_some_and(|value| !value.is_empty());
-    assert!(!in_ci, "no test may be skipped when CI is set: {reason}");
+    assert!(!in_ci, "no test may be skipped when CI is set: {reason}\n{detail}");
     let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
     // The harness names each thread after its test.
-    let line = format!("{package} {}: {reason}\n", std::thread::current().name().unwrap_or_default());
+    let line = format!("{package} {}\t{reason}\t{detail}\n", std::thread::current().name().unwrap_or_default());
     // One write, because tests report at the same time. Unlike `eprintln!`, it is not captured.
     let written = match var_os("STORMPROOF_SKIPS") {
         Some(list) => {
@@ -53,7 +59,10 @@ pub fn public_data(name: &str) -> Option<PathBuf> {
     let top = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in tests/skip");
     let path = top.join(var_os("STORMPROOF_SHARED").unwrap_or_else(|| "../shared".into())).join(name);
     if !path.exists() {
-        because(format_args!("{} is missing; run `tests/scripts/fetch-data.sh`", path.display()));
+        report(
+            "the public test data is missing; run `tests/scripts/fetch-data.sh`",
+            &format!("{} is missing", path.display()),
+        );
         return None;
     }
     Some(path)

@@ -45,3 +45,25 @@ fn missing_data_is_reported_and_fails_in_ci() {
     assert!(bare.status.success() && String::from_utf8_lossy(&bare.stderr).contains("sh is not installed"), "{bare:?}");
     std::fs::remove_dir_all(shared).unwrap();
 }
+
+#[test]
+fn the_totals_count_skips_and_crashes_apart_from_passes() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("totals-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).unwrap();
+    let totals = |results: &str, skips: &str| {
+        std::fs::write(folder.join("results"), results).unwrap();
+        std::fs::write(folder.join("skips"), skips).unwrap();
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/totals.awk");
+        let output =
+            Command::new("awk").args(["-f", script, "results", "skips"]).current_dir(&folder).output().unwrap();
+        (output.status.success(), String::from_utf8(output.stdout).unwrap())
+    };
+    let passing = "0\ta\ttest result: ok. 5 passed; 0 failed; 0 ignored; 0 measured\n";
+    let skips = "a x\tno data\tone\na x\tno data\ttwo\na y\tno data\tone\na y\tno tmux\t\n";
+    let expected = "2 skipped: no data\n1 skipped: no tmux\n3 passed, 0 failed, 2 skipped\n";
+    assert_eq!(totals(passing, skips), (true, expected.to_owned()));
+    let failing = format!("{passing}101\tb\ttest result: FAILED. 1 passed; 2 failed; 0 ignored;\n139\tc\t\n");
+    assert_eq!(totals(&failing, ""), (false, "failed: b\nfailed: c\n6 passed, 3 failed, 0 skipped\n".to_owned()));
+    assert!(!totals("", "").0, "no test ran");
+    std::fs::remove_dir_all(folder).unwrap();
+}

@@ -73,8 +73,8 @@ fn play(
 
 #[cfg(not(feature = "terminal"))]
 fn on_terminal(_: &mut Session<'_, '_>, _: Debugger) -> Outcome {
-    Err(Error::usage(
-        "this program is built without the feature `terminal`; add it, or give commands with --script FILE or --batch",
+    Err(Error::NotBuilt(
+        "the full-screen view needs the feature `terminal`; without it, use --script FILE or --batch".to_owned(),
     ))
 }
 

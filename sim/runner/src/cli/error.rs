@@ -7,6 +7,8 @@ use std::fmt::Display;
 pub(crate) enum Error {
     /// The command line, or an input that it names, is wrong.
     Usage(String),
+    /// This build leaves out a part that the command needs.
+    NotBuilt(String),
     /// The text of a scenario is wrong.
     Scenario(FileErrors),
     /// The machine has failed, not the system under test.

@@ -20,6 +20,7 @@ mod history;
 mod instrumented;
 mod list;
 mod new;
+pub(crate) mod omitted;
 mod overview;
 mod progress;
 mod prove;
@@ -43,7 +44,9 @@ use clap::{ArgMatches, Args, CommandFactory, FromArgMatches};
 use commands::{Cli, Command};
 use destinations::{Checked, check_folder, write_file};
 use error::Error;
+use omitted::Omitted;
 use output::Escaped;
+use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::explore::again;
 use scenario::file::{LoadError, Scenario};
@@ -88,6 +91,7 @@ type Outcome = Result<Exit, Error>;
 struct Session<'a, 'c> {
     registry: &'a Registry,
     real: Option<&'a dyn RealWorld>,
+    omitted: Option<Omitted>,
     console: &'a mut Console<'c>,
     /// The command line, without the program's name.
     arguments: Vec<String>,
@@ -106,12 +110,22 @@ pub fn execute(
     args: impl IntoIterator<Item = std::ffi::OsString>,
     console: &mut Console<'_>,
 ) -> Exit {
-    let args: Vec<std::ffi::OsString> = args.into_iter().collect();
+    execute_in(registry, real, None, args.into_iter().collect(), console)
+}
+
+pub(crate) fn execute_in(
+    registry: &Registry,
+    real: Option<&dyn RealWorld>,
+    omitted: Option<Omitted>,
+    args: Vec<std::ffi::OsString>,
+    console: &mut Console<'_>,
+) -> Exit {
     let program = args.first().map_or_else(|| "stormproof".into(), |name| name.to_string_lossy());
     program::is_called(&program);
     let arguments: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
     let secrets = Secrets::find(&arguments, real);
-    let parsed = command(registry, &program).try_get_matches_from(args);
+    let parsed =
+        command(registry, &program, omitted.map_or(&[], |omitted| omitted.commands)).try_get_matches_from(args);
     let for_github = match parsed.as_ref().ok().and_then(ArgMatches::subcommand) {
         // A shell would not understand the escapes.
         Some(("completions", _)) => false,
@@ -125,15 +139,17 @@ pub fn execute(
     let mut session = Session {
         registry,
         real,
+        omitted,
         console: &mut escaped,
         arguments,
         secrets,
         destinations: Vec::new(),
         annotations: Vec::new(),
     };
-    let exit = match parsed {
-        Ok(matches) => dispatch(&mut session, &matches).unwrap_or_else(|error| session.report(error)),
-        Err(error) => usage(&error, &mut session),
+    let exit = match (omitted.and_then(|omitted| omitted.in_arguments(&session.arguments)), parsed) {
+        (Some(error), _) => session.report(error),
+        (None, Ok(matches)) => dispatch(&mut session, &matches).unwrap_or_else(|error| session.report(error)),
+        (None, Err(error)) => usage(&error, &mut session),
     };
     let annotations = session.annotations;
     let mut verbatim = Console { out: &mut checked, err: &mut err, ..*console };
@@ -182,10 +198,13 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
 
 /// The runner's commands, plus those of components, so that the help lists them. Examples name this program and its own
 /// scenarios.
-fn command(registry: &Registry, program: &str) -> clap::Command {
+fn command(registry: &Registry, program: &str, hidden: &[&str]) -> clap::Command {
     let extras = registry.extras.iter().map(|extra| clap::Command::new(extra.name).about(extra.about));
     let program = Path::new(program).file_name().map_or_else(|| program.into(), |name| name.to_string_lossy());
     let fit = |command: clap::Command| {
+        if hidden.contains(&command.get_name()) {
+            return command.hide(true);
+        }
         let Some(help) = command.get_after_help().map(ToString::to_string) else { return command };
         let mut help = help.replace("stormproof ", &format!("{program} "));
         if let Some(example) = registry.example {
@@ -204,7 +223,7 @@ fn command(registry: &Registry, program: &str) -> clap::Command {
 #[cfg(feature = "terminal")]
 fn completions(session: &mut Session<'_, '_>, shell: clap_complete::Shell) -> Outcome {
     let mut text = Vec::new();
-    let mut command = command(session.registry, &program::command(""));
+    let mut command = command(session.registry, &program::command(""), &[]);
     let name = command.get_bin_name().unwrap_or_default().trim().to_owned();
     clap_complete::generate(shell, &mut command, name, &mut text);
     session.console.say(String::from_utf8_lossy(&text).trim_end());
@@ -237,13 +256,18 @@ impl Session<'_, '_> {
     fn load(&mut self, path: &str) -> Result<Scenario, Error> {
         let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
             LoadError::Unreadable(why) => self.unreadable(path, why),
-            LoadError::Wrong(errors) => Error::Scenario(*errors),
+            LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
         self.protect(&scenario)?;
         for warning in scenario.fallback_warnings() {
             self.console.note(format!("warning: {warning}"));
         }
         Ok(scenario)
+    }
+
+    /// The error for a scenario that does not parse, perhaps only because this build lacks its roles.
+    fn invalid(&self, errors: FileErrors) -> Error {
+        self.omitted.and_then(|omitted| omitted.in_scenario(&errors)).unwrap_or(Error::Scenario(errors))
     }
 
     /// The error for an unreadable scenario. Says how to get the shipped ones, if the program carries them.
@@ -290,6 +314,8 @@ impl Session<'_, '_> {
         for file in &files {
             match self.load(file) {
                 Ok(scenario) => scenarios.push(scenario),
+                // One remedy serves all files.
+                Err(error @ Error::NotBuilt(_)) => return Err(error),
                 Err(error) => exit = self.report(error),
             }
         }
@@ -312,6 +338,10 @@ impl Session<'_, '_> {
     fn report(&mut self, error: Error) -> Exit {
         let (exit, text) = match error {
             Error::Usage(why) => (Exit::Usage, format!("error: {why}")),
+            Error::NotBuilt(why) => {
+                let remedy = self.omitted.as_ref().map(Omitted::remedy).unwrap_or_default();
+                (Exit::Usage, format!("error: {why}\n{remedy}"))
+            }
             Error::Infrastructure(why) => (Exit::Infrastructure, format!("error: {why}")),
             Error::NotDeterministic(why) => (Exit::NotDeterministic, format!("error: {why}")),
             Error::Scenario(errors) => (Exit::Usage, errors.render(self.console.colour)),

@@ -117,9 +117,12 @@ fn first_bytes(file: &str) -> Option<Vec<u8>> {
 
 fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let &ReplayArgs { token_or_file: ref file, json, trace, until } = args;
-    let real = session.real.ok_or_else(|| "it was recorded by a real node: build with the feature `real`".to_owned());
+    let Some(real) = session.real else {
+        let why = "it was recorded by a real node: build with the feature `real`";
+        return Err(Error::NotBuilt(format!("{file} cannot be replayed: {why}")));
+    };
     let inputs = Inputs { file: file.as_ref(), until, trace, json };
-    let replayed = real.and_then(|real| real.replay(session.registry, &inputs, session.console));
+    let replayed = real.replay(session.registry, &inputs, session.console);
     replayed.map_err(|why| Error::usage(format!("{file} cannot be replayed: {why}")))
 }
 
@@ -136,7 +139,7 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 /// The scenario of a recording, parsed from the recorded text.
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
-    let scenario = Scenario::parse(path, text, session.registry).map_err(Error::Scenario)?;
+    let scenario = Scenario::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
     if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
         session.console.note(format!("{path} has changed or is missing; running the text in the recording"));
     }

@@ -57,7 +57,7 @@ impl<'a> Section<'a> {
 
     /// The value of a declared key.
     pub fn get(&self, name: &str) -> Option<&'a Placed<'a>> {
-        debug_assert!(self.keys.iter().any(|key| key.name == name), "the parser asks for a key that is not declared");
+        assert!(self.keys.iter().any(|key| key.name == name), "the parser asks for a key that is not declared");
         self.table.get(name)
     }
 

@@ -13,7 +13,8 @@ use std::path::Path;
 fn is_the_story(name: &str, net: &Net) {
     net.assert_safe();
     let told = format!("{}\n", net.story.join("\n"));
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stories").join(name);
+    // The path starts at the top of the checkout, because tests/unoptimised builds this file too.
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../actors/consensus/tests/stories").join(name);
     if std::env::var_os("STORMPROOF_REWRITE").is_some() {
         std::fs::write(&path, &told).unwrap();
     }

@@ -1,0 +1,12 @@
+//! Prepares what the program of the feature `cli` embeds: its commit, and the framework for `stormproof new`.
+
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    println!("cargo::rerun-if-changed=build.rs");
+    #[cfg(feature = "cli")]
+    {
+        use std::env::var;
+        sources::internal::embed_commit(sources::FACADE_FOLDER);
+        sources::internal::embed_framework(var("CARGO_MANIFEST_DIR")?.as_ref(), var("OUT_DIR")?.as_ref())?;
+    }
+    Ok(())
+}

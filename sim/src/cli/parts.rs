@@ -1,0 +1,43 @@
+//! What the simulator alone has, and what it leaves to the whole program.
+//!
+//! `scenarios/tests/simulated/simulator_alone.rs` compares these lists with the whole program.
+
+use runner::Registry;
+use runner::internal::Omitted;
+
+/// Executables and the general oracles, in the order that they have in the whole program.
+pub fn registry() -> Registry {
+    let registry = Registry { example: Some("scenarios/example.toml"), ..Registry::of(Vec::new(), []) };
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    let registry = Registry {
+        roles: vec![hosted::executable()],
+        oracles: [registry.oracles, vec![component::judge::<hosted::delivery::Delivery>()]].concat(),
+        ..registry
+    };
+    registry
+}
+
+/// The parts of the whole program, which the command from `install` installs.
+pub fn omitted(install: fn() -> String) -> Omitted {
+    Omitted { commands: COMMANDS, flags: &["--guess", "--real"], roles: ROLES, install }
+}
+
+#[rustfmt::skip]
+const COMMANDS: &[&str] = &[
+    // These tools need real processes, Rust code to examine, or a terminal library.
+    "compare", "completions", "cover", "defects", "exhaust", "mutants", "worker",
+    // These belong to the shipped systems.
+    "archive", "atproto", "certs", "cluster", "edge", "examples", "judge", "log", "node", "outbound", "rcs",
+    "snapshot", "territory", "top", "workspace",
+];
+
+#[rustfmt::skip]
+const ROLES: &[&str] = &[
+    "appraiser", "archive", "audit", "author", "bookie", "boundary", "candidate", "comparison", "consumer",
+    "directory", "dss_client", "dss_controller", "dss_host", "dss_store", "edge", "edge_check", "edge_empty",
+    "edge_put", "edge_writer", "editor", "egress", "hub_reader", "ingest", "intake", "log_admin", "log_copies",
+    "manager", "mesh", "mishaps", "observer", "paging_reader", "pds", "primary", "proxy", "purse", "rcs", "rcs_admin",
+    "rcs_bulk", "rcs_client", "rcs_exam", "rcs_reader", "rcs_resource", "rcs_writer", "reader", "recrawl", "relay",
+    "rls", "rls_client", "sender", "shadow", "snapshot_verify", "spool", "spool_client", "stream", "team",
+    "team_client", "territory", "territory_check", "territory_client", "watcher", "workspace", "world",
+];

@@ -1,0 +1,80 @@
+//! Checks that the savings of `make test` lose no test and no assertion.
+
+use super::demand;
+use super::manifests::{self, Manifest};
+use super::source::Source;
+use super::tree::{self, TextFile};
+use toml::{Table, Value};
+
+/// The test programs and features that `package` lacks, of the crates whose tests it takes over.
+fn left_out(package: &Table, members: &[Manifest], sources: &[TextFile]) -> Vec<String> {
+    let programs = package["test"].as_array().into_iter().flatten();
+    let listed: Vec<&str> = programs.filter_map(|test| test["path"].as_str()?.strip_prefix("../../")).collect();
+    let enabled = package["features"]["default"].as_array().expect("a list of features");
+    let mut complaints = Vec::new();
+    for member in members {
+        let roots: Vec<&str> = sources.iter().map(|file| &*file.path).filter(|path| is_root(member, path)).collect();
+        if !roots.iter().any(|root| listed.contains(root)) {
+            continue;
+        }
+        complaints.extend(roots.into_iter().filter(|root| !listed.contains(root)).map(str::to_owned));
+        let features = member.table.get("features").and_then(Value::as_table).into_iter().flat_map(Table::keys);
+        let missing = features.filter(|name| !enabled.contains(&name.as_str().into()));
+        complaints.extend(missing.map(|name| format!("the feature `{name}` of {}", member.folder)));
+    }
+    complaints
+}
+
+/// Whether Cargo builds a test program of `member` from this file.
+fn is_root(member: &Manifest, path: &str) -> bool {
+    let Some(inside) = path.strip_prefix(&format!("{}/", member.folder)) else { return false };
+    match inside.split('/').collect::<Vec<_>>()[..] {
+        ["src", "lib.rs"] => member.table.get("lib").and_then(|lib| lib.get("test")) != Some(&Value::Boolean(false)),
+        ["src", "main.rs"] | ["src", "bin", _] | ["tests", _] | ["tests", _, "main.rs"] => true,
+        _ => false,
+    }
+}
+
+/// Files with a debug assertion, in a crate that is built without them.
+fn disabled_assertions(root: &Table, members: &[Manifest], sources: &[TextFile]) -> Vec<String> {
+    let setting = |member: &Manifest| {
+        let name = member.table["package"]["name"].as_str()?;
+        root["profile"]["test"]["package"].get(name)?.get("debug-assertions")?.as_bool()
+    };
+    let mut complaints = Vec::new();
+    for member in members.iter().filter(|member| setting(member) == Some(false)) {
+        let folder = format!("{}/src/", member.folder);
+        let asserts = |file: &TextFile| Source::read(&file.text).code.iter().any(|line| line.contains("debug_assert"));
+        let asserting = sources.iter().filter(|file| file.under(&folder) && asserts(file));
+        complaints.extend(asserting.map(|file| file.path.clone()));
+    }
+    complaints
+}
+
+#[test]
+fn every_test_program_is_built() {
+    let package = Manifest::parse(&tree::file("tests/unoptimised/Cargo.toml")).table;
+    demand("add these to tests/unoptimised/Cargo.toml:", &left_out(&package, &manifests::members(), &tree::sources()));
+}
+
+#[test]
+fn a_test_program_or_feature_that_is_left_out_is_seen() {
+    let package = "test = [{ path = '../../a/tests/x.rs' }]\nfeatures.default = ['on']".parse().expect("TOML");
+    let members = [Manifest::made_up("a", "features = { on = [], off = [] }"), Manifest::made_up("b", "")];
+    let paths = ["a/src/lib.rs", "a/tests/x.rs", "a/tests/y/main.rs", "a/tests/y/z.rs", "b/src/lib.rs"];
+    let found = left_out(&package, &members, &paths.map(|path| TextFile::made_up(path, "")));
+    assert_eq!(found, ["a/src/lib.rs", "a/tests/y/main.rs", "the feature `off` of a"]);
+}
+
+#[test]
+fn every_assertion_is_checked() {
+    demand("use `assert!` in:", &disabled_assertions(&manifests::root(), &manifests::members(), &tree::sources()));
+}
+
+#[test]
+fn a_disabled_assertion_is_seen() {
+    let root = "profile.test.package.a.debug-assertions = false".parse().expect("TOML");
+    let members = ["a", "b"].map(|name| Manifest::made_up(name, &format!("package.name = '{name}'")));
+    let sources = ["a/src/lib.rs", "b/src/lib.rs"].map(|path| TextFile::made_up(path, "debug_assert!(x);"));
+    assert_eq!(disabled_assertions(&root, &members, &sources), ["a/src/lib.rs"]);
+}
