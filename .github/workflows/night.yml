@@ -66,11 +66,12 @@ jobs:
           test -z "$PROGRAM" || set -- "$@" --workspace --bin "$PROGRAM"
           mkdir -p results/new
           { cargo build "$@" >"$RUNNER_TEMP/build.json"; } 2>&1 | tee build.log || { mv build.log results; exit 1; }
-          jq --raw-output --slurp '
+          # The path is relative, because reports repeat it in their replay commands.
+          jq --raw-output --slurp --arg here "$PWD/" '
             map(.executable // empty)
             | (.[] | select(endswith("/stormproof"))) // (select(length == 1) | .[0])
               // error("Cargo built \(length) binaries: name the one that runs scenarios in the input program")
-            | "SIMULATOR=\(.)"' "$RUNNER_TEMP/build.json" >>"$GITHUB_ENV"
+            | "SIMULATOR=\(ltrimstr($here))"' "$RUNNER_TEMP/build.json" >>"$GITHUB_ENV"
       # Saving at the end of the job would leave a failing sweep without a cache.
       - if: steps.cache.outputs.cache-hit != 'true'
         uses: actions/cache/save@v5

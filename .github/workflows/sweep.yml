@@ -63,11 +63,12 @@ jobs:
           test ! -f Cargo.lock || set -- "$@" --locked
           test -z "$PROGRAM" || set -- "$@" --workspace --bin "$PROGRAM"
           cargo build "$@" >"$RUNNER_TEMP/build.json"
-          jq --raw-output --slurp '
+          # The path is relative, because reports repeat it in their replay commands.
+          jq --raw-output --slurp --arg here "$PWD/" '
             map(.executable // empty)
             | (.[] | select(endswith("/stormproof"))) // (select(length == 1) | .[0])
               // error("Cargo built \(length) binaries: name the one that runs scenarios in the input program")
-            | "SIMULATOR=\(.)"' "$RUNNER_TEMP/build.json" >>"$GITHUB_ENV"
+            | "SIMULATOR=\(ltrimstr($here))"' "$RUNNER_TEMP/build.json" >>"$GITHUB_ENV"
       # Saving at the end of the job would leave a failing sweep without a cache.
       - if: steps.cache.outputs.cache-hit != 'true'
         uses: actions/cache/save@v5
