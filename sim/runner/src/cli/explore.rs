@@ -39,7 +39,7 @@ pub fn explore(session: &mut Session<'_, '_>, args: &ExploreArgs) -> Outcome {
     if args.json {
         session.console.note("warning: the JSON is that of `sweep`, with other keys: see `schema sweep`");
     }
-    let parser = super::command(session.registry, program::command("").trim_end()).no_binary_name(true);
+    let parser = super::command(session.registry, program::command("").trim_end(), &[]).no_binary_name(true);
     let matches = parser.try_get_matches_from(&sweep).map_err(|error| Error::Reported(usage(&error, session)))?;
     dispatch(session, &matches)
 }
