@@ -38,8 +38,18 @@ done < <(find . -type d \( -name .git -o -name target -o -name node_modules -o -
 "$linters/bin/ruff" check --no-cache --config tests/scripts/lint/ruff.toml "${python[@]}"
 "$linters/bin/mypy" --config-file tests/scripts/lint/mypy.ini --cache-dir "$linters/cache" "$@" "${python[@]}"
 "$linters/bin/shellcheck" "${shell[@]}"
-"$linters/bin/actionlint" -config-file .github/actionlint.yaml -shellcheck "$linters/bin/shellcheck" \
-    .github/workflows/*.yml sim/runner/src/cli/new/test.yml
+
+# Debian has no actionlint, and its authors publish no Python package.
+PATH=$PATH:$linters/actionlint/bin
+if ! command -v actionlint >/dev/null && command -v micromamba >/dev/null; then
+    micromamba create --yes --quiet --prefix "$(realpath "$linters")/actionlint" --channel conda-forge actionlint
+fi
+if command -v actionlint >/dev/null; then
+    actionlint -config-file .github/actionlint.yaml -shellcheck "$linters/bin/shellcheck" \
+        .github/workflows/*.yml sim/runner/src/cli/new/test.yml
+else
+    echo 'The workflows were not checked: install actionlint or micromamba.' >&2
+fi
 
 # eslint's configuration is always one of them, and is not worth making everybody install Node.js.
 if ((${#javascript[@]} > 1)); then
