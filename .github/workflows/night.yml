@@ -109,7 +109,7 @@ jobs:
           "$RUNNER_TEMP/triage/bin/stormproof-triage" fetch open --github "$GITHUB_REPOSITORY"
           # They are known to fail. The job's summary says which ones pass now.
           if compgen -G 'open/*.toml'; then
-            mkdir results/open && cp -r open results/open/scenarios
+            mkdir results/open && cp -R open results/open/scenarios
             "$SIMULATOR" sweep open --out results/open --shrink-time 0 --github || true
           fi
       - if: github.event_name == 'pull_request'
