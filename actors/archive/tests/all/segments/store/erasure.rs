@@ -149,7 +149,11 @@ fn seal(mut archive: Archive, stream: &Stream, is_readable: bool) -> Archive {
 fn has_after_recovery(mut archive: Archive) -> Option<bool> {
     let (_, missing) = archive.stream();
     assert!(!missing.is_empty(), "a segment is quarantined");
-    assert_eq!(archive.store.compact_all(0, &mut Disk::new(&mut archive.disk)), Ok(1));
+    assert!(archive.compact());
+    // The store may have compacted the segment by itself, so its generation tells, not the count of this call.
+    let is_second = |path: &&str| path.starts_with("archive-segment-0000000000000002.") && path.ends_with(".manifest");
+    let manifests: Vec<&str> = archive.disk.paths().into_iter().filter(is_second).collect();
+    assert!(manifests.len() == 1 && !manifests[0].ends_with(".2.manifest"), "no compaction: {manifests:?}");
     for (first_seq, _) in missing {
         flip_manifest(&mut archive.disk, first_seq);
     }
