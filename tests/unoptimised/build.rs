@@ -1,0 +1,1 @@
+../../sim/kernel/build.rs
