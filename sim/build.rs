@@ -1,5 +1,8 @@
 //! Prepares what the program of the feature `cli` embeds: its commit, and the framework for `stormproof new`.
 
+// Build scripts run on the build machine.
+#![allow(clippy::disallowed_methods)]
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=build.rs");
     #[cfg(feature = "cli")]

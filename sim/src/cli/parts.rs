@@ -19,7 +19,7 @@ pub fn registry() -> Registry {
 
 /// The parts of the whole program, which the command from `install` installs.
 pub fn omitted(install: fn() -> String) -> Omitted {
-    Omitted { commands: COMMANDS, flags: &["--guess", "--real"], roles: ROLES, install }
+    Omitted::new(COMMANDS, &["--guess", "--real"], ROLES, install)
 }
 
 #[rustfmt::skip]

@@ -4,20 +4,27 @@ use super::Error;
 use scenario::diagnostic::FileErrors;
 use toml::{Table, Value};
 
+type Names = &'static [&'static str];
+
 /// The parts that only the larger program has.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Omitted {
     /// The names of commands.
-    pub commands: &'static [&'static str],
+    pub(super) commands: Names,
     /// Flags of commands that both programs have.
-    pub flags: &'static [&'static str],
+    flags: Names,
     /// The names of roles and workloads.
-    pub roles: &'static [&'static str],
-    /// Returns the command that installs the larger program.
-    pub install: fn() -> String,
+    pub roles: Names,
+    install: fn() -> String,
 }
 
 impl Omitted {
+    /// `install` returns the command that installs the larger program.
+    pub fn new(commands: Names, flags: Names, roles: Names, install: fn() -> String) -> Omitted {
+        Omitted { commands, flags, roles, install }
+    }
+
     /// The error for a command line that needs the larger program. `arguments` excludes the program's name.
     pub(super) fn in_arguments(&self, arguments: &[String]) -> Option<Error> {
         let mut words = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
