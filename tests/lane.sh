@@ -28,7 +28,9 @@ code=$?
 result=$(grep '^test result: ' "$said" | tail -n 1)
 printf '%s\t%s\t%s\n' "$code" "$title" "$result" >>"${STORMPROOF_RESULTS:-/dev/null}"
 if [ $code = 0 ]; then
-    printf 'ok      %-48s %4s tests %4s s\n' "$title" "$(echo "$result" | cut -d ' ' -f 4)" $(($(date +%s) - began))
+    # A program without the usual harness prints no count.
+    count=$(echo "$result" | cut -d " " -f 4)
+    printf 'ok      %-48s %4s tests %4s s\n' "$title" "${count:-its}" $(($(date +%s) - began))
 else
     printf '%s\n' "FAILED  $title" "$(grep . "$said")"
 fi
