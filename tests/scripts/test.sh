@@ -52,5 +52,6 @@ echo '== The shipped systems, and the project as a whole'
 run_lanes systems
 if [[ -z ${ONLY:-} && ${lanes[*]} == *waiting-tests ]]; then run_doc_tests; fi
 echo '== Totals'
+((status == 0)) || echo 'A test or its build failed; see above.'
 awk -f tests/scripts/totals.awk "$STORMPROOF_RESULTS" "$STORMPROOF_SKIPS"
 exit $status
