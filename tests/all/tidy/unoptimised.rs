@@ -51,6 +51,40 @@ fn disabled_assertions(root: &Table, members: &[Manifest], sources: &[TextFile])
     complaints
 }
 
+/// Files that may have a doc test, in a crate for which Cargo runs none. The search for them takes a second per crate.
+fn disabled_doc_tests(members: &[Manifest], sources: &[TextFile]) -> Vec<String> {
+    let setting = |member: &Manifest| member.table.get("lib")?.get("doctest")?.as_bool();
+    let mut complaints = Vec::new();
+    for member in members.iter().filter(|member| setting(member) == Some(false)) {
+        let folder = format!("{}/src/", member.folder);
+        let found = sources.iter().filter(|file| file.under(&folder) && may_have_doc_test(&file.text));
+        complaints.extend(found.map(|file| file.path.clone()));
+    }
+    complaints
+}
+
+fn may_have_doc_test(text: &str) -> bool {
+    let comments = text.lines().map(str::trim).filter_map(|line| line.strip_prefix("///").or(line.strip_prefix("//!")));
+    let mut languages = comments.filter_map(|comment| comment.trim().strip_prefix("```")).step_by(2);
+    text.contains("doc = include_str!") || languages.any(|language| !["text", "sh", "toml", "json"].contains(&language))
+}
+
+#[test]
+fn every_doc_test_is_run() {
+    demand("remove `doctest = false` from the crate of:", &disabled_doc_tests(&manifests::members(), &tree::sources()));
+}
+
+#[test]
+fn a_disabled_doc_test_is_seen() {
+    let members = [Manifest::made_up("a", "lib.doctest = false"), Manifest::made_up("b", "")];
+    let (example, figure) = ("/// ```\n/// f();\n/// ```", "//! ```text\n//! a -> b\n//! ```");
+    let sources = [("a/src/x.rs", example), ("a/src/y.rs", figure), ("b/src/x.rs", example)];
+    assert_eq!(
+        disabled_doc_tests(&members, &sources.map(|(path, text)| TextFile::made_up(path, text))),
+        ["a/src/x.rs"]
+    );
+}
+
 #[test]
 fn every_test_program_is_built() {
     let package = Manifest::parse(&tree::file("tests/unoptimised/Cargo.toml")).table;
