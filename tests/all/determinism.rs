@@ -7,6 +7,7 @@
 
 #![allow(clippy::disallowed_methods)] // a test reads its golden file and its environment
 
+use crate::isolation::known_verdict;
 use crate::sweeps::{FIRST_SEEDS, Sweep, files, root, stormproof};
 use contract::cell::{Blueprint, blueprint};
 use contract::plan::{Core, Plan, PlanError, Role, RoleKind, Site};
@@ -57,8 +58,10 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
     let mut lines = String::new();
     for file in files("scenarios/fast").into_iter().chain(files("scenarios/negative")) {
         for seed in 0..SEEDS {
-            let fingerprint =
-                FIRST_SEEDS.fingerprint(&file, seed).unwrap_or_else(|| fingerprint(&registry, &file, seed));
+            let fingerprint = FIRST_SEEDS
+                .fingerprint(&file, seed)
+                .or_else(|| Some(format!("{:016x}", known_verdict(&file, seed)?.fingerprint?)))
+                .unwrap_or_else(|| fingerprint(&registry, &file, seed));
             lines.push_str(&format!("{file} {seed} {fingerprint}\n"));
         }
     }

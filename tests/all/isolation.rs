@@ -16,8 +16,8 @@ use runner::verdict::Verdict;
 use runner::{Exit, Registry, Scenario};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
 
 /// The fewest runs to compare. Each scenario has at least one.
 const RUNS_MIN: usize = 230;
@@ -126,6 +126,20 @@ fn verdicts(scenarios: &[Scenario], registry: &Registry, order: &[usize]) -> Vec
     order.iter().map(one).collect()
 }
 
+/// The runs of all scenarios, in order. They take many seconds, so other tests also compare theirs with these.
+static IN_ORDER: LazyLock<Vec<Outcome>> = LazyLock::new(|| {
+    let registry = registry();
+    let scenarios = all(&registry);
+    let order: Vec<usize> = (0..RUNS_MIN.max(scenarios.len())).collect();
+    by_number(verdicts(&scenarios, &registry, &order))
+});
+
+/// The verdict of a run of a shipped scenario, if this test has made that run. It runs seed 0 of each.
+pub fn known_verdict(file: &str, seed: u64) -> Option<&'static Verdict> {
+    let mut verdicts = IN_ORDER.iter().map(|outcome| &outcome.verdict);
+    verdicts.find(|verdict| verdict.seed == seed && verdict.scenario.ends_with(file))
+}
+
 /// The numbers below `count`, shuffled.
 fn shuffled(count: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();
@@ -153,19 +167,18 @@ fn differences(one: &[Outcome], other: &[Outcome]) -> Vec<String> {
 fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     let registry = registry();
     let scenarios = all(&registry);
-    let runs = RUNS_MIN.max(scenarios.len());
-    let in_order: Vec<usize> = (0..runs).collect();
+    let plain = &*IN_ORDER;
+    let runs = plain.len();
     let order = shuffled(runs);
     // Both halves run at the same time, so this also compares runs on two threads.
     let (first, second) = order.split_at(runs / 2);
-    let (plain, mixed) = std::thread::scope(|scope| {
+    let mixed = std::thread::scope(|scope| {
         let halves = [first, second].map(|half| scope.spawn(|| verdicts(&scenarios, &registry, half)));
-        let mixed = halves.map(|half| half.join().expect("a run's panic is caught")).concat();
-        (by_number(verdicts(&scenarios, &registry, &in_order)), by_number(mixed))
+        by_number(halves.map(|half| half.join().expect("a run's panic is caught")).concat())
     });
-    assert_eq!(differences(&plain, &mixed), Vec::<String>::new());
+    assert_eq!(differences(plain, &mixed), Vec::<String>::new());
     let alone = by_number(verdicts(&scenarios, &registry, &order));
-    assert_eq!(differences(&plain, &alone), Vec::<String>::new());
+    assert_eq!(differences(plain, &alone), Vec::<String>::new());
     let ended = |exit: Exit| plain.iter().filter(|outcome| outcome.verdict.exit == exit).count();
     let (panicked, violated) = (ended(Exit::Panicked), ended(Exit::Violated));
     assert!(panicked >= 2 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");

@@ -3,6 +3,7 @@
 // Scenario files are read from the project's folder. Builds without planted defects cannot read them.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
+use crate::isolation::known_verdict;
 use runner::run::{self, Keep};
 use runner::scenario::write::{Comments, write};
 use runner::verdict::Verdict;
@@ -24,9 +25,9 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
     let mut failures = 0;
     for (file, index) in files.iter().zip(0_u64..) {
         let scenario = Scenario::load(file, &registry).unwrap();
-        for nth in 0..SEEDS.max(runs) {
-            // Spread over all 64 bits.
-            let seed = (index << 20 | nth).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        for nth in 0..=SEEDS.max(runs) {
+            // Another test has run seed 0 already. The other seeds are spread over all 64 bits.
+            let seed = if nth == 0 { 0 } else { (index << 20 | nth).wrapping_mul(0x9e37_79b9_7f4a_7c15) };
             let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).unwrap();
             let text = write(&shrink::explicit(&scenario, &drawn), &Comments::default());
             let written = Scenario::parse(file, &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
@@ -34,7 +35,8 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
             assert_eq!((&again.knobs, again.safety), (&drawn.knobs, drawn.safety), "{text}");
             assert_eq!(liveness::draw(&written, &again), liveness::draw(&scenario, &drawn), "{text}");
             if nth < runs {
-                let before = run::run_drawn(&scenario, &registry, &drawn).verdict;
+                let known = known_verdict(file, seed).cloned();
+                let before = known.unwrap_or_else(|| run::run_drawn(&scenario, &registry, &drawn).verdict);
                 let after = run::run_drawn(&written, &registry, &again).verdict;
                 assert_eq!(Verdict { hash: before.hash, ..after }, before, "{text}");
                 failures += u32::from(before.failed());

@@ -71,9 +71,8 @@ fn the_same_seed_gives_the_same_run() {
 #[cfg(feature = "planted")]
 #[test]
 fn each_planted_defect_is_found_by_its_oracle() {
-    for (defect, judge) in
-        [("P05", "locks"), ("P06", "locks"), ("P07", "locks"), ("P13", "files"), ("P14", "files"), ("P15", "files")]
-    {
+    for (defect, judge) in [("P05", "locks"), ("P06", "locks"), ("P07", "locks"), ("P13", "files"), ("P14", "files")] {
         rig().finds(defect, judge);
     }
+    rig().finds_from(183, "P15", "files");
 }

@@ -407,21 +407,19 @@ mod tests {
             steps in prop::collection::vec((0u64..3, 0u64..40_000_000_000, prop::bool::ANY), 1..6000)
         ) {
             let mut queue = Queue::default();
-            let mut model: Vec<(u64, u32)> = Vec::new();
+            let mut model = std::collections::BTreeSet::new();
             let (mut now, mut taken, mut expected) = (0, Vec::new(), Vec::new());
             for (number, (scale, offset, pop)) in steps.into_iter().enumerate() {
                 let time = now + offset / [1, 1_000, 1_000_000][scale as usize];
                 queue.push(time, number as u32);
-                model.push((time, number as u32));
+                model.insert((time, number as u32));
                 if pop {
                     let (time, event) = queue.pop().expect("one was pushed");
                     now = time;
                     taken.push((time, event));
-                    model.sort();
-                    expected.push(model.remove(0));
+                    expected.extend(model.pop_first());
                 }
             }
-            model.sort();
             expected.extend(model);
             taken.extend(drain(&mut queue));
             prop_assert_eq!(taken, expected);

@@ -127,9 +127,16 @@ impl Rig {
 
     /// Checks that a planted defect is found within 300 seeds, by the expected oracle.
     pub fn finds(&self, defect: &str, oracle: &str) {
-        let found = (0..300).find_map(|seed| self.run_seed(seed, &[defect]).1.err().map(|violation| (seed, violation)));
+        self.finds_from(0, defect, oracle);
+    }
+
+    /// Like [`Rig::finds`], but begins with a seed that is known to show the defect. If it no longer does, the rest of
+    /// the 300 are tried.
+    pub fn finds_from(&self, known_seed: u64, defect: &str, oracle: &str) {
+        let mut seeds = (known_seed..300).chain(0..known_seed.min(300));
+        let found = seeds.find_map(|seed| self.run_seed(seed, &[defect]).1.err().map(|violation| (seed, violation)));
         let Some((seed, violation)) = found else { panic!("{defect} is not found in 300 seeds") };
-        println!("{defect} after {} seeds: {violation}", seed + 1);
+        println!("{defect} with seed {seed}: {violation}");
         assert_eq!(violation.oracle, oracle, "{defect}: {violation}");
     }
 }

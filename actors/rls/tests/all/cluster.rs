@@ -72,8 +72,8 @@ fn the_same_seed_gives_the_same_run() {
 #[test]
 fn random_faults_find_each_planted_defect() {
     // P26 needs a takeover during an append, so the work must last through many faults.
-    Rig { requests: 5 * REQUESTS, ..rig() }.finds("P26", "territory_log");
-    for defect in ["P27", "P28", "P29", "P30"] {
-        rig().finds(defect, "territory_log");
+    Rig { requests: 5 * REQUESTS, ..rig() }.finds_from(54, "P26", "territory_log");
+    for (defect, seed) in [("P27", 0), ("P28", 40), ("P29", 0), ("P30", 14)] {
+        rig().finds_from(seed, defect, "territory_log");
     }
 }
