@@ -44,7 +44,8 @@ run_doc_tests() {
     fi
 }
 
-cargo build --profile test "${selection[@]}"
+# The compiler's allocator is faster with huge pages, which many distributions give only on request.
+MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} cargo build --profile test "${selection[@]}"
 status=0
 echo '== The framework'
 run_lanes framework
