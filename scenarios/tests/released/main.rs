@@ -19,6 +19,7 @@ mod names;
 mod program;
 #[cfg(all(feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod programs;
+mod s2;
 mod sandbox;
 mod transcript;
 

@@ -1,42 +1,18 @@
-//! The items of a stream, and how they are read and written.
+//! Reads and writes the items of a stream.
 
 use super::Failure;
+use super::format::{Content, Item};
 use contract::codec;
-use rls::message::Record;
-use rls::producers::Producers;
 use s2_sdk::S2Stream;
 use s2_sdk::error::{AppendError, ReadError};
 use s2_sdk::types::{
     AppendInput, AppendRecord, AppendRecordBatch, ReadFrom, ReadInput, ReadLimits, ReadStart, ReadStop,
 };
-use serde::{Deserialize, Serialize};
 
 /// The items that are written or read at a time.
 pub(super) const PAGE_ITEMS: usize = 500;
 /// The size of their payloads, in bytes.
 pub(super) const PAGE_BYTES: usize = 256 << 10;
-
-/// An item of a stream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Item {
-    /// The epoch, which is also the number of epochs that have begun.
-    pub(super) epoch: u64,
-    /// Where the epoch began.
-    pub(super) begun: u64,
-    pub(super) content: Content,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Content {
-    Opened {
-        owner: u64,
-        /// The first epoch of that owner since another one had the log.
-        since: u64,
-        /// As of the end of the epoch before. In the stream of epochs it is empty, or a checkpoint.
-        producers: Producers,
-    },
-    Record(Record),
-}
 
 /// Consecutive items of a stream; at least one.
 pub(super) struct Page {

@@ -16,6 +16,7 @@
 //! records after the newest one in that table. Release 6e590f6 ignores the table.
 
 mod failure;
+mod format;
 mod items;
 mod retention;
 mod server;
@@ -23,7 +24,8 @@ mod server;
 pub(crate) use failure::Failure;
 pub use server::{address, basin};
 
-use items::{Content, Item, PAGE_BYTES, PAGE_ITEMS, Page, page};
+use format::{Content, Item};
+use items::{PAGE_BYTES, PAGE_ITEMS, Page, page};
 use rls::message::{Action, Batch, Claim, Record, Reply, Request, Status};
 use rls::producers::{PRODUCERS_MAX, Producers};
 use s2_sdk::types::{RetentionPolicy, StreamName};
