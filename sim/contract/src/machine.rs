@@ -49,6 +49,9 @@ pub struct Conditions {
     pub overlaps_disk_calls: bool,
     /// These hold for actors too, and no seed varies them.
     pub disk: DiskGuarantees,
+    /// The scenario's key `behaviour`, if it has one.
+    #[doc(hidden)]
+    pub behaviour: Option<u32>,
 }
 
 /// What disks guarantee on top of their profile.

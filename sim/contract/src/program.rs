@@ -1,6 +1,8 @@
 //! How the hosted programs of a role are started.
 
+use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The table `[program.ROLE]` of a scenario. Its texts still have their placeholders.
@@ -13,6 +15,42 @@ pub struct ProgramSpec {
     pub env: BTreeMap<String, String>,
     /// The files by their paths on the disk, which have no leading slash.
     pub files: BTreeMap<String, Contents>,
+    /// What the nodes run, if that is no function of this program.
+    #[doc(hidden)]
+    pub executable: Option<Arc<Executable>>,
+}
+
+/// What the nodes of a role run. Relative paths count from the current folder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Executable {
+    pub kind: RoleKind,
+    pub path: PathBuf,
+    /// What they run during the fault `version_skew`.
+    pub other_path: Option<PathBuf>,
+    /// Further files and folders of this machine, by their paths on a node, which have no leading slash.
+    pub mounts: BTreeMap<String, PathBuf>,
+    /// The numbers of each step, with their bounds.
+    pub draws: BTreeMap<String, u64>,
+    pub core: Core,
+    /// Where its `files` were copied from, by their paths on a node.
+    pub sources: BTreeMap<String, PathBuf>,
+}
+
+impl Executable {
+    /// An executable without mounts or draws.
+    pub fn new(role: &Role, path: PathBuf) -> Executable {
+        Executable {
+            kind: role.kind,
+            core: role.core,
+            path,
+            other_path: None,
+            mounts: BTreeMap::new(),
+            draws: BTreeMap::new(),
+            sources: BTreeMap::new(),
+        }
+    }
 }
 
 /// What a file of a [`ProgramSpec`] holds.

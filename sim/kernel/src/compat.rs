@@ -1,7 +1,7 @@
 //! Converts released types and signatures to the kernel's own.
 //!
 //! [`FaultSpec`] cannot gain a field, so it carries an operator's action, a variant or a pace as text in `after`. No
-//! other file of the kernel reads that text. See decision 0067.
+//! other file of the kernel reads that text. The engine passes slots, and never makes it. See decision 0067.
 
 use crate::clock::{Clock, Error};
 use crate::fault::{FaultSpec, FaultVariant};
@@ -107,6 +107,11 @@ impl FaultSpec {
             messages,
         }
     }
+}
+
+/// Decodes released specs.
+pub fn slots_of(specs: &[FaultSpec]) -> Vec<Slot> {
+    specs.iter().enumerate().map(|(index, spec)| spec.to_slot(index)).collect()
 }
 
 fn without_operations(after: Option<&str>) -> Option<&str> {

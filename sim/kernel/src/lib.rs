@@ -13,6 +13,7 @@
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
+mod behaviour;
 pub mod clock;
 mod compat;
 mod details;
@@ -26,6 +27,8 @@ pub mod fault;
 mod fault_state;
 mod heal;
 mod inject;
+#[doc(hidden)]
+pub mod internal;
 mod lifecycle;
 mod limits;
 mod lowered;

@@ -3,6 +3,8 @@
 //! A slot's index identifies it in the trace. [`crate::compat`] makes slots of the public `FaultSpec`, which also
 //! documents the fields.
 
+#![allow(missing_docs, reason = "`FaultSpec` documents the fields")]
+
 use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::span::Span;
 use contract::NodeId;
@@ -11,7 +13,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Slot {
+#[non_exhaustive]
+pub struct Slot {
     pub kind: SlotKind,
     /// Keys all random draws of the slot.
     pub key: u32,
@@ -24,7 +27,8 @@ pub(crate) struct Slot {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum SlotKind {
+#[non_exhaustive]
+pub enum SlotKind {
     /// The kernel injects each occurrence.
     Fault(Fault),
     /// The kernel hands each occurrence to the operator.
@@ -32,12 +36,13 @@ pub(crate) enum SlotKind {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Fault {
+#[non_exhaustive]
+pub struct Fault {
     pub kind: FaultKind,
     pub variant: Option<FaultVariant>,
     /// The kind of mark that each occurrence waits for.
     pub after: Option<Arc<str>>,
-    /// An occurrence comes early once the clients have begun so many operations since the previous one ended.
+    /// An occurrence comes early once the clients have begun this many operations since the previous one ended.
     pub operations: Option<RangeInclusive<u64>>,
     pub peers: Vec<NodeId>,
     pub chance_ppm: u32,
@@ -46,6 +51,23 @@ pub(crate) struct Fault {
 }
 
 impl Slot {
+    /// A fault with the usual schedule and strength of its kind.
+    pub fn usual(kind: FaultKind, targets: Vec<NodeId>, key: u32) -> Slot {
+        kind.usual(targets).to_slot(key as usize)
+    }
+
+    /// The name of its action or of its variant, if it has one.
+    pub fn detail(&self) -> Option<&str> {
+        self.fault().map_or(Some(self.name()), |fault| fault.variant.map(FaultVariant::name))
+    }
+
+    pub fn fault_mut(&mut self) -> Option<&mut Fault> {
+        match &mut self.kind {
+            SlotKind::Fault(fault) => Some(fault),
+            SlotKind::Action { .. } => None,
+        }
+    }
+
     pub fn name(&self) -> &str {
         match &self.kind {
             SlotKind::Fault(fault) => fault.kind.name(),

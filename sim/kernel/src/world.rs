@@ -88,6 +88,10 @@ pub struct World {
 impl World {
     /// A cluster that is about to boot.
     pub fn new(plan: Arc<Plan>, settings: &Settings, seed: u64) -> World {
+        World::with_slots(plan, settings, crate::compat::slots_of(&settings.faults), seed)
+    }
+
+    pub(crate) fn with_slots(plan: Arc<Plan>, settings: &Settings, slots: Vec<Slot>, seed: u64) -> World {
         let draw = Draw::new(seed);
         let mut world = World {
             draw,
@@ -98,7 +102,7 @@ impl World {
             streams: vec![draw.stream(StreamFor::Process, 0); plan.processes.len()],
             topology: Topology::of(&plan),
             net: Net::new(&settings.network),
-            faults: FaultState::new(settings.faults.len()),
+            faults: FaultState::new(slots.len()),
             operator: None,
             limits: HostLimits::default(),
             lowered: None,
@@ -122,7 +126,7 @@ impl World {
                 expected_panic: settings.expected_panic.clone(),
                 ..*settings
             }),
-            slots: Arc::new(settings.faults.iter().enumerate().map(|(index, spec)| spec.to_slot(index)).collect()),
+            slots: Arc::new(slots),
             plan,
         };
         world.conditions.seed = seed;

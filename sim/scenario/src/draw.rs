@@ -14,14 +14,20 @@ mod tempo;
 
 pub(crate) use knobs::far_knob;
 #[doc(hidden)]
-pub use tempo::{Tempo, has_open_peers};
+pub use tempo::Tempo;
 
-use crate::file::{FaultAsk, Hardware, HostSettings, Scenario};
+pub use crate::compat::draw::*;
+
+use crate::file::Hardware;
+use crate::file::settings::HostOptions;
+use crate::model::RunSetup;
+use crate::model::{FaultEntry, Model};
 use crate::units::{Bounds, rounded};
 use contract::knobs::Knobs;
-use contract::plan::{Plan, PlanError};
+use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
-use kernel::{FaultKind, FaultSpec, HostLimits, Settings, Span};
+use kernel::internal::Slot;
+use kernel::{FaultKind, HostLimits, Settings, Span};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -29,93 +35,67 @@ use std::sync::Arc;
 /// A seed halves or doubles the usual times of a fault up to this often.
 const FAULT_OCTAVES: u64 = 2;
 
-/// A scenario with one seed's decisions: everything needed to build a world.
-#[derive(Clone)]
-pub struct Drawn {
-    /// The seed.
-    pub seed: u64,
-    /// Which process runs on which node.
-    pub plan: Arc<Plan>,
-    /// The world's other settings.
-    pub settings: Settings,
-    /// When the safety phase ends and the system is healed.
-    pub safety: Duration,
-    /// Each group's knobs.
-    pub knobs: Vec<Knobs>,
-    /// For each fault of the scenario, whether it can occur in this run.
-    pub present: Vec<bool>,
-    /// Why the roles rejected the drawn knobs, if they did. The run then uses the file's knobs.
-    pub refused: Option<PlanError>,
-}
+impl Model {
+    /// Makes all decisions of one seed. Fails only if no plan can be built from the file's own knobs.
+    pub fn draw(&self, seed: u64, trace_capacity: usize, narrate: bool) -> Result<RunSetup, PlanError> {
+        let scenario = &*self.sized(seed);
+        let draws = Draws { seed };
+        let tempo = scenario.tempo(seed);
+        let mut present = draw_presence(scenario, draws, tempo);
+        let slots = draw_faults(scenario, draws, tempo, &mut present);
+        let Hardware { network, disk, zones, pid_max, codec_sample, .. } = hardware::draw(scenario, draws);
+        let settings = Settings {
+            finder: Default::default(),
+            network,
+            disk,
+            restart: scenario.limits.restart,
+            faults: Vec::new(),
+            zones,
+            pid_max,
+            choices: scenario.swarm.choices && draws.one_in("choices", 2),
+            expected_panic: scenario.expect.panic.clone(),
+            codec_sample,
+            events_max: scenario.limits.events,
+            trace_capacity,
+            narrate,
+        };
+        let written: Vec<Knobs> = scenario.groups.iter().map(|group| knobs::written_knobs(group, draws)).collect();
+        let mut knobs = knobs::varied_knobs(scenario, &written, draws);
+        let (plan, refused) = match scenario.build(&knobs) {
+            Ok(plan) => (plan, None),
+            Err(error) => {
+                knobs = written;
+                (scenario.build(&knobs)?, Some(error))
+            }
+        };
+        let safety = draw_safety(scenario, draws, tempo);
+        Ok(RunSetup { seed, plan: Arc::new(plan), slots, settings, safety, knobs, present, refused })
+    }
 
-/// Makes all decisions of one seed. Fails only if no plan can be built from the file's own knobs.
-pub fn draw(scenario: &Scenario, seed: u64, trace_capacity: usize, narrate: bool) -> Result<Drawn, PlanError> {
-    let scenario = &*scenario.sized(seed);
-    let draws = Draws { seed };
-    let tempo = Tempo::of(scenario, seed);
-    let mut present = draw_presence(scenario, draws, tempo);
-    let faults = draw_faults(scenario, draws, tempo, &mut present);
-    let Hardware { network, disk, zones, pid_max, codec_sample, .. } = hardware::draw(scenario, draws);
-    let settings = Settings {
-        finder: Default::default(),
-        network,
-        disk,
-        restart: scenario.limits.restart,
-        faults,
-        zones,
-        pid_max,
-        choices: scenario.swarm.choices && draws.one_in("choices", 2),
-        expected_panic: scenario.expect.panic.clone(),
-        codec_sample,
-        events_max: scenario.limits.events,
-        trace_capacity,
-        narrate,
-    };
-    let written: Vec<Knobs> = scenario.groups.iter().map(|group| knobs::written_knobs(group, draws)).collect();
-    let mut knobs = knobs::varied_knobs(scenario, &written, draws);
-    let (plan, refused) = match scenario.build(&knobs) {
-        Ok(plan) => (plan, None),
-        Err(error) => {
-            knobs = written;
-            (scenario.build(&knobs)?, Some(error))
+    /// The keys of `[host]`, each with the one value that a seed draws from its span.
+    pub fn draw_host(&self, seed: u64) -> HostOptions {
+        let draw = |decision, bounds| Bounds::exactly(between(&mut Draws { seed }.stream(decision), bounds));
+        let host = &self.options.host;
+        HostOptions {
+            message_bytes: host.message_bytes.map(|bounds| draw("host:message_bytes", bounds)),
+            mailbox: host.mailbox.map(|bounds| draw("host:mailbox", bounds)),
         }
-    };
-    let safety = draw_safety(scenario, draws, tempo);
-    Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
-}
+    }
 
-/// The released form of [`host`], for one key.
-#[doc(hidden)]
-pub fn host_limit(scenario: &Scenario, name: &str, seed: u64) -> Option<u64> {
-    scenario.host_limit(name).map(|bounds| between(&mut Draws { seed }.stream(&format!("host{name}")), bounds))
-}
+    /// Whether a seed lowers some of the limits that actors declare with `limit!`.
+    pub fn lowers_limits(&self, seed: u64) -> bool {
+        self.draws_limits() && Draws { seed }.one_in("limits", 2)
+    }
 
-/// The keys of `[host]`, each with the one value that a seed draws from its span.
-#[doc(hidden)]
-pub fn host(scenario: &Scenario, seed: u64) -> HostSettings {
-    let draw = |decision, bounds| Bounds::exactly(between(&mut Draws { seed }.stream(decision), bounds));
-    let host = scenario.host();
-    HostSettings {
-        message_bytes: host.message_bytes.map(|bounds| draw("host:message_bytes", bounds)),
-        mailbox: host.mailbox.map(|bounds| draw("host:mailbox", bounds)),
+    /// Whether copies of a seed's run check liveness. The scenario must be [sized](Model::sized).
+    pub fn makes_copies(&self, seed: u64) -> bool {
+        self.swarm.liveness && self.tempo(seed).is_none_or(|it| it.makes_copies(self, Draws { seed }))
     }
 }
 
-/// Whether a seed lowers some of the limits that actors declare with `limit!`.
-#[doc(hidden)]
-pub fn lowers_limits(scenario: &Scenario, seed: u64) -> bool {
-    scenario.draws_limits() && Draws { seed }.one_in("limits", 2)
-}
-
-/// Whether copies of a seed's run check liveness. `scenario` must be [sized](Scenario::sized).
-#[doc(hidden)]
-pub fn makes_copies(scenario: &Scenario, seed: u64) -> bool {
-    scenario.swarm.liveness && Tempo::of(scenario, seed).is_none_or(|it| it.makes_copies(scenario, Draws { seed }))
-}
-
 /// The limits of the hosts in a seed's run.
-pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
-    let HostSettings { message_bytes, mailbox } = host(scenario, seed);
+pub(crate) fn host_limits(scenario: &Model, seed: u64) -> HostLimits {
+    let HostOptions { message_bytes, mailbox } = scenario.draw_host(seed);
     let mut limits = HostLimits::default();
     limits.message_bytes = message_bytes.map_or(limits.message_bytes, |drawn| drawn.least as usize);
     limits.mailbox = mailbox.map_or(limits.mailbox, |drawn| drawn.least as usize);
@@ -178,14 +158,14 @@ pub fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
 }
 
 /// Names a fault in the keys of decisions: its kind and its index among the faults of that kind.
-fn fault_key(scenario: &Scenario, slot: usize) -> String {
+fn fault_key(scenario: &Model, slot: usize) -> String {
     let name = scenario.faults[slot].name();
     let nth = scenario.faults[..slot].iter().filter(|fault| fault.name() == name).count();
     format!("fault/{name}/{nth}")
 }
 
 /// Decides which faults occur. Scripted faults always do.
-fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
+fn draw_presence(scenario: &Model, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
     let count = scenario.faults.len();
     if !scenario.swarm.faults {
         return vec![true; count];
@@ -204,7 +184,7 @@ fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec
 }
 
 /// An absent fault keeps its slot, with a limit of zero, because the kernel's random choices are keyed by slot.
-fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<FaultSpec> {
+fn draw_faults(scenario: &Model, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<Slot> {
     let mut active = 0;
     for (ask, exists) in scenario.faults.iter().zip(&*present) {
         active += u64::from(*exists && tempo::follows_tempo(ask) && !ask.is_disabled());
@@ -212,14 +192,14 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
     let mut specs = Vec::with_capacity(present.len());
     for (slot, (ask, exists)) in scenario.faults.iter().zip(present).enumerate() {
         let key = fault_key(scenario, slot);
-        let mut spec = ask.usual_spec();
+        let mut spec = ask.usual_slot(slot);
         if scenario.swarm.faults && *exists {
             spec = varied(spec, &mut draws.stream(&key));
         }
         written(ask, &mut spec);
         if let Some(tempo) = tempo.filter(|_| *exists && tempo::follows_tempo(ask)) {
             tempo.schedule(scenario, ask, active, &mut spec);
-            if has_open_peers(ask) {
+            if ask.has_open_peers() {
                 tempo::part_from_role(scenario, draws, &key, &mut spec);
             }
         }
@@ -234,15 +214,16 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
 }
 
 /// Varies a fault's usual frequency, duration and severity.
-fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
+fn varied(mut spec: Slot, rng: &mut ChaCha8Rng) -> Slot {
     spec.every = stretched(rng, spec.every, FAULT_OCTAVES);
     spec.lasts = stretched(rng, spec.lasts, FAULT_OCTAVES);
-    if spec.chance_ppm > 0 {
-        let cap = if spec.kind == FaultKind::ClockDrift { 200_000 } else { 1_000_000 };
-        spec.chance_ppm = rounded(scaled(rng, u64::from(spec.chance_ppm), 2)).clamp(1, cap) as u32;
+    let Some(fault) = spec.fault_mut() else { return spec };
+    if fault.chance_ppm > 0 {
+        let cap = if fault.kind == FaultKind::ClockDrift { 200_000 } else { 1_000_000 };
+        fault.chance_ppm = rounded(scaled(rng, u64::from(fault.chance_ppm), 2)).clamp(1, cap) as u32;
     }
-    if nanos(spec.amount.most) > 0 {
-        spec.amount = stretched(rng, spec.amount, 1);
+    if nanos(fault.amount.most) > 0 {
+        fault.amount = stretched(rng, fault.amount, 1);
     }
     spec
 }
@@ -268,20 +249,20 @@ fn ending_at(span: Span, most: u64) -> Span {
 }
 
 /// Replaces drawn values with those that the scenario file sets.
-fn written(ask: &FaultAsk, spec: &mut FaultSpec) {
+fn written(ask: &FaultEntry, spec: &mut Slot) {
     spec.scope = ask.scope;
     spec.every = ask.every.unwrap_or(spec.every);
     spec.lasts = ask.lasts.unwrap_or(spec.lasts);
-    spec.chance_ppm = ask.chance_ppm.unwrap_or(spec.chance_ppm);
-    spec.amount = ask.amount.unwrap_or(spec.amount);
     spec.limit = ask.limit.unwrap_or(spec.limit);
-    spec.key = ask.key;
     spec.occurrences = ask.occurrences.clone().map(Arc::new);
-    spec.messages = ask.messages.clone().map(Arc::new);
+    let Some(fault) = spec.fault_mut() else { return };
+    fault.chance_ppm = ask.chance_ppm.unwrap_or(fault.chance_ppm);
+    fault.amount = ask.amount.unwrap_or(fault.amount);
+    fault.messages = ask.messages.clone().map(Arc::new);
 }
 
 /// Some seeds heal the system early, so that it must converge from the middle of its faults.
-fn draw_safety(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Duration {
+fn draw_safety(scenario: &Model, draws: Draws, tempo: Option<Tempo>) -> Duration {
     let whole = nanos(scenario.limits.safety);
     let is_early = tempo.map_or_else(|| draws.one_in("safety/early", 4), |tempo| tempo.heals_early(draws));
     if !scenario.swarm.safety || !is_early {
@@ -316,7 +297,7 @@ mod tests {
     fn drawn_times_stay_within_what_is_stated_for_them() {
         let mut rng = Draws { seed: 4 }.stream("reach");
         for _ in 0..500 {
-            for usual in FaultKind::ALL.map(|kind| kind.usual(Vec::new())) {
+            for usual in FaultKind::ALL.map(|kind| Slot::usual(kind, Vec::new(), 0)) {
                 let drawn = varied(usual.clone(), &mut rng);
                 assert!(drawn.every.least >= stretch_of(usual.every).least, "{drawn:?}");
                 assert!(drawn.lasts.most <= stretch_of(usual.lasts).most, "{drawn:?}");

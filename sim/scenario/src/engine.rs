@@ -9,10 +9,11 @@
 mod copies;
 mod steps;
 
-use crate::draw::{self, Drawn};
-use crate::file::{Fork, Scenario};
+use crate::draw::{self};
+use crate::file::Fork;
 use crate::judge::Judge;
-use crate::liveness::{self, AT_THE_END, Check};
+use crate::liveness::{AT_THE_END, Check};
+use crate::model::{Model, RunSetup};
 use crate::operator;
 use crate::panics;
 use crate::registry::Registry;
@@ -32,7 +33,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A run in progress.
 #[derive(Clone)]
 pub struct Engine {
-    scenario: Arc<Scenario>,
+    scenario: Arc<Model>,
     world: World,
     /// The oracles and what they have seen.
     pub judge: Judge,
@@ -137,17 +138,17 @@ pub struct Ended {
 
 impl Engine {
     /// A run that is about to start. It has no liveness checks on copies.
-    pub fn new(scenario: &Scenario, drawn: &Drawn, registry: &Registry) -> Engine {
+    pub(crate) fn of(scenario: &Model, drawn: &RunSetup, registry: &Registry) -> Engine {
         let scenario = Arc::new(scenario.sized(drawn.seed).into_owned());
-        let mut world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
+        let mut world = drawn.world();
         world.set_limits(draw::host_limits(&scenario, drawn.seed));
-        if draw::lowers_limits(&scenario, drawn.seed) {
+        if scenario.lowers_limits(drawn.seed) {
             world.lower_limits();
         }
         if scenario.reseeds_steps() {
             world.reseed_steps();
         }
-        if scenario.switches().threads == Some(false) {
+        if scenario.options.swarm.threads == Some(false) {
             world.simplify_threads();
         }
         world.set_conditions(scenario.conditions());
@@ -163,7 +164,7 @@ impl Engine {
         operator::install(&mut world, &scenario, drawn);
         Engine {
             world,
-            judge: Judge::new(&scenario, &drawn.plan, registry),
+            judge: scenario.judge(&drawn.plan, registry),
             forks: scenario.forks.iter().copied().collect(),
             far_knob: draw::far_knob(&scenario, drawn),
             scenario,
@@ -275,7 +276,7 @@ impl Engine {
         let loss = self.judge.violation().filter(|violation| violation.loss);
         match loss {
             Some(loss) if self.is_beyond_budget() => {
-                let damaged = liveness::hopeless(&self.scenario, self.world.damaged(), &self.core());
+                let damaged = self.scenario.hopeless(self.world.damaged(), &self.core());
                 let why = damaged.unwrap_or_default();
                 self.warnings.push(format!("hopeless: {}, {why}", loss.signature()));
                 End::Hopeless
@@ -453,7 +454,7 @@ impl Engine {
     /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
     #[doc(hidden)]
     pub fn core(&self) -> BTreeSet<NodeId> {
-        self.check.as_ref().map_or_else(|| liveness::all(&self.scenario), |check| check.core.clone())
+        self.check.as_ref().map_or_else(|| self.scenario.all_nodes(), |check| check.core.clone())
     }
 
     fn heal(&mut self) {
@@ -487,12 +488,19 @@ impl Engine {
     fn give_up(&mut self) -> Phase {
         // A range says what is safe. It does not promise that a quota of one, or a week's delay, fits `limits.liveness`.
         let far = |knob| format!("the seed drew {knob}; set that knob in the file to demand convergence with it");
-        let hopeless = liveness::hopeless(&self.scenario, self.world.damaged(), &self.core());
+        let hopeless = self.scenario.hopeless(self.world.damaged(), &self.core());
         let Some(why) = hopeless.or_else(|| self.far_knob.as_ref().map(far)) else {
             return Phase::Over(End::NotConverged);
         };
         let setting = self.setting().map_or(String::new(), |setting| format!(", {setting}"));
         self.warnings.push(format!("hopeless: not converged{setting}: {why}"));
         Phase::Over(End::Hopeless)
+    }
+}
+
+impl Model {
+    /// A run that is about to start. It has no liveness checks on copies.
+    pub fn engine(&self, drawn: &RunSetup, registry: &Registry) -> Engine {
+        Engine::of(self, drawn, registry)
     }
 }

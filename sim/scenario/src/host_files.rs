@@ -5,8 +5,6 @@ use std::collections::BTreeSet;
 
 /// The kind of the mark that reports such a file.
 pub const MARK: &str = "system.host_file";
-/// The released `Verdict` has no field for the digests, so an entry of its coverage has them after this prefix.
-pub(crate) const COVERAGE: &str = "system.host_files=";
 /// The letters for each file. Python reads some dozens, and its token should still fit on a few lines.
 const WIDTH: usize = 3;
 const LETTERS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";

@@ -3,8 +3,8 @@
 //! Simulated and real runs use the same judge.
 
 use crate::causes::Causes;
-use crate::file::Scenario;
 use crate::host_files::{self, HostFiles};
+use crate::model::Model;
 use crate::operator;
 use crate::registry::Registry;
 use crate::setup_warnings::SetupWarnings;
@@ -61,7 +61,7 @@ struct Kind {
 
 impl Judge {
     /// Uses the oracles that the scenario names, or all if it names none.
-    pub fn new(scenario: &Scenario, plan: &Plan, registry: &Registry) -> Judge {
+    pub(crate) fn of(scenario: &Model, plan: &Plan, registry: &Registry) -> Judge {
         let named = !scenario.expect.oracles.is_empty();
         let wanted = |kind: &&OracleKind| !named || scenario.expect.oracles.contains(&kind.name);
         let mut kinds: Vec<OracleKind> = registry.oracles.iter().filter(wanted).copied().collect();
@@ -218,5 +218,12 @@ impl Judge {
     /// How often each kind of mark was seen.
     pub fn coverage(&self) -> BTreeMap<Name, u64> {
         self.kinds.iter().map(|kind| (kind.name.clone(), kind.count)).collect()
+    }
+}
+
+impl Model {
+    /// The oracles for one run of this scenario.
+    pub fn judge(&self, plan: &Plan, registry: &Registry) -> Judge {
+        Judge::of(self, plan, registry)
     }
 }

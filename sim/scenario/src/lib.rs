@@ -6,9 +6,10 @@
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
 //!
-//! Hidden items serve the crates `explain`, `search` and `runner`, and may change in any release.
+//! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
 mod causes;
+mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
 pub mod draw;
@@ -23,10 +24,13 @@ pub mod foreign;
 #[doc(hidden)]
 pub mod host_files;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod judge;
 #[doc(hidden)]
 pub mod legible;
 pub mod liveness;
+mod model;
 mod operator;
 #[doc(hidden)]
 pub mod panics;

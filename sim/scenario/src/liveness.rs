@@ -9,8 +9,10 @@
 //! chosen at random, starting with those that have an active fault. If the core would then have too few nodes with
 //! intact data, damaged nodes are left out instead.
 
-use crate::draw::{Drawn, Draws, below, makes_copies};
-use crate::file::Scenario;
+pub use crate::compat::liveness::*;
+
+use crate::draw::{Draws, below};
+use crate::model::{Model, RunSetup};
 use crate::units::counted;
 use contract::time::nanos;
 use contract::{NodeId, Time};
@@ -29,35 +31,87 @@ pub struct Check {
     pub core: BTreeSet<NodeId>,
 }
 
-/// The liveness checks of a seed in time order: up to two during the safety phase, and one at its end unless that core is the
-/// whole system, which the run itself checks. Leaving nodes broken is a fault too, so no check comes before the
-/// scenario's own faults may begin.
-pub fn draw(scenario: &Scenario, drawn: &Drawn) -> Vec<Check> {
-    let scenario = &*scenario.sized(drawn.seed);
-    if !makes_copies(scenario, drawn.seed) || drawn.safety < scenario.quiet() {
-        return Vec::new();
+impl Model {
+    /// The liveness checks of a seed in time order: up to two during the safety phase, and one at its end unless that core is the
+    /// whole system, which the run itself checks. Leaving nodes broken is a fault too, so no check comes before the
+    /// scenario's own faults may begin.
+    pub fn draw_checks(&self, drawn: &RunSetup) -> Vec<Check> {
+        let scenario = &*self.sized(drawn.seed);
+        if !scenario.makes_copies(drawn.seed) || drawn.safety < scenario.quiet() {
+            return Vec::new();
+        }
+        let draws = Draws { seed: drawn.seed };
+        let mut rng = draws.stream("liveness");
+        let count = below(&mut rng, 3);
+        let quiet = nanos(scenario.quiet());
+        let mut moment = || Time((1 + below(&mut rng, nanos(drawn.safety).max(1))).max(quiet));
+        let mut moments: Vec<Time> = (0..count).map(|_| moment()).collect();
+        moments.sort_unstable();
+        moments.push(AT_THE_END);
+        let cores =
+            (0..moments.len()).map(|nth| draw_core(scenario, &mut draws.stream(&format!("liveness/core/{nth}"))));
+        let node_count = scenario.all_nodes().len();
+        let checks = moments.into_iter().zip(cores).map(|(at, core)| Check { at, core });
+        checks.filter(|check| check.at != AT_THE_END || check.core.len() < node_count).collect()
     }
-    let draws = Draws { seed: drawn.seed };
-    let mut rng = draws.stream("liveness");
-    let count = below(&mut rng, 3);
-    let quiet = nanos(scenario.quiet());
-    let mut moment = || Time((1 + below(&mut rng, nanos(drawn.safety).max(1))).max(quiet));
-    let mut moments: Vec<Time> = (0..count).map(|_| moment()).collect();
-    moments.sort_unstable();
-    moments.push(AT_THE_END);
-    let cores = (0..moments.len()).map(|nth| draw_core(scenario, &mut draws.stream(&format!("liveness/core/{nth}"))));
-    let node_count = all(scenario).len();
-    let checks = moments.into_iter().zip(cores).map(|(at, core)| Check { at, core });
-    checks.filter(|check| check.at != AT_THE_END || check.core.len() < node_count).collect()
-}
 
-/// Every node.
-pub fn all(scenario: &Scenario) -> BTreeSet<NodeId> {
-    scenario.nodes_where(|_, _| true).into_iter().collect()
+    /// Every node.
+    pub fn all_nodes(&self) -> BTreeSet<NodeId> {
+        self.nodes_where(|_, _| true).into_iter().collect()
+    }
+
+    /// Why a run that healed `core` could not have converged: faults destroyed more data than the budget allows, or too few
+    /// nodes of the core still have their data intact. `None` if it could have.
+    pub fn hopeless(&self, damaged: &BTreeSet<NodeId>, core: &BTreeSet<NodeId>) -> Option<String> {
+        if self.is_beyond_budget(damaged) {
+            return Some(format!("faults destroyed data on {}, more than the budget allows", self.names_of(damaged)));
+        }
+        self.members().find_map(|(group, nodes)| {
+            let inside: BTreeSet<NodeId> = nodes.iter().copied().filter(|node| core.contains(node)).collect();
+            let whole = inside.difference(damaged).count();
+            let least = group.role.core.of(group.count);
+            // If all nodes of a role are healed, no surviving data is missing.
+            let lacks = inside.len() < group.count && whole < least;
+            lacks.then(|| {
+                let role = group.role.name;
+                let nodes = counted(group.count, &format!("{role} node"));
+                format!("a core needs {least} of {nodes}, and has {whole} with intact data")
+            })
+        })
+    }
+
+    /// Improves a core without changing its size. Leaving out a healthy node tests nothing, so `faulty` nodes are left
+    /// out before others of their role. But a core with too few intact nodes could not converge, so `damaged` nodes are
+    /// left out first if necessary.
+    pub fn leave_out(
+        &self,
+        core: &BTreeSet<NodeId>,
+        faulty: &BTreeSet<NodeId>,
+        damaged: &BTreeSet<NodeId>,
+    ) -> BTreeSet<NodeId> {
+        let mut better = core.clone();
+        for (group, nodes) in self.members() {
+            exchange(&mut better, &nodes, faulty);
+            let whole = nodes.iter().filter(|node| better.contains(node) && !damaged.contains(node)).count();
+            if whole < group.role.core.of(group.count) {
+                exchange(&mut better, &nodes, damaged);
+            }
+        }
+        assert_eq!(better.len(), core.len(), "nodes are exchanged one for one");
+        better
+    }
+
+    /// The names of these nodes, as a list for a sentence.
+    pub fn names_of(&self, nodes: &BTreeSet<NodeId>) -> String {
+        let all = self.node_names();
+        let named = nodes.iter().filter_map(|node| all.get(node.0 as usize));
+        let named: Vec<&str> = named.map(|name| &**name).collect();
+        if named.is_empty() { "no node".to_owned() } else { named.join(", ") }
+    }
 }
 
 /// Draws nodes of each role, at least as many as it needs.
-fn draw_core(scenario: &Scenario, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
+fn draw_core(scenario: &Model, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
     let mut core = BTreeSet::new();
     for (group, mut nodes) in scenario.members() {
         let least = group.role.core.of(group.count);
@@ -69,27 +123,6 @@ fn draw_core(scenario: &Scenario, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
     core
 }
 
-/// Improves a core without changing its size. Leaving out a healthy node tests nothing, so `faulty` nodes are left
-/// out before others of their role. But a core with too few intact nodes could not converge, so `damaged` nodes are
-/// left out first if necessary.
-pub fn leave_out(
-    scenario: &Scenario,
-    core: &BTreeSet<NodeId>,
-    faulty: &BTreeSet<NodeId>,
-    damaged: &BTreeSet<NodeId>,
-) -> BTreeSet<NodeId> {
-    let mut better = core.clone();
-    for (group, nodes) in scenario.members() {
-        exchange(&mut better, &nodes, faulty);
-        let whole = nodes.iter().filter(|node| better.contains(node) && !damaged.contains(node)).count();
-        if whole < group.role.core.of(group.count) {
-            exchange(&mut better, &nodes, damaged);
-        }
-    }
-    assert_eq!(better.len(), core.len(), "nodes are exchanged one for one");
-    better
-}
-
 /// Replaces core nodes that are in `worse` by nodes outside the core that are not, as far as there are any.
 fn exchange(core: &mut BTreeSet<NodeId>, nodes: &[NodeId], worse: &BTreeSet<NodeId>) {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) = nodes.iter().partition(|node| core.contains(node));
@@ -99,32 +132,4 @@ fn exchange(core: &mut BTreeSet<NodeId>, nodes: &[NodeId], worse: &BTreeSet<Node
         core.remove(&leaving);
         core.insert(coming);
     }
-}
-
-/// Why a run that healed `core` could not have converged: faults destroyed more data than the budget allows, or too few
-/// nodes of the core still have their data intact. `None` if it could have.
-pub fn hopeless(scenario: &Scenario, damaged: &BTreeSet<NodeId>, core: &BTreeSet<NodeId>) -> Option<String> {
-    if scenario.is_beyond_budget(damaged) {
-        return Some(format!("faults destroyed data on {}, more than the budget allows", names(scenario, damaged)));
-    }
-    scenario.members().find_map(|(group, nodes)| {
-        let inside: BTreeSet<NodeId> = nodes.iter().copied().filter(|node| core.contains(node)).collect();
-        let whole = inside.difference(damaged).count();
-        let least = group.role.core.of(group.count);
-        // If all nodes of a role are healed, no surviving data is missing.
-        let lacks = inside.len() < group.count && whole < least;
-        lacks.then(|| {
-            let role = group.role.name;
-            let nodes = counted(group.count, &format!("{role} node"));
-            format!("a core needs {least} of {nodes}, and has {whole} with intact data")
-        })
-    })
-}
-
-/// The names of these nodes, as a list for a sentence.
-pub fn names(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> String {
-    let all = scenario.node_names();
-    let named = nodes.iter().filter_map(|node| all.get(node.0 as usize));
-    let named: Vec<&str> = named.map(|name| &**name).collect();
-    if named.is_empty() { "no node".to_owned() } else { named.join(", ") }
 }

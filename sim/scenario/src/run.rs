@@ -1,11 +1,10 @@
 //! Runs one seed of a scenario in the simulator.
 
-use crate::draw::{self, Drawn};
+pub use crate::compat::run::*;
+
 use crate::engine::{End, Ended, Engine};
-use crate::file::Scenario;
-use crate::host_files;
-use crate::judge::Judge;
-use crate::liveness;
+use crate::model::{FinishedRun, RunResult};
+use crate::model::{Model, RunSetup};
 use crate::registry::Registry;
 use crate::units::show_nanos;
 use crate::verdict::Verdict;
@@ -44,78 +43,69 @@ impl Keep {
     }
 }
 
-/// A finished run.
-pub struct Finished {
-    /// The result.
-    pub verdict: Verdict,
-    /// The final state of the world.
-    pub world: World,
-    /// The oracles and what they have seen.
-    pub judge: Judge,
-}
-
-/// Draws and runs one seed. Fails only if the scenario's own plan cannot be built.
-pub fn run(scenario: &Scenario, registry: &Registry, seed: u64, keep: Keep) -> Result<Finished, PlanError> {
-    let drawn = draw::draw(scenario, seed, keep.trace, keep.narrate)?;
-    Ok(run_drawn(scenario, registry, &drawn))
-}
-
-/// Runs drawn settings, with liveness checks.
-pub fn run_drawn(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Finished {
-    finished(scenario, drawn.seed, checked(scenario, registry, drawn).run())
-}
-
-/// Like [`run_drawn`], for a run that is compared with another: see [`World::keep_details`].
-#[doc(hidden)]
-pub fn run_with_details(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Finished {
-    let mut engine = checked(scenario, registry, drawn);
-    engine.world_mut().keep_details();
-    finished(scenario, drawn.seed, engine.run())
-}
-
-/// Prepares a run of drawn settings, with liveness checks.
-pub fn checked(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
-    let mut engine = Engine::new(scenario, drawn, registry);
-    engine.checks = liveness::draw(scenario, drawn).into();
-    engine
-}
-
-/// Builds the verdict of a run that has ended.
-pub fn finished(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
-    let Ended { world, judge, end, setting, healed_at, waits, warnings, .. } = ended;
-    let measured = Verdict {
-        virtual_time: world.now().0,
-        time_under_faults: time_under_faults(&world, healed_at.unwrap_or(world.now())),
-        events: world.events(),
-        fingerprint: Some(world.fingerprint()),
-        faults: world.fault_counts(),
-        ..Verdict::default()
-    };
-    let mut verdict = measured.judged(scenario, seed, &end, &judge).named(world.plan());
-    // A crash may have undone the marks of some operations that the world has counted.
-    let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
-    // Readers of the coverage rely on every entry having been seen.
-    if under_faults > 0 {
-        verdict.coverage.insert(UNDER_FAULTS.into(), under_faults);
+impl Model {
+    /// Draws and runs one seed. Fails only if the scenario's own plan cannot be built.
+    pub fn run(&self, registry: &Registry, seed: u64, keep: Keep) -> Result<FinishedRun, PlanError> {
+        let drawn = self.draw(seed, keep.trace, keep.narrate)?;
+        Ok(self.run_drawn(registry, &drawn))
     }
-    if verdict.coverage.remove(host_files::MARK).is_some() {
-        verdict.coverage.insert(format!("{}{}", host_files::COVERAGE, judge.host_files.digests()).into(), 1);
+
+    /// Runs drawn settings, with liveness checks.
+    pub fn run_drawn(&self, registry: &Registry, drawn: &RunSetup) -> FinishedRun {
+        self.finish(drawn.seed, self.checked_engine(registry, drawn).run())
     }
-    if let End::Panicked(_) = end {
-        // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.
-        let last = world.last_events(1);
-        verdict.facts.extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
+
+    /// Like [`Model::run_drawn`], for a run that is compared with another: see [`World::keep_details`].
+    pub fn run_with_details(&self, registry: &Registry, drawn: &RunSetup) -> FinishedRun {
+        let mut engine = self.checked_engine(registry, drawn);
+        engine.world_mut().keep_details();
+        self.finish(drawn.seed, engine.run())
     }
-    verdict.facts.extend(setting.into_iter().chain(waits));
-    if end == End::NotConverged {
-        verdict.facts.extend(time_limit(scenario, &world));
+
+    /// Prepares a run of drawn settings, with liveness checks.
+    pub fn checked_engine(&self, registry: &Registry, drawn: &RunSetup) -> Engine {
+        let mut engine = self.engine(drawn, registry);
+        engine.checks = self.draw_checks(drawn).into();
+        engine
     }
-    verdict.warnings.splice(0..0, warnings);
-    Finished { verdict, world, judge }
+
+    /// Builds the verdict of a run that has ended.
+    pub fn finish(&self, seed: u64, ended: Ended) -> FinishedRun {
+        let Ended { world, judge, end, setting, healed_at, waits, warnings, .. } = ended;
+        let measured = Verdict {
+            virtual_time: world.now().0,
+            time_under_faults: time_under_faults(&world, healed_at.unwrap_or(world.now())),
+            events: world.events(),
+            fingerprint: Some(world.fingerprint()),
+            faults: world.fault_counts(),
+            ..Verdict::default()
+        };
+        let mut verdict = RunResult::judged(measured, self, seed, &end, &judge).named(world.plan());
+        // A crash may have undone the marks of some operations that the world has counted.
+        let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
+        // Readers of the coverage rely on every entry having been seen.
+        if under_faults > 0 {
+            verdict.coverage.insert(UNDER_FAULTS.into(), under_faults);
+        }
+
+        if let End::Panicked(_) = end {
+            // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.
+            let last = world.last_events(1);
+            verdict
+                .facts
+                .extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
+        }
+        verdict.facts.extend(setting.into_iter().chain(waits));
+        if end == End::NotConverged {
+            verdict.facts.extend(time_limit(self, &world));
+        }
+        verdict.warnings.splice(0..0, warnings);
+        FinishedRun { verdict, world, judge }
+    }
 }
 
 /// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.
-fn time_limit(scenario: &Scenario, world: &World) -> Option<String> {
+fn time_limit(scenario: &Model, world: &World) -> Option<String> {
     let has_programs = world.plan().processes.iter().any(|process| process.blueprint.initial_files().is_some());
     let limit = show_nanos(nanos(scenario.limits.liveness));
     let sentence =

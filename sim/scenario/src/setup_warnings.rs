@@ -1,6 +1,6 @@
 //! Warns of mistakes in the set-up of executables, with which a run passes but checks less than its author thinks.
 
-use crate::file::Scenario;
+use crate::model::Model;
 use contract::history::INVOKE;
 use contract::plan::Plan;
 use contract::{Duration, Observed, Time};
@@ -45,7 +45,7 @@ impl Starts {
 }
 
 impl SetupWarnings {
-    pub fn new(scenario: &Scenario, plan: &Plan) -> SetupWarnings {
+    pub fn new(scenario: &Model, plan: &Plan) -> SetupWarnings {
         let names = plan.processes.iter().map(|process| plan.nodes[process.node.0 as usize].name.clone()).collect();
         SetupWarnings {
             names,

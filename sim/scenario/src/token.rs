@@ -23,9 +23,9 @@ pub struct Token {
     pub fingerprint: u64,
 }
 
-const PREFIX: &str = "SP1:";
-const WITH_FILES: &str = "SP2:";
-const FILES: &str = ":files=";
+pub(crate) const PREFIX: &str = "SP1:";
+pub(crate) const WITH_FILES: &str = "SP2:";
+pub(crate) const FILES: &str = ":files=";
 
 impl Token {
     /// A short digest of a signature.
@@ -38,21 +38,8 @@ impl Token {
         text.starts_with(PREFIX) || text.starts_with(WITH_FILES)
     }
 
-    /// The digests of this machine's files in the text of a token, if it has any.
-    pub fn host_files(text: &str) -> Option<&str> {
-        Some(text.trim().strip_prefix(WITH_FILES)?.rsplit_once(FILES)?.1)
-    }
-
-    pub(crate) fn with_host_files(&self, digests: &str) -> String {
-        format!("{}{FILES}{digests}", self.to_string().replacen(PREFIX, WITH_FILES, 1))
-    }
-
-    /// Parses a token; an error says what is wrong with it.
-    pub fn parse(text: &str) -> Result<Token, String> {
-        let mut rest = match text.trim().strip_prefix(WITH_FILES) {
-            Some(fields) => fields.rsplit_once(FILES).ok_or("the token lacks `files`: was it cut?")?.0,
-            None => text.trim().strip_prefix(PREFIX).ok_or_else(|| format!("a replay token begins with {PREFIX}"))?,
-        };
+    /// Parses the fields that follow the prefix.
+    pub(crate) fn parse_fields(mut rest: &str) -> Result<Token, String> {
         let mut last = |key: &str| -> Result<String, String> {
             let (before, field) =
                 rest.rsplit_once(':').ok_or_else(|| format!("the token lacks `{key}`: was it cut?"))?;
@@ -103,9 +90,15 @@ pub fn quoted_for_shell(word: &str) -> String {
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write_fields(PREFIX, f)
+    }
+}
+
+impl Token {
+    pub(crate) fn write_fields(&self, prefix: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let signature = self.signature.map_or("passed".to_owned(), |digest| format!("{digest:08x}"));
         let Token { path, hash, seed, fingerprint, .. } = self;
-        write!(f, "{PREFIX}{path}:hash={hash:08x}:seed={seed}")?;
+        write!(f, "{prefix}{path}:hash={hash:08x}:seed={seed}")?;
         if self.strategy != Strategy::default() {
             write!(f, ":by={}", self.strategy.name())?;
         }
@@ -122,6 +115,7 @@ impl fmt::Display for Token {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::ReplayToken;
     use contract::Time;
 
     #[test]
@@ -135,7 +129,9 @@ mod tests {
                 let (path, hash, seed, fingerprint) = (path.to_owned(), 7, u64::MAX, 0xfeed);
                 let aim = signature.map(|_| "edge.acked".to_owned());
                 let token = Token { path, hash, seed, strategy, aim, forks, signature, fingerprint };
-                let with_files = token.with_host_files("a-3Zz_");
+                let whole = ReplayToken { run: token.clone(), host_files: Some("a-3Zz_".to_owned()) };
+                let with_files = whole.to_string();
+                assert_eq!(ReplayToken::parse(&with_files), Ok(whole));
                 assert_eq!(Token::host_files(&with_files), Some("a-3Zz_"));
                 assert_eq!(Token::parse(&with_files).as_ref(), Ok(&token));
                 assert_eq!(Token::parse(&token.to_string()), Ok(token));

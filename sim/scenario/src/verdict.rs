@@ -2,13 +2,12 @@
 
 use crate::engine::End;
 use crate::exit::Exit;
-use crate::file::{Fork, Scenario, Strategy, fork};
-use crate::host_files;
+use crate::file::{Fork, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
+use crate::model::Model;
 use crate::panics::without_numbers;
-use crate::program;
-use crate::token::{Token, quoted_for_shell};
+use crate::token::Token;
 use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
@@ -16,8 +15,6 @@ use contract::plan::Plan;
 use kernel::{FaultCount, FaultKind};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::{Value, json};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The invariant that is reported when a run fails to converge.
@@ -94,7 +91,7 @@ pub struct Explored {
 
 impl Verdict {
     /// Completes a measured verdict with how the run ended and what its oracles found.
-    pub fn judged(self, scenario: &Scenario, seed: u64, end: &End, judge: &Judge) -> Verdict {
+    pub(crate) fn completed(self, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> Verdict {
         let mut verdict = Verdict {
             scenario: scenario.path.clone(),
             hash: scenario.hash,
@@ -193,64 +190,6 @@ impl Verdict {
             signature: self.signature.as_deref().map(Token::digest),
             fingerprint: self.fingerprint.unwrap_or(0),
         }
-    }
-
-    /// That token as text, with the digests of the files that the run's executables have read.
-    #[doc(hidden)]
-    pub fn token_text(&self) -> String {
-        let token = self.token();
-        self.host_files().map_or_else(|| token.to_string(), |digests| token.with_host_files(digests))
-    }
-
-    fn host_files(&self) -> Option<&str> {
-        self.coverage.keys().find_map(|kind| kind.strip_prefix(host_files::COVERAGE))
-    }
-
-    /// The verdict without those digests, so that its coverage has only counts.
-    #[doc(hidden)]
-    pub fn for_counting(&self) -> Cow<'_, Verdict> {
-        let mut verdict = Cow::Borrowed(self);
-        if self.host_files().is_some() {
-            verdict.to_mut().coverage.retain(|kind, _| !kind.starts_with(host_files::COVERAGE));
-        }
-        verdict
-    }
-
-    /// Parses the [record](Verdict::record) of this seed of the scenario; an error says what is wrong with it.
-    pub fn read(line: &[u8], scenario: &Scenario, seed: u64) -> Result<Verdict, String> {
-        serde_json::from_slice::<Verdict>(line).map_err(|error| error.to_string())?.checked(scenario, seed)
-    }
-
-    /// Returns the verdict if it belongs to this seed of the scenario.
-    pub fn checked(self, scenario: &Scenario, seed: u64) -> Result<Verdict, String> {
-        if self.scenario != scenario.path || self.seed != seed {
-            let found = format!("seed {} of {}", self.seed, self.scenario);
-            return Err(format!("it has {found} where seed {seed} of {} belongs", scenario.path));
-        }
-        Ok(Verdict { hash: scenario.hash, ..self })
-    }
-
-    /// The complete verdict as one JSON object: a line of a sweep's results.
-    pub fn record(&self) -> Value {
-        let mut object = json!(self);
-        object["exit"] = self.exit.code().into();
-        object["replay"] = self.replay().into();
-        object
-    }
-
-    /// The verdict as a JSON object, without details that only a sweep needs.
-    pub fn object(&self) -> Value {
-        let mut object = self.record();
-        let details = ["facts", "evidence", "idle", "coverage", "explored"];
-        if let Some(object) = object.as_object_mut() {
-            object.retain(|key, _| !details.contains(&&**key));
-        }
-        object
-    }
-
-    /// The command that replays this run.
-    pub fn replay(&self) -> String {
-        program::command(&format!("replay {}", quoted_for_shell(&self.token_text())))
     }
 
     fn violated(&mut self, judge: &Judge) {

@@ -1,7 +1,8 @@
 //! Draws the properties of machines, disks and links that the scenario file leaves open.
 
 use super::{Draws, below, between, scaled, stretched};
-use crate::file::{Hardware, Scenario};
+use crate::file::Hardware;
+use crate::model::Model;
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 
@@ -16,7 +17,7 @@ const ZONES_MOST: u64 = 4;
 
 /// Draws one seed's hardware. Values from the file stay. Disk capacity and inodes are drawn only from the file's spans,
 /// because running out of space on a disk that is too small for the workload would not be a bug.
-pub fn draw(scenario: &Scenario, draws: Draws) -> Hardware {
+pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
     let mut drawn = scenario.hardware.clone();
     let open = |key: &'static str| {
         let is_open = scenario.swarm.capacities && !scenario.hardware.said.contains(key);

@@ -3,9 +3,9 @@
 //! Half of the seeds vary some open knobs of system roles, by up to a factor of eight. In one seed of eight, one knob
 //! is at an end of its range.
 
-use super::{Drawn, Draws, below, between, scaled};
+use super::{Draws, below, between, scaled};
 use crate::file::knob::{legal, reach, show};
-use crate::file::{Group, Scenario};
+use crate::model::{Model, NodeGroup, RunSetup};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::RoleKind;
 use rand_chacha::ChaCha8Rng;
@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 const EXTREME: u64 = 4;
 
 /// The knobs as the file sets them. If the file gives a span, the seed draws a value from it.
-pub(super) fn written_knobs(group: &Group, draws: Draws) -> Knobs {
+pub(super) fn written_knobs(group: &NodeGroup, draws: Draws) -> Knobs {
     group.knobs(|knob, set| {
         let key = format!("knob/{}/{}", group.role.name, knob.name);
         if set.least == set.most { set.least } else { between(&mut draws.stream(&key), set) }
@@ -22,7 +22,7 @@ pub(super) fn written_knobs(group: &Group, draws: Draws) -> Knobs {
 }
 
 /// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
-pub(super) fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
+pub(super) fn varied_knobs(scenario: &Model, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
     let mut all = written.to_vec();
     if !varies(scenario, draws) {
         return all;
@@ -41,11 +41,11 @@ pub(super) fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws)
     all
 }
 
-fn varies(scenario: &Scenario, draws: Draws) -> bool {
+fn varies(scenario: &Model, draws: Draws) -> bool {
     scenario.swarm.knobs && draws.one_in("knobs", 2)
 }
 
-fn is_open(group: &Group, knob: &Knob) -> bool {
+fn is_open(group: &NodeGroup, knob: &Knob) -> bool {
     group.role.kind == RoleKind::System && !knob.steady && !group.set.contains_key(knob.name)
 }
 
@@ -57,7 +57,7 @@ struct Extreme {
 }
 
 /// Draws at most one, because two extremes often make a setting that nobody would use.
-fn extreme(scenario: &Scenario, draws: Draws) -> Option<Extreme> {
+fn extreme(scenario: &Model, draws: Draws) -> Option<Extreme> {
     if !varies(scenario, draws) || !draws.one_in("knobs/extreme", EXTREME) {
         return None;
     }
@@ -72,7 +72,7 @@ fn extreme(scenario: &Scenario, draws: Draws) -> Option<Extreme> {
 }
 
 /// The setting of a run that is further from its default than a factor of eight, if it has one: `relay.per_hour = 1`.
-pub(crate) fn far_knob(scenario: &Scenario, drawn: &Drawn) -> Option<String> {
+pub(crate) fn far_knob(scenario: &Model, drawn: &RunSetup) -> Option<String> {
     let Extreme { group, knob, value } = extreme(scenario, Draws { seed: drawn.seed })?;
     let usual = reach(knob);
     let is_far = drawn.knobs[group].get(knob.name) == value && !(usual.least..=usual.most).contains(&value);

@@ -12,9 +12,10 @@
 use super::{Draws, below, ending_at};
 use crate::file::parse_fault::takes_peers;
 use crate::file::sizes::spare_nodes;
-use crate::file::{FaultAsk, Scenario};
+use crate::model::{FaultEntry, Model};
 use contract::time::{Duration, nanos};
-use kernel::{FaultSpec, Scope, Span};
+use kernel::internal::Slot;
+use kernel::{Scope, Span};
 
 /// How hard the faults of one seed come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,10 +54,10 @@ const FAULTLESS: u64 = 128;
 /// A network fault parts its targets from one role only in one seed of this many.
 const ONE_ROLE: u64 = 4;
 
-impl Tempo {
+impl Model {
     /// The tempo of a seed; `None` if the scenario has switched it off.
-    pub fn of(scenario: &Scenario, seed: u64) -> Option<Tempo> {
-        if !scenario.draws_tempo() {
+    pub fn tempo(&self, seed: u64) -> Option<Tempo> {
+        if !self.draws_tempo() {
             return None;
         }
         let mut left = below(&mut Draws { seed }.stream("tempo"), 16);
@@ -68,20 +69,22 @@ impl Tempo {
         }
         unreachable!("the shares add up to 16")
     }
+}
 
+impl Tempo {
     /// Whether the system is healed before the end of the safety phase.
     pub(super) fn heals_early(self, draws: Draws) -> bool {
         below(&mut draws.stream("tempo/early"), 16) < self.early
     }
 
     /// Whether copies of the run check liveness. They find little unless some node may stay broken.
-    pub(super) fn makes_copies(self, scenario: &Scenario, draws: Draws) -> bool {
+    pub(super) fn makes_copies(self, scenario: &Model, draws: Draws) -> bool {
         let has_spares = scenario.groups.iter().any(|group| spare_nodes(group) > 0);
         below(&mut draws.stream("tempo/copies"), if has_spares { 16 } else { 64 }) < self.copies
     }
 
     /// Which of the faults occur. Unless the seed is one without faults, at least one does.
-    pub(super) fn presence(self, scenario: &Scenario, draws: Draws, by_coin: impl Fn(usize) -> bool) -> Vec<bool> {
+    pub(super) fn presence(self, scenario: &Model, draws: Draws, by_coin: impl Fn(usize) -> bool) -> Vec<bool> {
         let count = scenario.faults.len();
         if draws.one_in("tempo/faultless", FAULTLESS) {
             return vec![false; count];
@@ -94,7 +97,7 @@ impl Tempo {
     }
 
     /// Sets the schedule of one of `active` faults. `spec` already has what the file says.
-    pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultAsk, active: u64, spec: &mut FaultSpec) {
+    pub(super) fn schedule(self, scenario: &Model, ask: &FaultEntry, active: u64, spec: &mut Slot) {
         // Without this bound, a fault could come only after the safety phase, or last for all of it.
         let half = (nanos(scenario.limits.safety) / 2).max(1);
         if ask.lasts.is_none() {
@@ -108,29 +111,31 @@ impl Tempo {
             return;
         }
         spec.every = ending_at(spec.every, nanos(spec.every.most).min(half) / self.haste);
-        if ask.awaited().is_none() && spec.operations().is_none() {
-            let wanted = self.occurrences.min(spec.limit.max(1).into());
+        let wanted = self.occurrences.min(spec.limit.max(1).into());
+        if let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none()) {
             let most = (2 * scenario.limits.requests / (wanted + 1)).max(1);
-            spec.after = FaultSpec::with_operations(spec.after.as_deref(), Some(1..=most)).map(Into::into);
+            fault.operations.get_or_insert(1..=most);
         }
     }
 }
 
 /// Whether a tempo sets this fault's schedule. An operator's procedures take the time that they take.
-pub(super) fn follows_tempo(fault: &FaultAsk) -> bool {
+pub(super) fn follows_tempo(fault: &FaultEntry) -> bool {
     !fault.scripted && fault.procedure().is_none()
 }
 
-/// Whether a seed with a tempo may choose the other ends of this fault's links.
-pub fn has_open_peers(fault: &FaultAsk) -> bool {
-    let is_drawn = follows_tempo(fault) && fault.messages.is_none();
-    let is_open = is_drawn && takes_peers(fault.kind) && fault.peers.is_empty() && fault.scope == Scope::Node;
-    is_open && fault.variant() != Some(kernel::FaultVariant::DnsFailure)
+impl FaultEntry {
+    /// Whether a seed with a tempo may choose the other ends of this fault's links.
+    pub fn has_open_peers(&self) -> bool {
+        let is_drawn = follows_tempo(self) && self.messages.is_none();
+        let is_open = is_drawn && self.is(takes_peers) && self.others().is_empty() && self.scope == Scope::Node;
+        is_open && self.variant() != Some(kernel::FaultVariant::DnsFailure)
+    }
 }
 
 /// In some seeds, restricts a network fault to the links to one role. A node then still reaches the others, which a
 /// fault on all of its links never shows.
-pub(super) fn part_from_role(scenario: &Scenario, draws: Draws, key: &str, spec: &mut FaultSpec) {
+pub(super) fn part_from_role(scenario: &Model, draws: Draws, key: &str, spec: &mut Slot) {
     let mut rng = draws.stream(&format!("{key}/peers"));
     let mut roles = Vec::new();
     for (group, nodes) in scenario.members() {
@@ -142,6 +147,9 @@ pub(super) fn part_from_role(scenario: &Scenario, draws: Draws, key: &str, spec:
     if roles.len() < 2 || below(&mut rng, ONE_ROLE) != 0 {
         return;
     }
-    spec.peers = roles.swap_remove(below(&mut rng, roles.len() as u64) as usize);
-    spec.targets.retain(|target| spec.peers != [*target]);
+    let peers = roles.swap_remove(below(&mut rng, roles.len() as u64) as usize);
+    spec.targets.retain(|target| peers != [*target]);
+    if let Some(fault) = spec.fault_mut() {
+        fault.peers = peers;
+    }
 }

@@ -4,7 +4,7 @@
 
 use super::{End, Engine, Phase};
 use crate::judge::Judge;
-use crate::liveness::{self, Check};
+use crate::liveness::Check;
 use contract::{NodeId, Observed};
 use kernel::World;
 use std::collections::{BTreeSet, VecDeque};
@@ -25,7 +25,7 @@ impl Engine {
             slice: None,
             ..self.clone()
         };
-        let core = liveness::leave_out(&self.scenario, &check.core, &self.world.stricken(), self.world.damaged());
+        let core = self.scenario.leave_out(&check.core, &self.world.stricken(), self.world.damaged());
         copy.check = Some(Check { at: self.world.now(), core });
         copy.heal();
         copies.push(copy);
@@ -72,11 +72,11 @@ impl Engine {
     /// Which core was healed on this copy, and when; `None` if this is not a copy.
     pub(super) fn setting(&self) -> Option<String> {
         let Check { at, core } = self.check.as_ref()?;
-        let outside: BTreeSet<NodeId> = liveness::all(&self.scenario).difference(core).copied().collect();
-        let healed = liveness::names(&self.scenario, core);
+        let outside: BTreeSet<NodeId> = self.scenario.all_nodes().difference(core).copied().collect();
+        let healed = self.scenario.names_of(core);
         let rest = match outside.is_empty() {
             true => String::new(),
-            false => format!("; {} stays broken for good", liveness::names(&self.scenario, &outside)),
+            false => format!("; {} stays broken for good", self.scenario.names_of(&outside)),
         };
         Some(format!("judged on a copy of the run that was healed at {at}: {healed}{rest}"))
     }

@@ -5,16 +5,17 @@
 //! 16 ms of it, mostly within microseconds. The seed draws the kind from those that the fault's targets emit in most
 //! runs. All kinds are equally likely, which favours rare marks.
 
+pub use crate::compat::bias::*;
+
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::file::slot::Slot;
-use crate::file::{FaultAsk, Scenario};
+use crate::model::{FaultEntry, Model};
 use kernel::{Family, FaultKind};
 use rand_core::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Makes about half of the eligible faults wait for a mark.
-pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
+pub(super) fn bias(scenario: &mut Model, draws: Draws, lessons: &Lessons) {
     for slot in 0..scenario.faults.len() {
         let fault = &scenario.faults[slot];
         let mut rng = draws.stream(&format!("explore/bias/{slot}"));
@@ -22,28 +23,30 @@ pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
             continue;
         }
         let salt = rng.next_u64();
-        let marks = lessons.marks_of(scenario, &fault.targets);
+        let marks = lessons.marks_on(scenario, &fault.targets);
         // The smallest hash is chosen, so that adding a kind of mark to the system changes few of the choices.
         let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt));
         scenario.faults[slot].set_awaited(mark.map(ToString::to_string).as_deref());
     }
 }
 
-/// The scenario with about half of its eligible faults waiting for this kind of mark.
-pub fn aimed(scenario: &Scenario, seed: u64, mark: &str) -> Scenario {
-    let mut aimed = Scenario { aim: Some(mark.to_owned()), ..scenario.clone() };
-    for (slot, fault) in aimed.faults.iter_mut().enumerate() {
-        if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
-            fault.set_awaited(Some(mark));
+impl Model {
+    /// The scenario with about half of its eligible faults waiting for this kind of mark.
+    pub fn aimed(&self, seed: u64, mark: &str) -> Model {
+        let mut aimed = Model { aim: Some(mark.to_owned()), ..self.clone() };
+        for (slot, fault) in aimed.faults.iter_mut().enumerate() {
+            if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
+                fault.set_awaited(Some(mark));
+            }
         }
+        aimed
     }
-    aimed
 }
 
 /// Whether a fault can wait for a mark. Scripted faults keep their time. Clock faults, and faults that affect messages
 /// or disk calls at random, last so long that their start hardly matters.
-fn can_wait(fault: &FaultAsk) -> bool {
-    let Slot::Fault { kind, after: None, .. } = fault.slot() else { return false };
+fn can_wait(fault: &FaultEntry) -> bool {
+    let (Some(kind), None) = (fault.fault_kind(), fault.awaited()) else { return false };
     let is_moment = match kind.family() {
         Family::Process => true,
         Family::Storage => !kind.damages(),

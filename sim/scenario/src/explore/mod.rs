@@ -17,43 +17,44 @@ pub mod states;
 
 pub use lessons::Lessons;
 
+pub use crate::compat::explore::*;
+
 use crate::draw::Draws;
-use crate::file::{Fork, Scenario, Strategy};
+use crate::file::{Fork, Strategy};
+use crate::model::Model;
 use crate::registry::Registry;
 use contract::plan::PlanError;
 use std::borrow::Cow;
 
-impl Strategy {
+impl Model {
     /// The scenario that this seed runs.
-    pub fn plan<'a>(self, scenario: &'a Scenario, seed: u64, lessons: &Lessons) -> Cow<'a, Scenario> {
-        let change = match self {
-            Strategy::Uniform => return Cow::Borrowed(scenario),
+    pub fn planned(&self, strategy: Strategy, seed: u64, lessons: &Lessons) -> Cow<'_, Model> {
+        let change = match strategy {
+            Strategy::Uniform => return Cow::Borrowed(self),
             Strategy::Biased => bias::bias,
             Strategy::Pct => priority::prioritise,
         };
-        let mut planned = Scenario { strategy: self, ..scenario.sized(seed).into_owned() };
+        let mut planned = Model { strategy, ..self.sized(seed).into_owned() };
         change(&mut planned, Draws { seed }, lessons);
         Cow::Owned(planned)
     }
-}
 
-/// Rebuilds the scenario of an explored run from what its token says.
-pub fn again(
-    scenario: &Scenario,
-    registry: &Registry,
-    seed: u64,
-    strategy: Strategy,
-    aim: Option<&str>,
-    forks: &[Fork],
-) -> Result<Scenario, PlanError> {
-    let mut planned = match strategy {
-        Strategy::Uniform => aim.map_or_else(|| scenario.clone(), |mark| bias::aimed(scenario, seed, mark)),
-        Strategy::Biased | Strategy::Pct => {
-            strategy.plan(scenario, seed, &lessons::learn(scenario, registry)?).into_owned()
+    /// Rebuilds the scenario of an explored run from what its token says.
+    pub fn explored_again(
+        &self,
+        registry: &Registry,
+        seed: u64,
+        strategy: Strategy,
+        aim: Option<&str>,
+        forks: &[Fork],
+    ) -> Result<Model, PlanError> {
+        let mut planned = match strategy {
+            Strategy::Uniform => aim.map_or_else(|| self.clone(), |mark| self.aimed(seed, mark)),
+            Strategy::Biased | Strategy::Pct => self.planned(strategy, seed, &self.learn(registry)?).into_owned(),
+        };
+        if !forks.is_empty() {
+            planned.forks = forks.to_vec();
         }
-    };
-    if !forks.is_empty() {
-        planned.forks = forks.to_vec();
+        Ok(planned)
     }
-    Ok(planned)
 }

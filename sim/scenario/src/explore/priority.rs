@@ -12,7 +12,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::file::{FaultAsk, Scenario};
+use crate::model::{FaultEntry, Model};
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Span};
@@ -35,7 +35,7 @@ struct Change {
 }
 
 /// Adds the seed's schedule to the scenario's faults.
-pub(super) fn prioritise(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
+pub(super) fn prioritise(scenario: &mut Model, draws: Draws, lessons: &Lessons) {
     let mut rng = draws.stream("explore/priority");
     let nodes = scenario.node_names().len();
     let unit = nanos(scenario.hardware.network.latency.most).max(1) << below(&mut rng, OCTAVES);
@@ -79,30 +79,30 @@ fn schedule(rng: &mut ChaCha8Rng, nodes: usize, busy: Range<u64>) -> Vec<Change>
     changes
 }
 
-fn slowness(kind: FaultKind, node: usize, time: Range<u64>, late: u64) -> FaultAsk {
+fn slowness(kind: FaultKind, node: usize, time: Range<u64>, late: u64) -> FaultEntry {
     let exactly = |nanos: u64| Some(Span::exactly(Duration::from_nanos(nanos)));
-    FaultAsk {
+    FaultEntry {
         every: exactly(time.start),
         lasts: exactly(time.end - time.start),
         chance_ppm: (kind == FaultKind::DelayTail).then_some(1_000_000),
         amount: exactly(late),
         limit: Some(1),
         scripted: true,
-        ..FaultAsk::new(kind, vec![NodeId(node as u32)])
+        ..FaultEntry::new(kind, vec![NodeId(node as u32)])
     }
 }
 
 /// Whether the scenario's own faults delay messages.
-fn slows(scenario: &Scenario) -> bool {
+fn slows(scenario: &Model) -> bool {
     let late = |kind| matches!(kind, FaultKind::DelayTail | FaultKind::SlowReceiver | FaultKind::Clog);
-    scenario.faults.iter().any(|fault| late(fault.kind))
+    scenario.faults.iter().any(|fault| fault.is(late))
 }
 
 /// Whether the scenario's own faults can lose messages. A slow receiver loses what its buffer cannot hold.
-fn loses(scenario: &Scenario) -> bool {
+fn loses(scenario: &Model) -> bool {
     use FaultKind::{HalfOpen, Loss, OneWayPartition, PartialPartition, Partition, Reset, SlowReceiver};
     let lossy = [HalfOpen, Loss, OneWayPartition, PartialPartition, Partition, Reset, SlowReceiver];
-    scenario.faults.iter().any(|fault| lossy.contains(&fault.kind))
+    scenario.faults.iter().any(|fault| fault.is(|kind| lossy.contains(&kind)))
 }
 
 #[cfg(test)]

@@ -10,7 +10,8 @@ const DAY: u64 = 86_400;
 /// The wall clock overflows in 2262, and a run may last 73 years.
 const YEARS: RangeInclusive<u16> = 1970..=2150;
 
-pub(super) struct Date(pub u64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Date(pub(crate) u64);
 
 impl Value for Date {
     fn read(_: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
 
+pub use contract::program::Executable;
+
 use super::reader::{Place, Placed, Section};
 use super::value::{integer, quoted};
 use crate::registry::Registry;
@@ -21,31 +23,12 @@ const DRAWS_MAX: usize = 64;
 /// Every JSON parser reads such numbers exactly.
 const BOUND_MAX: u64 = 1 << 53;
 
-/// What the nodes of a role run. Relative paths count from the current folder.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Executable {
-    pub kind: RoleKind,
-    pub path: PathBuf,
-    /// What they run during the fault `version_skew`.
-    pub other_path: Option<PathBuf>,
-    /// Further files and folders of this machine, by their paths on a node, which have no leading slash.
-    pub mounts: BTreeMap<String, PathBuf>,
-    /// The numbers of each step, with their bounds.
-    pub draws: BTreeMap<String, u64>,
-    core: Core,
-    /// Where its `files` were copied from, by their paths on a node.
-    pub(super) sources: BTreeMap<String, PathBuf>,
-}
-
-impl Executable {
-    /// Adds the contents of its one or two files to a hash. A file that has vanished counts as empty.
-    pub(super) fn add_to(&self, mut hash: u64) -> u64 {
-        for path in [&self.path].into_iter().chain(&self.other_path) {
-            hash = xxh3_64_with_seed(&std::fs::read(path).unwrap_or_default(), hash);
-        }
-        hash
+/// Adds the contents of an executable's one or two files to a hash. A file that has vanished counts as empty.
+pub(crate) fn add_to_hash(mut hash: u64, executable: &Executable) -> u64 {
+    for path in [&executable.path].into_iter().chain(&executable.other_path) {
+        hash = xxh3_64_with_seed(&std::fs::read(path).unwrap_or_default(), hash);
     }
+    hash
 }
 
 fn entry<'a>(table: &'a Placed<'a>, key: &str) -> Option<&'a Placed<'a>> {
@@ -92,7 +75,8 @@ const UNSUPPORTED: Role = Role {
     other_build: None,
 };
 
-fn intern(name: &str) -> &'static str {
+/// Roles and knobs have static names, so each distinct name is kept once.
+pub(crate) fn intern(name: &str) -> &'static str {
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
     let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
@@ -142,15 +126,14 @@ pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Opt
     if let Some(value) = section.get("core").filter(|value| core_of(value).is_none()) {
         reject(section, "`core` is not known".to_owned(), value.span(), r#"write "all", "majority" or "one""#);
     }
-    Some(Executable {
-        kind: role.kind,
-        core: role.core,
-        sources: read_sources(section, bases),
-        mounts: read_mounts(section, bases),
-        draws: read_draws(section),
-        other_path: read_path(section, "other_path", bases),
-        path: read_path(section, "path", bases)?,
-    })
+    // The path is read last, so that the other keys are checked even if it is wrong.
+    let mut executable = Executable::new(role, PathBuf::new());
+    executable.sources = read_sources(section, bases);
+    executable.mounts = read_mounts(section, bases);
+    executable.draws = read_draws(section);
+    executable.other_path = read_path(section, "other_path", bases);
+    executable.path = read_path(section, "path", bases)?;
+    Some(executable)
 }
 
 fn read_path(section: &Section<'_>, key: &str, bases: &[PathBuf]) -> Option<PathBuf> {

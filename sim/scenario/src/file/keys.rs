@@ -1,13 +1,15 @@
 //! Declares the keys of a scenario file. The reader, the writer, error messages, the JSON Schema and the book's
-//! reference all use these tables.
+//! reference all use these tables, and those of `settings.rs`.
+
+pub use super::settings::{BUDGET, DISK, EXPECT, HOST, LIMITS, MACHINES, NETWORK, SWARM, TOP};
+pub use super::{Limits, Swarm};
 
 use crate::file::Scenario;
 use crate::file::procedure::Procedure;
 use crate::file::value::Field;
 use crate::registry::Registry;
 use contract::plan::RoleKind;
-use contract::time::Duration;
-use kernel::{FaultKind, Profile, Scope, Settings, Span};
+use kernel::{FaultKind, Profile, Scope};
 
 /// One key of a table.
 #[derive(Clone, Copy)]
@@ -16,7 +18,7 @@ pub struct Key {
     /// Its description in the schema and the book.
     pub about: &'static str,
     pub form: Form,
-    /// The field it sets; `None` for keys that need code of their own.
+    /// Its field in the released struct, if it has one.
     pub field: Option<fn(&mut Scenario) -> &mut dyn Field>,
 }
 
@@ -81,162 +83,20 @@ pub enum Vocabulary {
     Mark,
 }
 
-/// A table of keys: `name: form => field, "about";`.
+/// A table of keys that code of their own reads: `name: form, "about";`.
 macro_rules! keys {
-    ($($name:ident: $form:expr $(=> $($field:ident).+)?, $about:literal;)*) => {
-        &[$(Key { name: stringify!($name), about: $about, form: $form, field: keys!(@ $($($field).+)?) }),*]
-    };
-    (@) => { None };
-    (@ $($field:ident).+) => { Some(|scenario| &mut scenario.$($field).+) };
-}
-
-/// Declares a struct and the keys that each set one of its fields: `name: type = default, form, "about";`.
-/// Keys without a field follow, each after a `+`.
-macro_rules! table {
-    ($(#[$doc:meta])* $table:ident, $keys:ident, $place:ident:
-     $($name:ident: $type:ty = $usual:expr, $form:expr, $about:literal;)*
-     $(+ $more:ident: $more_form:expr, $more_about:literal;)*) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub struct $table {
-            $(#[doc = $about] pub $name: $type,)*
-        }
-        impl Default for $table {
-            fn default() -> Self {
-                $table { $($name: $usual),* }
-            }
-        }
-        /// Its keys.
-        pub const $keys: &[Key] = keys! { $($name: $form => $place.$name, $about;)* $($more: $more_form, $more_about;)* };
+    ($($name:ident: $form:expr, $about:literal;)*) => {
+        &[$(Key { name: stringify!($name), about: $about, form: $form, field: None }),*]
     };
 }
 
-const MANY: u64 = i64::MAX as u64;
+pub(super) const MANY: u64 = i64::MAX as u64;
 
 /// Maximum number of nodes of one role.
 pub const NODES_MAX: u64 = 4096;
 
-/// The keys at the top level of a file.
-pub const TOP: &[Key] = keys! {
-    title: Form::Text, "What the scenario tests, in one sentence. Required.";
-    like: Form::File,
-        "Reuses another scenario, and switches a planted defect on in it. The path starts at this file's folder.";
-    nodes: Form::Counts,
-        "The number of nodes of each server role, as role = count or role = range. Required unless the file has \
-         `like`.";
-    limits: Form::Table(LIMITS), "When a run is over.";
-    knobs: Form::Knobs,
-        "The settings of each server role, as `knobs.ROLE.KNOB` = value or range; `stormproof list knobs` shows \
-         them.";
-    program: Form::Settings, "The executable, arguments, environment and files of each role that runs a program.";
-    date: Form::Text,
-        "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
-         out.";
-    machines: Form::Table(MACHINES), "Zones and process ids.";
-    network: Form::Table(NETWORK), "The network's behaviour without faults.";
-    disk: Form::Table(DISK), "The disks' behaviour without faults.";
-    host: Form::Table(HOST), "Lowers the limits of a real host, so that small runs reach them.";
-    swarm: Form::Table(SWARM), "What varies from seed to seed. Set a key to false to stop that variation.";
-    workload: Form::Workloads, "The clients that drive the system. Any further key sets a knob of the workload.";
-    fault: Form::Tables(FAULT), "The faults to inject.";
-    operator: Form::Tables(OPERATOR), "Maintenance that a simulated operator carries out while the faults continue.";
-    budget: Form::Table(BUDGET), "How much durable data the faults may destroy.";
-    expect: Form::Table(EXPECT), "What is checked, and which result is expected.";
-    seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
-    seeds: Form::Seeds, "The seeds of `sweep` when none are given.";
-    forks: Form::Text,
-        "Switches to other seeds during the run: `1500000000.7+2000000000.8` uses seed 7 from 1.5 s and seed 8 from 2 \
-         s.";
-    steps: Form::Tables(STEP),
-        "The exact client operations of a shrunk run, as `shrink` writes them. They override `limits.requests`.";
-};
-
 /// The keys of [`TOP`] that a file with `like` may have; everything else comes from the sound scenario.
 pub const BESIDE_LIKE: [&str; 5] = ["title", "like", "expect", "seed", "seeds"];
-
-table! {
-    /// `[limits]`: when a run is over.
-    Limits, LIMITS, limits:
-    requests: u64 = 200, Form::Numbers(1, 1_000_000_000), "The number of operations of all clients together.";
-    safety: Duration = Duration::from_secs(60), Form::Time, "Virtual time during which faults are injected.";
-    liveness: Duration = Duration::from_secs(60), Form::Time,
-        "Virtual time in which the system must finish its work once the faults have ended.";
-    events: u64 = 20_000_000, Form::Integer(1, 1_000_000_000_000),
-        "The most events in a run; a run that needs more is reported as a livelock.";
-    restart: Span = Settings::default().restart, Form::Span,
-        "Time from the end of a process to its next start by its supervisor.";
-}
-
-/// `[machines]`
-pub const MACHINES: &[Key] = keys! {
-    zones: Form::Integer(1, NODES_MAX) => hardware.zones,
-        "The number of availability zones. Node n of the scenario is in zone n modulo this number.";
-    pid_max: Form::Integer(8, 4_194_304) => hardware.pid_max,
-        "The highest process id; with a small one, ids are soon reused.";
-};
-
-/// `[network]`
-pub const NETWORK: &[Key] = keys! {
-    latency: Form::Span => hardware.network.latency, "One-way latency between two nodes.";
-    local: Form::Span => hardware.network.local, "One-way latency between processes of one node.";
-    codec_sample: Form::Integer(0, 1_000_000) => hardware.codec_sample,
-        "Every n-th message is encoded and decoded, to test its serialisation; 0 for none.";
-    buffer: Form::Integer(1, 1_000_000) => hardware.network.buffer, "Messages that a slow receiver's buffer holds.";
-};
-
-/// `[disk]`
-pub const DISK: &[Key] = keys! {
-    read: Form::Span => hardware.disk.read, "Time of one read.";
-    write: Form::Span => hardware.disk.write, "Time of one write or directory operation.";
-    sync: Form::Span => hardware.disk.sync, "Time of one sync.";
-    capacity: Form::Sizes => hardware.capacity,
-        "The bytes that a node's disk can hold. It varies only if you give a range.";
-    inodes: Form::Numbers(1, MANY) => hardware.inodes,
-        "The files and directories that a node's disk can hold. It varies only if you give a range.";
-    profile: Form::Name(Vocabulary::Profile) => hardware.disk.profile,
-        "The file system to imitate in a power loss; code that is correct under posix-min is correct under all.";
-    dir_sync: Form::Switch => hardware.disk.dir_sync,
-        "Whether directories can be synced; false refuses it as some file systems do.";
-    sync_new_names: Form::Switch,
-        "Syncing a new file or directory also makes its name durable, as on ext4. False if left out.";
-    atomic_sectors: Form::Switch,
-        "A power loss leaves the old or the new bytes in each sector, and never garbage. False if left out.";
-};
-
-table! {
-    /// `[swarm]`: what each seed draws for itself.
-    Swarm, SWARM, swarm:
-    faults: bool = true, Form::Switch,
-        "Varies which faults are active, and the rates that the file leaves open. If false, all are active in every \
-         run.";
-    knobs: bool = true, Form::Switch,
-        "Varies the knobs of server roles that the file does not set. Half of the seeds keep their defaults.";
-    capacities: bool = true, Form::Switch,
-        "Varies what the file leaves open in `[machines]`, `[network]` and `[disk]`, except the size of disks.";
-    choices: bool = true, Form::Switch,
-        "Lets `ctx.choose` return true in some seeds, so that actors take their rare paths.";
-    safety: bool = true, Form::Switch, "Ends the faults before `limits.safety` in some seeds.";
-    liveness: bool = true, Form::Switch,
-        "Also tests partial recovery in some seeds: only the nodes that the system needs are repaired.";
-    + tempo: Form::Switch,
-        "Varies how frequent and how long faults are, and times them by the clients' operations. Follows `faults` if \
-         left out.";
-    + limits: Form::Switch,
-        "Lowers the constants that actors read through `limit!` in some seeds. Follows `knobs` if left out.";
-    + steps: Form::Switch,
-        "Gives each operation of a program its own latencies and thread schedule, which helps `shrink`. Follows \
-         `faults` if left out.";
-    + threads: Form::Switch,
-        "Varies when the threads of a program switch. If false, each runs until it blocks. True if left out.";
-    + preempt: Form::Switch,
-        "Interrupts threads between system calls to expose races. If `shrink` wrote a list here, leave it as it is. \
-         Needs `threads`; on by default if `faults` or `knobs` is.";
-    + quirks: Form::Switch,
-        "Gives programs spurious wake-ups, late timers, EINTR and ports in TIME_WAIT. On by default if `faults` or \
-         `knobs` is.";
-    + overlap: Form::Switch,
-        "Lets a program's other threads run while one waits for the disk. On by default if `faults` or `knobs` is.";
-}
 
 /// `[[fault]]`
 pub const FAULT: &[Key] = keys! {
@@ -295,13 +155,6 @@ pub const OPERATOR: &[Key] = keys! {
     occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
 };
 
-/// `[host]`
-pub const HOST: &[Key] = keys! {
-    message_bytes: Form::Sizes, "The largest encoded message between two nodes; 1MiB if left out.";
-    mailbox: Form::Numbers(1, MANY),
-        "The most messages that may wait for one process, or in the send queue of one link; 4096 if left out.";
-};
-
 /// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
 pub(crate) const PROGRAM: &[Key] = keys! {
     path: Form::Text,
@@ -337,28 +190,6 @@ pub const STEP: &[Key] = keys! {
         "Its random numbers, in order. A missing one is 0, and one that is too large counts as the largest.";
 };
 
-/// `[budget]`
-pub const BUDGET: &[Key] = keys! {
-    damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
-    unsurvivable: Form::Switch => budget.unsurvivable,
-        "Lets faults destroy every copy. The system then need not finish its work, but must never return wrong \
-         data.";
-    after_bootstrap: Form::Switch,
-        "Delays permanent failures until a client operation has succeeded. Set it if your cluster needs all of its \
-         nodes for its first start.";
-};
-
-/// `[expect]`
-pub const EXPECT: &[Key] = keys! {
-    oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; every known one if left out.";
-    reached: Form::Marks, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
-    defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
-    caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
-    panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
-    signature: Form::Text, "The failure that this file reproduces; `replay` says whether it is still the same.";
-    origin: Form::Text, "The scenario that this one was shrunk from, for `explain --guess` and `sweep --changed`.";
-};
-
 /// The keys of `[[workload]]` apart from the knobs.
 pub const WORKLOAD: &[Key] = keys! {
     name: Form::Name(Vocabulary::Workload),
@@ -371,10 +202,14 @@ pub const WORKLOAD: &[Key] = keys! {
 };
 
 impl Key {
-    /// Like [`Form::expected`], with a better example where a text has a form of its own.
+    /// Like [`Form::expected`], with a better example where a value has a form of its own.
     pub(crate) fn expected(&self) -> (String, String) {
         let (words, example) = self.form.expected();
-        (words, if self.name == "date" { "\"2027-03-01\"".to_owned() } else { example })
+        match self.name {
+            "date" => (words, "\"2027-03-01\"".to_owned()),
+            "behaviour" => (words, "1".to_owned()),
+            _ => (words, example),
+        }
     }
 }
 

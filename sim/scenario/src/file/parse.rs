@@ -1,13 +1,12 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
 use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
-use crate::file::date::Date;
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
-use crate::file::value::Preemptions;
-use crate::file::{Budget, Expect, FaultAsk, Group, HostSettings, Limits, Scenario, Switches};
+use crate::file::{Budget, Expect, Limits};
 use crate::file::{action, knob, like, parse_fault};
+use crate::model::{FaultEntry, Model, NodeGroup};
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
 use contract::plan::{Role, RoleKind};
@@ -16,7 +15,7 @@ use std::collections::BTreeMap;
 use toml::de::DeTable;
 
 /// The scenario and the position of the key that defines its nodes, or all errors.
-pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario, Place), FileErrors> {
+pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Model, Place), FileErrors> {
     let sink = Sink::default();
     let wrong = |errors| FileErrors { path: path.to_owned(), source: source.to_owned(), errors };
     let (table, syntax) = DeTable::parse_recoverable(source);
@@ -46,11 +45,11 @@ fn syntax_error(error: &toml::de::Error) -> Diagnostic {
 }
 
 /// Reads everything. Errors go to the sink, and defaults replace invalid values.
-fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
+fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     let mut groups = read_nodes(top);
     read_knobs(top, &mut groups);
     read_workloads(top, &mut groups);
-    let mut scenario = Scenario {
+    let mut scenario = Model {
         path: path.replace('\\', "/"),
         hash: xxhash_rust::xxh3::xxh3_64(source.as_bytes()),
         title: read_title(top),
@@ -60,88 +59,57 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         seed: top.read("seed"),
         seeds: top.read("seeds"),
         forks: read_forks(top),
-        ..Scenario::default()
+        ..Model::default()
     };
-    read_settings(top, &mut scenario);
-    for name in ["machines", "network", "disk"] {
+    super::settings::read(top, &mut scenario);
+    read_request_span(top, &mut scenario);
+    for (name, keys) in [("machines", keys::MACHINES), ("network", keys::NETWORK), ("disk", keys::DISK)] {
         let Some(section) = top.section(name) else { continue };
-        let said = section.fill(&mut scenario);
-        scenario.hardware.said.extend(said);
-        if name == "disk" {
-            let mut guarantees = scenario.conditions().disk;
-            guarantees.syncs_new_names = section.read("sync_new_names") == Some(true);
-            guarantees.has_atomic_sectors = section.read("atomic_sectors") == Some(true);
-            scenario.set_disk_guarantees(guarantees);
-        }
+        let said = keys.iter().filter(|key| key.field.is_some() && section.get(key.name).is_some());
+        scenario.hardware.said.extend(said.map(|key| key.name));
     }
     check_limits(top, &scenario.limits);
     read_damage(top, &mut scenario);
     scenario.faults = read_slots(top, &mut scenario);
-    read_host(top, &mut scenario);
-    scenario.set_date_seconds(top.read("date").map(|Date(seconds)| seconds));
+    check_host(top, &scenario);
     super::program::read(top, &mut scenario);
     super::steps::read(top, &mut scenario);
     scenario
 }
 
-/// Reads `[limits]`, `[swarm]` and the switches of `[budget]`.
-fn read_settings(top: &Section<'_>, scenario: &mut Scenario) {
-    if let Some(limits) = top.section("limits") {
-        limits.fill(scenario);
-        // `fill` has reported an invalid span.
-        let span = limits.get("requests").and_then(|value| units::numbers(value.get_ref().as_str()?).ok());
-        if let Some(requests) = span.filter(|span| span.least > 0 && span.most == scenario.limits.requests) {
-            scenario.set_requests(requests);
-        }
-    }
-    if let Some(swarm) = top.section("swarm") {
-        swarm.fill(scenario);
-        scenario.set_switches(Switches {
-            tempo: swarm.read("tempo"),
-            limits: swarm.read("limits"),
-            steps: swarm.read("steps"),
-            threads: swarm.read("threads"),
-            preempt: swarm.read("preempt").map(|Preemptions(bits)| bits),
-            quirks: swarm.read("quirks"),
-            overlap: swarm.read("overlap"),
-        });
-    }
-    if let Some(budget) = top.section("budget") {
-        budget.fill(scenario);
-        if budget.read("after_bootstrap") == Some(true) {
-            scenario.protect_bootstrap();
-        }
+/// Reads the lower end of `limits.requests`. An invalid span has already been reported.
+fn read_request_span(top: &Section<'_>, scenario: &mut Model) {
+    let span =
+        top.section("limits").and_then(|limits| units::numbers(limits.get("requests")?.get_ref().as_str()?).ok());
+    if let Some(requests) = span.filter(|span| span.least > 0 && span.most == scenario.limits.requests) {
+        scenario.set_requests(requests);
     }
 }
 
 /// The faults and the operator's actions, in the order of the file.
-fn read_slots(top: &Section<'_>, scenario: &mut Scenario) -> Vec<FaultAsk> {
+fn read_slots(top: &Section<'_>, scenario: &mut Model) -> Vec<FaultEntry> {
     let mut slots = BTreeMap::new();
     for section in top.sections("fault", keys::FAULT) {
-        slots.insert(section.place.start, parse_fault::read(&section, scenario));
+        slots.insert(section.place.start, parse_fault::read_fault(&section, scenario));
     }
     for section in top.sections("operator", keys::OPERATOR) {
-        slots.insert(section.place.start, action::read(&section, scenario));
+        slots.insert(section.place.start, action::read_action(&section, scenario));
     }
     slots.into_values().flatten().collect()
 }
 
-fn read_host(top: &Section<'_>, scenario: &mut Scenario) {
+fn check_host(top: &Section<'_>, scenario: &Model) {
     let Some(section) = top.section("host") else { return };
-    let read = |key: &str, most: usize| {
-        let limit: Bounds = section.read(key)?;
-        if limit.least == 0 || limit.most > most as u64 {
+    let (host, real) = (&scenario.options.host, kernel::HostLimits::default());
+    for (key, limit, most) in
+        [("message_bytes", host.message_bytes, real.message_bytes), ("mailbox", host.mailbox, real.mailbox)]
+    {
+        if limit.is_some_and(|limit| limit.least == 0 || limit.most > most as u64) {
             let help = Some("a scenario can only lower the limits of a real host".to_owned());
             let place = section.key_place(key).unwrap_or_default();
             section.push(format!("`{key}` must lie in 1..={most}"), place, "out of range", help);
         }
-        Some(limit)
-    };
-    let real = kernel::HostLimits::default();
-    scenario.update_host(HostSettings {
-        message_bytes: read("message_bytes", real.message_bytes),
-        mailbox: read("mailbox", real.mailbox),
-    });
+    }
 }
 
 pub(super) fn read_title(top: &Section<'_>) -> String {
@@ -158,7 +126,7 @@ fn read_forks(top: &Section<'_>) -> Vec<Fork> {
     })
 }
 
-fn read_nodes(top: &Section<'_>) -> Vec<Group> {
+fn read_nodes(top: &Section<'_>) -> Vec<NodeGroup> {
     let Some(value) = top.required("nodes") else { return Vec::new() };
     let Some(table) = top.open("nodes", value, &[]) else { return Vec::new() };
     if table.entries().next().is_none() {
@@ -167,7 +135,7 @@ fn read_nodes(top: &Section<'_>) -> Vec<Group> {
     }
     let group = |(name, place, value)| {
         let role = system_role(&table, name, place)?;
-        let mut group = Group { role, count: 0, set: knob::Set::new() };
+        let mut group = NodeGroup::new(role, 0, knob::Set::new());
         group.set_counts(read_counts(&table, name, value)?);
         Some(group)
     };
@@ -208,7 +176,7 @@ fn system_role(table: &Section<'_>, name: &str, place: Place) -> Option<Role> {
     None
 }
 
-fn read_knobs(top: &Section<'_>, groups: &mut [Group]) {
+fn read_knobs(top: &Section<'_>, groups: &mut [NodeGroup]) {
     let Some(tables) = top.get("knobs").and_then(|value| top.open("knobs", value, &[])) else { return };
     for (name, place, value) in tables.entries() {
         let Some(role) = system_role(&tables, name, place.clone()) else { continue };
@@ -223,7 +191,7 @@ fn read_knobs(top: &Section<'_>, groups: &mut [Group]) {
     }
 }
 
-fn read_workloads(top: &Section<'_>, groups: &mut Vec<Group>) {
+fn read_workloads(top: &Section<'_>, groups: &mut Vec<NodeGroup>) {
     for section in top.sections("workload", keys::WORKLOAD) {
         section.required("name");
         let Some((name, place)) = section.name("name") else { continue };
@@ -242,13 +210,10 @@ fn read_workloads(top: &Section<'_>, groups: &mut Vec<Group>) {
                 section.unknown_key(key, place, &knobs);
             }
         }
-        let mut group = Group { role: *role, count: section.read("count").unwrap_or(1), set };
-        if !knobs.contains(&"on_demand") && section.read("on_demand") == Some(true) {
-            group.make_command();
-        }
-        if !knobs.contains(&"ends_bootstrap") && section.read("ends_bootstrap") == Some(true) {
-            group.let_end_bootstrap();
-        }
+        let mut group = NodeGroup::new(*role, section.read("count").unwrap_or(1), set);
+        let is_on = |key| !knobs.contains(&key) && section.read(key) == Some(true);
+        group.is_command = is_on("on_demand");
+        group.ends_bootstrap = is_on("ends_bootstrap");
         groups.push(group);
     }
 }
@@ -263,7 +228,7 @@ fn check_limits(top: &Section<'_>, limits: &Limits) {
 }
 
 /// Reads how many nodes of each role may lose durable data.
-fn read_damage(top: &Section<'_>, scenario: &mut Scenario) {
+fn read_damage(top: &Section<'_>, scenario: &mut Model) {
     let Some(budget) = top.section("budget") else { return };
     let Some(table) = budget.get("damage").and_then(|value| budget.open("damage", value, &[])) else { return };
     for (role, place, value) in table.entries() {

@@ -1,18 +1,21 @@
 //! Parses one `[[fault]]`: which keys its kind takes, and which nodes it affects.
 
+pub use crate::compat::read_fault as read;
+
 use crate::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
-use crate::file::{FaultAsk, Scenario};
+use crate::model::EntryKind;
+use crate::model::{FaultEntry, Model};
 use contract::NodeId;
 use contract::time::nanos;
-use kernel::{Family, FaultKind, FaultSpec, FaultVariant, Span};
+use kernel::{Family, FaultKind, FaultVariant, Span};
 use std::collections::BTreeSet;
 
 /// The marks that the simulator itself emits.
 const SYSTEM_MARKS: [&str; 2] = ["system.boot", "system.exit"];
 
 /// Reads a fault; `None` if its kind is unknown.
-pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
+pub(crate) fn read_fault(section: &Section<'_>, scenario: &Model) -> Option<FaultEntry> {
     section.check_keys();
     section.required("kind");
     let kind = section.read("kind")?;
@@ -24,16 +27,14 @@ pub fn read(section: &Section<'_>, scenario: &Scenario) -> Option<FaultAsk> {
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.usual_targets(variant));
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
-    let mut fault = FaultAsk {
-        peers,
+    let fault = FaultEntry {
         scope: section.read("scope").unwrap_or_default(),
-        after: FaultSpec::encode_after(variant, read_after(section).as_deref()),
+        operations: section.read("operations"),
         chance_ppm: section.read("chance"),
         amount: section.read("amount"),
         messages: section.read("messages"),
-        ..FaultAsk::new(kind, targets)
+        ..FaultEntry::of(EntryKind::Fault { kind, variant, after: read_after(section), peers }, targets)
     };
-    fault.set_operations(section.read("operations"));
     Some(read_schedule(section, fault))
 }
 
@@ -54,9 +55,9 @@ fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> 
 }
 
 /// Adds the keys that say when a fault or an action occurs.
-pub(super) fn read_schedule(section: &Section<'_>, ask: FaultAsk) -> FaultAsk {
+pub(super) fn read_schedule(section: &Section<'_>, ask: FaultEntry) -> FaultEntry {
     let at: Option<Span> = section.read("at");
-    FaultAsk {
+    FaultEntry {
         every: at.or(read_every(section)),
         lasts: section.read("lasts").or(section.read("relief")),
         limit: if at.is_some() { Some(1) } else { section.read("limit") },
@@ -140,7 +141,7 @@ pub fn takes_peers(kind: FaultKind) -> bool {
 }
 
 /// Reads the other ends of the links. A target whose only peer is itself has no link to affect, and is removed.
-fn read_peers(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targets: &mut Vec<NodeId>) -> Vec<NodeId> {
+fn read_peers(section: &Section<'_>, scenario: &Model, kind: FaultKind, targets: &mut Vec<NodeId>) -> Vec<NodeId> {
     let Some(place) = section.key_place("peers").filter(|_| takes_peers(kind)) else { return Vec::new() };
     let Some(peers) = read_nodes(section, scenario, "peers") else { return Vec::new() };
     if peers.is_empty() || targets.is_empty() {
@@ -177,7 +178,7 @@ fn read_after(section: &Section<'_>) -> Option<String> {
 }
 
 /// The nodes named by a key; `None` if the key is missing.
-pub(super) fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) -> Option<Vec<NodeId>> {
+pub(super) fn read_nodes(section: &Section<'_>, scenario: &Model, key: &str) -> Option<Vec<NodeId>> {
     let mut targets = BTreeSet::new();
     for (name, place) in section.names(key)? {
         let found = scenario.nodes_where(|group, index| {
@@ -195,7 +196,7 @@ pub(super) fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) 
 }
 
 /// Reports the name of a node that some seeds do not have.
-fn check_always_there(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {
+fn check_always_there(section: &Section<'_>, scenario: &Model, name: &str, place: Place) {
     for group in &scenario.groups {
         let role = group.role.name;
         let index = name.strip_prefix(role).and_then(|rest| rest.strip_prefix('-')?.parse::<u64>().ok());
@@ -206,7 +207,7 @@ fn check_always_there(section: &Section<'_>, scenario: &Scenario, name: &str, pl
     }
 }
 
-fn report_target(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {
+fn report_target(section: &Section<'_>, scenario: &Model, name: &str, place: Place) {
     let nodes = scenario.node_names();
     let mut known: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     known.extend(nodes.iter().take(8).map(String::as_str));
@@ -214,7 +215,7 @@ fn report_target(section: &Section<'_>, scenario: &Scenario, name: &str, place: 
 }
 
 /// Reports a fault that destroys durable data if the budget allows that on none of its targets.
-fn check_damage(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targets: &[NodeId]) {
+fn check_damage(section: &Section<'_>, scenario: &Model, kind: FaultKind, targets: &[NodeId]) {
     let budget = &scenario.budget;
     let allowed = |node: &NodeId| scenario.group_of(*node).is_some_and(|group| budget.damage[group] > 0);
     let Some(first) = targets.first() else { return };

@@ -3,8 +3,10 @@
 use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
 use super::value::{NAME_MAX, key, path_on_disk, quoted};
-use super::{Scenario, executable, executable_of, keys};
+use super::{executable, keys};
 use crate::diagnostic::unknown;
+use crate::model::Model;
+use crate::model::Program;
 use crate::template::{self, Node};
 use contract::program::{Contents, ProgramSpec, directories_above};
 use std::net::Ipv4Addr;
@@ -16,7 +18,7 @@ const FILES_MAX: usize = 4 << 20;
 /// Linux has the same limit on an argument or a variable.
 const TEXT_MAX: usize = 128 << 10;
 
-pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
+pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
     let Some(tables) = top.get("program").and_then(|value| top.open("program", value, &[])) else { return };
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
@@ -35,15 +37,17 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
         let executable = executable::read(&section, &reader.scenario.groups[group].role, &bases);
         reader.read_files(&section, &mut program, executable.as_ref());
         if executable.is_some() {
-            reader.scenario.note_other_file();
+            reader.scenario.names_files = true;
         }
-        reader.scenario.groups[group].set_program(program, executable, std::mem::take(&mut reader.missing));
+        program.executable = executable.map(Into::into);
+        let missing = std::mem::take(&mut reader.missing);
+        reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing });
     }
 }
 
 struct Reader<'r, 'a> {
     top: &'r Section<'a>,
-    scenario: &'r mut Scenario,
+    scenario: &'r mut Model,
     /// One node of each role, to try the placeholders on.
     nodes: Vec<Node>,
     /// The bytes that further files may have.
@@ -134,7 +138,7 @@ impl<'a> Reader<'_, 'a> {
         match input::bytes(path, self.room) {
             Ok(bytes) => {
                 self.scenario.hash = xxh3_64_with_seed(&bytes, self.scenario.hash);
-                self.scenario.note_other_file();
+                self.scenario.names_files = true;
                 return Some(bytes);
             }
             Err(error) if error.is_too_large() => self.reject_size(place),
@@ -213,9 +217,9 @@ pub fn contents_of(bytes: &[u8]) -> Contents {
 
 /// The table of a role. It contains the files, so that the scenario can be moved.
 pub fn write(role: &str, program: &ProgramSpec) -> String {
+    let executable = program.executable.as_deref();
     let mut text = format!("\n[program.{}]\n", key(role));
-    let executable = executable_of(program);
-    text.extend(executable.as_deref().map(executable::write));
+    text.extend(executable.map(executable::write));
     if !program.args.is_empty() {
         text += &format!("args = [{}]\n", Vec::from_iter(program.args.iter().map(|arg| quoted(arg))).join(", "));
     }
@@ -224,7 +228,7 @@ pub fn write(role: &str, program: &ProgramSpec) -> String {
     }
     for (path, contents) in &program.files {
         let key = format!("files.{}", key(&format!("/{path}")));
-        if let Some(source) = executable.as_ref().and_then(|it| it.sources.get(path)) {
+        if let Some(source) = executable.and_then(|it| it.sources.get(path)) {
             text += &write_reference(&key, source, contents);
             continue;
         }

@@ -1,7 +1,6 @@
 //! Reads one table of a scenario file by its declared keys. Errors go to the sink, and reading continues.
 
 use crate::diagnostic::{Diagnostic, Sink, listed, nearest, unknown};
-use crate::file::Scenario;
 use crate::file::keys::{Form, Key, Vocabulary};
 use crate::file::value::{Bad, Value, integer};
 use crate::registry::Registry;
@@ -78,18 +77,6 @@ impl<'a> Section<'a> {
         let key = self.key(name)?;
         let value = self.get(name)?;
         self.taken(key, value, T::read(key, value.get_ref()))
-    }
-
-    /// Reads every key that sets a single field of the scenario. Returns the names of those that the file has.
-    pub fn fill(&self, scenario: &mut Scenario) -> Vec<&'static str> {
-        let mut present = Vec::new();
-        for key in self.keys {
-            if let (Some(field), Some(value)) = (key.field, self.table.get(key.name)) {
-                self.taken(key, value, field(scenario).set(key, value.get_ref()));
-                present.push(key.name);
-            }
-        }
-        present
     }
 
     /// One name with its position.

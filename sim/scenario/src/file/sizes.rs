@@ -1,14 +1,13 @@
 //! Gives a scenario fewer nodes, where its file has a range.
 //!
-//! A parsed scenario has the largest numbers. [`Scenario::sized`] makes the scenario of one seed from it.
+//! A parsed scenario has the largest numbers. [`Model::sized`] makes the scenario of one seed from it.
 
-use super::{Group, Scenario};
+use crate::model::{Model, NodeGroup};
 use crate::units::Bounds;
-use contract::NodeId;
 
-impl Scenario {
+impl Model {
     /// The scenario with the least numbers of nodes.
-    pub(super) fn smallest(&self) -> Scenario {
+    pub(super) fn smallest(&self) -> Model {
         let mut smallest = self.clone();
         for group in &mut smallest.groups {
             group.set_counts(Bounds::exactly(group.counts().least));
@@ -26,30 +25,25 @@ impl Scenario {
             }
         }
         for fault in &mut self.faults {
-            if fault.kind.damages() && !fault.targets.iter().any(|target| allowed.contains(target)) {
+            if fault.is(kernel::FaultKind::damages) && !fault.targets.iter().any(|target| allowed.contains(target)) {
                 fault.targets.clear();
             }
         }
     }
 
     /// Renumbers the nodes of the faults after groups have lost their last nodes. Every fault keeps its slot.
-    pub(crate) fn renumber_nodes(&mut self, before: &Scenario) {
+    pub(crate) fn renumber_nodes(&mut self, before: &Model) {
         let mut new_ids = Vec::new();
         for ((_, kept), old) in self.members().zip(&before.groups) {
             new_ids.extend((0..old.count).map(|index| kept.get(index).copied()));
         }
-        let renumber = |nodes: &[NodeId]| nodes.iter().filter_map(|node| new_ids[node.0 as usize]).collect();
         for fault in &mut self.faults {
-            fault.targets = renumber(&fault.targets);
-            fault.peers = renumber(&fault.peers);
-            // As in the parser, a target whose only peer is itself has no link.
-            let is_action = fault.procedure().is_some();
-            fault.targets.retain(|target| is_action || fault.peers != [*target]);
+            fault.renumber(|node| new_ids[node.0 as usize]);
         }
     }
 }
 
 /// How many nodes of a group may stay broken.
-pub(crate) fn spare_nodes(group: &Group) -> usize {
+pub(crate) fn spare_nodes(group: &NodeGroup) -> usize {
     group.count - group.role.core.of(group.count)
 }

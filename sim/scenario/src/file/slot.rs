@@ -1,9 +1,7 @@
-//! What an entry of [`Scenario::faults`] is: a fault or an operator's action. See [`super::FaultAsk::slot`].
-//!
-//! Both share a schedule and a list of targets, so that the same code draws, shrinks and explains them.
+//! An operator's action with its options, and the released view of a fault or an action.
 
-use super::Scenario;
 use super::procedure::Procedure;
+use crate::model::Model;
 use crate::units::Bounds;
 use contract::knobs::Knob;
 use contract::{Duration, NodeId};
@@ -55,12 +53,12 @@ pub struct Setting {
 }
 
 impl Setting {
-    pub fn declared(self, scenario: &Scenario) -> &'static Knob {
+    pub(crate) fn knob_in(self, scenario: &Model) -> &'static Knob {
         &scenario.groups[self.group].role.knobs[self.knob]
     }
 
     /// `role.knob`
-    pub fn name(self, scenario: &Scenario) -> String {
-        format!("{}.{}", scenario.groups[self.group].role.name, self.declared(scenario).name)
+    pub(crate) fn name_in(self, scenario: &Model) -> String {
+        format!("{}.{}", scenario.groups[self.group].role.name, self.knob_in(scenario).name)
     }
 }

@@ -1,61 +1,17 @@
 //! The key `steps`: the only operations that the workloads take.
-//!
-//! No released struct can gain a field (decision 0067), so the list follows the groups' entries in [`Budget::damage`]:
-//! a 0, and then for each step its group, its node within that, its process, id, time, number of draws, and draws.
-//!
-//! [`Budget::damage`]: super::Budget::damage
 
+use super::keys;
 use super::reader::Section;
 use super::value::quoted;
-use super::{Scenario, keys};
 use crate::diagnostic::unknown;
+use crate::model::Model;
 use crate::units::show_nanos;
 use contract::time::nanos;
 use contract::{Duration, NodeId, Time};
 use kernel::Step;
 
-/// Stands for the time of a step that has none.
-const NO_TIME: usize = usize::MAX;
-
-impl Scenario {
-    /// The listed steps, without those of nodes that are gone. `None` if the workloads draw their own.
-    #[doc(hidden)]
-    pub fn steps(&self) -> Option<Vec<Step>> {
-        let (_, mut rest) = self.budget.damage.get(self.groups.len()..)?.split_first()?;
-        let members: Vec<Vec<NodeId>> = self.members().map(|(_, nodes)| nodes).collect();
-        let mut steps = Vec::new();
-        while let Some((&[group, index, process, id, at, count], after)) = rest.split_first_chunk() {
-            let (draws, after) = after.split_at_checked(count)?;
-            rest = after;
-            let Some(&node) = members.get(group)?.get(index) else { continue };
-            let mut step = Step::new(node, process, id as u64);
-            step.at = (at != NO_TIME).then_some(Time(at as u64));
-            step.draws = draws.iter().map(|draw| *draw as u64).collect();
-            steps.push(step);
-        }
-        Some(steps)
-    }
-
-    /// Replaces the list of steps.
-    #[doc(hidden)]
-    pub fn set_steps(&mut self, steps: Option<&[Step]>) {
-        self.budget.damage.resize(self.groups.len(), 0);
-        let Some(steps) = steps else { return };
-        let members: Vec<Vec<NodeId>> = self.members().map(|(_, nodes)| nodes).collect();
-        let words = &mut self.budget.damage;
-        words.push(0);
-        for step in steps {
-            let Some(group) = members.iter().position(|nodes| nodes.contains(&step.node)) else { continue };
-            let index = (step.node.0 - members[group][0].0) as usize;
-            let at = step.at.map_or(NO_TIME, |at| at.0 as usize);
-            words.extend([group, index, step.process, step.id as usize, at, step.draws.len()]);
-            words.extend(step.draws.iter().map(|draw| *draw as usize));
-        }
-    }
-}
-
 /// Reads the list, if the file has one.
-pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
+pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
     if top.get("steps").is_none() {
         return;
     }

@@ -4,6 +4,7 @@ use crate::file::keys::{Form, Key};
 use crate::file::procedure::Procedure;
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
+use kernel::internal::Behaviour;
 use kernel::{FaultKind, Profile, Scope, Span};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -27,7 +28,15 @@ pub trait Value: Sized {
     fn write(&self, key: &Key) -> String;
 }
 
-/// A field that a key sets.
+/// A key with its value; a key without a value is omitted.
+pub(crate) type Row = (&'static str, Option<String>);
+
+/// The row of one of `keys`.
+pub(super) fn shown<T: Value>(keys: &[Key], name: &'static str, value: Option<&T>) -> Row {
+    (name, value.and_then(|value| Some(value.write(keys.iter().find(|key| key.name == name)?))))
+}
+
+/// A field of the released scenario that a key sets.
 pub trait Field {
     /// Sets it to the value in the file.
     fn set(&mut self, key: &Key, value: &DeValue<'_>) -> Result<(), Bad>;
@@ -123,6 +132,24 @@ impl Value for Bounds {
     }
 }
 
+/// The value of `behaviour`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Version(pub(crate) u32);
+
+impl Value for Version {
+    fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        match integer(value) {
+            Some(Ok(version)) if version > Behaviour::LATEST.number().into() => {
+                Err(Bad::Content(format!("behaviour {version} is newer than this build: upgrade Stormproof")))
+            }
+            _ => u32::read(key, value).map(Version),
+        }
+    }
+    fn write(&self, _: &Key) -> String {
+        self.0.to_string()
+    }
+}
+
 impl Value for bool {
     fn read(_: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
         value.as_bool().ok_or(Bad::Type)
@@ -190,7 +217,8 @@ impl Value for BTreeSet<u32> {
 }
 
 /// `swarm.preempt`, with one bit for each number of its list.
-pub(super) struct Preemptions(pub u32);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Preemptions(pub(crate) u32);
 
 impl Value for Preemptions {
     fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {

@@ -8,10 +8,10 @@ mod settings;
 mod step;
 mod volumes;
 
-use crate::draw::{Drawn, between};
-use crate::file::Scenario;
+use crate::draw::between;
 use crate::file::procedure::Procedure;
-use crate::file::slot::{ActionOptions, ActionSpec, Slot};
+use crate::file::slot::{ActionOptions, ActionSpec};
+use crate::model::{Model, RunSetup};
 use backup::Backup;
 use contract::plan::Plan;
 use contract::time::nanos;
@@ -26,7 +26,7 @@ use std::sync::Arc;
 use step::{Step, Wait};
 
 /// Holds the scenario's commands back, and gives the world an operator if the seed has drawn any action.
-pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
+pub fn install(world: &mut World, scenario: &Arc<Model>, drawn: &RunSetup) {
     for node in scenario.commands() {
         world.hold_node(node);
     }
@@ -49,8 +49,8 @@ pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
 
 #[derive(Clone)]
 struct Operator {
-    scenario: Arc<Scenario>,
-    drawn: Arc<Drawn>,
+    scenario: Arc<Model>,
+    drawn: Arc<RunSetup>,
     /// The first one is in progress.
     jobs: VecDeque<Job>,
     monitor: Monitor,
@@ -118,7 +118,7 @@ impl Operator {
 impl kernel::operator::Operator for Operator {
     fn assign(&mut self, mut task: Task, world: &mut World) {
         let ask = &self.scenario.faults[task.slot];
-        let Slot::Action(action) = ask.slot() else { unreachable!("the kernel assigns only actions") };
+        let Some(action) = ask.action().cloned() else { unreachable!("the kernel assigns only actions") };
         let procedure = action.procedure;
         task.grace = action.options.grace.map_or(task.grace, nanos);
         let steps = step::procedure(procedure, &task.nodes, &action.checks);

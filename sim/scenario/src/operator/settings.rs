@@ -2,8 +2,9 @@
 
 use super::step::{Step, outage};
 use super::{Job, Operator};
-use crate::draw::{Drawn, Draws, below, between};
+use crate::draw::{Draws, below, between};
 use crate::file::slot::Setting;
+use crate::model::RunSetup;
 use contract::knobs::Knobs;
 use contract::mark;
 use contract::plan::{Plan, PlanError};
@@ -28,7 +29,7 @@ struct Change {
 }
 
 impl Configuration {
-    pub fn new(drawn: &Drawn) -> Configuration {
+    pub fn new(drawn: &RunSetup) -> Configuration {
         Configuration { knobs: drawn.knobs.clone().into(), plan: Arc::clone(&drawn.plan) }
     }
 
@@ -60,14 +61,15 @@ impl Operator {
     /// Each knob draws its rank and its value by its name, so that `shrink` can remove the others.
     fn draw_knobs(&self, job: &mut Job) -> Vec<Knobs> {
         let draws = Draws { seed: job.task.rng.next_u64() };
-        let stream = |what: &str, setting: &Setting| draws.stream(&format!("{what}/{}", setting.name(&self.scenario)));
+        let stream =
+            |what: &str, setting: &Setting| draws.stream(&format!("{what}/{}", setting.name_in(&self.scenario)));
         let mut settings = job.action.settings.clone();
         settings.sort_by_cached_key(|setting| stream("rank", setting).next_u64());
         settings.truncate(1 + below(&mut job.task.rng, CHANGES_MAX) as usize);
         let mut knobs = self.configuration.knobs.to_vec();
         for setting in settings {
             let value = between(&mut stream("value", &setting), setting.values);
-            knobs[setting.group].set(setting.declared(&self.scenario), value);
+            knobs[setting.group].set(setting.knob_in(&self.scenario), value);
         }
         knobs
     }

@@ -1,0 +1,39 @@
+//! The key `behaviour`: which corrections of the simulator a run has.
+//!
+//! A correction that changes runs would make stored failures vanish. So it gets a version here, and the simulator asks
+//! `behaviour >= Behaviour::NAME`.
+
+use contract::machine::Conditions;
+
+/// A version of the simulator's behaviour. Each includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Behaviour(u32);
+
+impl Behaviour {
+    /// Hosted programs run as they first did.
+    pub const FIRST: Behaviour = Behaviour(1);
+    /// A node has the files that name its time zone.
+    pub const TIME_ZONE: Behaviour = Behaviour(2);
+    /// `statfs` shows a full disk, a sync of a range covers only that range, and a signal handler may end any wait.
+    pub const EXACT_CALLS: Behaviour = Behaviour(3);
+    /// The highest version that this build knows.
+    pub const LATEST: Behaviour = Behaviour::EXACT_CALLS;
+
+    /// The value of the key.
+    pub const fn number(self) -> u32 {
+        self.0
+    }
+
+    /// The version of a run. If its file states none, the switches of `[swarm]` select it, as they did before the key existed.
+    pub fn of(conditions: Conditions) -> Behaviour {
+        if let Some(stated) = conditions.behaviour {
+            Behaviour(stated)
+        } else if conditions.has_quirks {
+            Behaviour::EXACT_CALLS
+        } else if conditions.overlaps_disk_calls || conditions.preemptions != 0 {
+            Behaviour::TIME_ZONE
+        } else {
+            Behaviour::FIRST
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The released forms of a seed's decisions, of a run's result and of its token.
+
+use super::fault::FaultAsk;
+use super::scenario::{Scenario, forward};
+use crate::judge::Judge;
+use crate::model::{FaultEntry, FinishedRun, Model, ReplayToken, RunResult, RunSetup};
+use crate::token::{FILES, Token, WITH_FILES};
+use crate::verdict::Verdict;
+use contract::Duration;
+use contract::knobs::Knobs;
+use contract::plan::{Plan, PlanError};
+use kernel::internal::{Slot, slots_of};
+use kernel::{FaultKind, FaultSpec, Settings, World};
+use serde_json::{Value, json};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// A released verdict has no field for the digests of host files, so an entry of its coverage has them after this prefix.
+const HOST_FILES: &str = "system.host_files=";
+
+/// A scenario with one seed's decisions: everything needed to build a world.
+#[derive(Clone)]
+pub struct Drawn {
+    /// The seed.
+    pub seed: u64,
+    /// Which process runs on which node.
+    pub plan: Arc<Plan>,
+    /// The world's other settings.
+    pub settings: Settings,
+    /// When the safety phase ends and the system is healed.
+    pub safety: Duration,
+    /// Each group's knobs.
+    pub knobs: Vec<Knobs>,
+    /// For each fault of the scenario, whether it can occur in this run.
+    pub present: Vec<bool>,
+    /// Why the roles rejected the drawn knobs, if they did. The run then uses the file's knobs.
+    pub refused: Option<PlanError>,
+}
+
+/// A finished run.
+pub struct Finished {
+    /// The result.
+    pub verdict: Verdict,
+    /// The final state of the world.
+    pub world: World,
+    /// The oracles and what they have seen.
+    pub judge: Judge,
+}
+
+impl From<&Drawn> for RunSetup {
+    fn from(drawn: &Drawn) -> RunSetup {
+        let Drawn { seed, plan, mut settings, safety, knobs, present, refused } = drawn.clone();
+        let slots = slots_of(&std::mem::take(&mut settings.faults));
+        RunSetup { seed, plan, slots, settings, safety, knobs, present, refused }
+    }
+}
+
+impl RunSetup {
+    /// The released form. It repeats the options of actions, which only the scenario has.
+    pub fn to_released(&self, scenario: &Model) -> Drawn {
+        let RunSetup { seed, plan, slots, mut settings, safety, knobs, present, refused } = self.clone();
+        let scenario = scenario.sized(seed);
+        // A caller may have added slots that the scenario lacks.
+        let added = FaultEntry::new(FaultKind::ProcessCrash, Vec::new());
+        for (index, slot) in slots.into_iter().enumerate() {
+            settings.faults.push(spec_of(scenario.faults.get(index).unwrap_or(&added), slot, index));
+        }
+        Drawn { seed, plan, settings, safety, knobs, present, refused }
+    }
+}
+
+fn spec_of(entry: &FaultEntry, slot: Slot, index: usize) -> FaultSpec {
+    let FaultAsk { kind, after, peers, targets, .. } = entry.drawn(&slot).into();
+    let mut spec = kind.usual(targets);
+    if let Some(fault) = slot.fault() {
+        spec =
+            FaultSpec { chance_ppm: fault.chance_ppm, amount: fault.amount, messages: fault.messages.clone(), ..spec };
+    }
+    let Slot { key, scope, every, lasts, limit, occurrences, .. } = slot;
+    let key = (entry.key.is_some() || key != index as u32).then_some(key);
+    FaultSpec { after: after.map(Into::into), peers, key, scope, every, lasts, limit, occurrences, ..spec }
+}
+
+impl From<FinishedRun> for Finished {
+    fn from(FinishedRun { verdict, world, judge }: FinishedRun) -> Finished {
+        Finished { verdict: verdict.into(), world, judge }
+    }
+}
+
+impl From<RunResult> for Verdict {
+    fn from(RunResult { mut verdict, host_files }: RunResult) -> Verdict {
+        verdict.coverage.extend(host_files.map(|digests| (format!("{HOST_FILES}{digests}").into(), 1)));
+        verdict
+    }
+}
+
+impl From<&Verdict> for RunResult {
+    fn from(released: &Verdict) -> RunResult {
+        let host_files = released.coverage.keys().find_map(|kind| kind.strip_prefix(HOST_FILES)).map(str::to_owned);
+        let mut verdict = released.clone();
+        verdict.coverage.retain(|kind, _| !kind.starts_with(HOST_FILES));
+        RunResult { verdict, host_files }
+    }
+}
+
+impl Verdict {
+    forward! { RunResult:
+        /// The verdict as a JSON object, without details that only a sweep needs.
+        fn object(&self) -> Value;
+        /// The command that replays this run.
+        fn replay(&self) -> String;
+    }
+
+    /// Parses the [record](Verdict::record) of this seed of the scenario; an error says what is wrong with it.
+    pub fn read(line: &[u8], scenario: &Scenario, seed: u64) -> Result<Verdict, String> {
+        RunResult::read(line, &scenario.into(), seed).map(Into::into)
+    }
+
+    /// Returns the verdict if it belongs to this seed of the scenario.
+    pub fn checked(self, scenario: &Scenario, seed: u64) -> Result<Verdict, String> {
+        RunResult::from(&self).checked(&scenario.into(), seed).map(Into::into)
+    }
+
+    /// The complete verdict as one JSON object: a line of a sweep's results.
+    pub fn record(&self) -> Value {
+        let mut record = RunResult::from(self).record();
+        record["coverage"] = json!(self.coverage);
+        record
+    }
+
+    #[doc(hidden)]
+    pub fn token_text(&self) -> String {
+        RunResult::from(self).token().to_string()
+    }
+
+    #[doc(hidden)]
+    pub fn for_counting(&self) -> Cow<'_, Verdict> {
+        Cow::Owned(RunResult::from(self).verdict)
+    }
+}
+
+impl Token {
+    /// Parses a token; an error says what is wrong with it.
+    pub fn parse(text: &str) -> Result<Token, String> {
+        ReplayToken::parse(text).map(|token| token.run)
+    }
+
+    /// The digests of this machine's files in the text of a token, if it has any.
+    pub fn host_files(text: &str) -> Option<&str> {
+        Some(text.trim().strip_prefix(WITH_FILES)?.rsplit_once(FILES)?.1)
+    }
+}

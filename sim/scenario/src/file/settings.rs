@@ -1,0 +1,206 @@
+//! Declares the keys of the tables that a scenario has once. One declaration gives a key its field, its parser, its
+//! writer, its schema and its entry in the book.
+//!
+//! | declaration | meaning |
+//! |---|---|
+//! | `name as Type: form, "about";` | The key is `model.options.TABLE.name`, an `Option<Type>`. New keys take this form. |
+//! | `name: form => field, "about";` | The key sets a field that the released structs have too. |
+//! | `name: form, "about";` | Code of its own reads and writes the key. |
+
+use super::date::Date;
+use super::keys::{FAULT, Form, Key, MANY, NODES_MAX, OPERATOR, STEP, Vocabulary};
+use super::reader::Section;
+use super::value::{Preemptions, Row, Version, shown};
+use crate::model::Model;
+use crate::units::Bounds;
+use kernel::internal::Behaviour;
+use serde::{Deserialize, Serialize};
+
+macro_rules! settings {
+    ($([$table:ident: $options:ident, $keys:ident]
+       $($name:ident $(as $type:ty)?: $form:expr $(=> $($field:ident).+)?, $about:literal;)*)*) => {
+        /// The optional keys of all tables.
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub struct Options {
+            $(pub $table: $options,)*
+        }
+
+        /// Reads each key that has a field.
+        pub(super) fn read(top: &Section<'_>, model: &mut Model) {
+            $(if let Some(section) = open(top, stringify!($table)) {
+                $options::read(&section, model);
+            })*
+        }
+
+        $(#[doc = concat!("The keys of the table `", stringify!($table), "`.")]
+        pub const $keys: &[Key] =
+            &[$(Key { name: stringify!($name), about: $about, form: $form, field: settings!(@ $($($field).+)?) }),*];
+
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub struct $options {
+            $($(#[doc = $about] pub $name: Option<$type>,)?)*
+        }
+
+        #[allow(unused_variables, reason = "a table need not have a key with a field")]
+        impl $options {
+            /// Overwrites the fields of the keys that `section` has.
+            pub(super) fn read(section: &Section<'_>, model: &mut Model) {
+                $($(if let Some(value) = section.read(stringify!($name)) {
+                    model.$($field).+ = value;
+                })?
+                $(if let Some(value) = section.read::<$type>(stringify!($name)) {
+                    model.options.$table.$name = Some(value);
+                })?)*
+            }
+
+            /// The keys that have a field, with their values.
+            pub(super) fn rows(model: &Model) -> Vec<Row> {
+                vec![$(
+                    $(shown($keys, stringify!($name), Some(&model.$($field).+)),)?
+                    $(shown::<$type>($keys, stringify!($name), model.options.$table.$name.as_ref()),)?
+                )*]
+            }
+        })*
+    };
+    (@) => { None };
+    (@ $($field:ident).+) => { Some(|released| &mut released.$($field).+) };
+}
+
+fn open<'a>(top: &Section<'a>, table: &'static str) -> Option<Section<'a>> {
+    if table == "top" { Some(top.clone()) } else { top.section(table) }
+}
+
+settings! {
+    [top: TopOptions, TOP]
+    title: Form::Text, "What the scenario tests, in one sentence. Required.";
+    like: Form::File,
+        "Reuses another scenario, and switches a planted defect on in it. The path starts at this file's folder.";
+    nodes: Form::Counts,
+        "The number of nodes of each server role, as role = count or role = range. Required unless the file has \
+         `like`.";
+    limits: Form::Table(LIMITS), "When a run is over.";
+    knobs: Form::Knobs,
+        "The settings of each server role, as `knobs.ROLE.KNOB` = value or range; `stormproof list knobs` shows \
+         them.";
+    program: Form::Settings, "The executable, arguments, environment and files of each role that runs a program.";
+    date as Date: Form::Text,
+        "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
+         out.";
+    behaviour as Version: Form::Integer(1, Behaviour::LATEST.number() as u64),
+        "Written by `shrink`: the version of the simulator's behaviour, which keeps the run the same in later \
+         releases.";
+    machines: Form::Table(MACHINES), "Zones and process ids.";
+    network: Form::Table(NETWORK), "The network's behaviour without faults.";
+    disk: Form::Table(DISK), "The disks' behaviour without faults.";
+    host: Form::Table(HOST), "Lowers the limits of a real host, so that small runs reach them.";
+    swarm: Form::Table(SWARM), "What varies from seed to seed. Set a key to false to stop that variation.";
+    workload: Form::Workloads, "The clients that drive the system. Any further key sets a knob of the workload.";
+    fault: Form::Tables(FAULT), "The faults to inject.";
+    operator: Form::Tables(OPERATOR), "Maintenance that a simulated operator carries out while the faults continue.";
+    budget: Form::Table(BUDGET), "How much durable data the faults may destroy.";
+    expect: Form::Table(EXPECT), "What is checked, and which result is expected.";
+    seed: Form::Integer(0, u64::MAX), "The seed of `run` and `replay` when none is given.";
+    seeds: Form::Seeds, "The seeds of `sweep` when none are given.";
+    forks: Form::Text,
+        "Switches to other seeds during the run: `1500000000.7+2000000000.8` uses seed 7 from 1.5 s and seed 8 from 2 \
+         s.";
+    steps: Form::Tables(STEP),
+        "The exact client operations of a shrunk run, as `shrink` writes them. They override `limits.requests`.";
+
+    [limits: LimitsOptions, LIMITS]
+    requests: Form::Numbers(1, 1_000_000_000) => limits.requests, "The number of operations of all clients together.";
+    safety: Form::Time => limits.safety, "Virtual time during which faults are injected.";
+    liveness: Form::Time => limits.liveness,
+        "Virtual time in which the system must finish its work once the faults have ended.";
+    events: Form::Integer(1, 1_000_000_000_000) => limits.events,
+        "The most events in a run; a run that needs more is reported as a livelock.";
+    restart: Form::Span => limits.restart,
+        "Time from the end of a process to its next start by its supervisor.";
+
+    [machines: MachinesOptions, MACHINES]
+    zones: Form::Integer(1, NODES_MAX) => hardware.zones,
+        "The number of availability zones. Node n of the scenario is in zone n modulo this number.";
+    pid_max: Form::Integer(8, 4_194_304) => hardware.pid_max,
+        "The highest process id; with a small one, ids are soon reused.";
+
+    [network: NetworkOptions, NETWORK]
+    latency: Form::Span => hardware.network.latency, "One-way latency between two nodes.";
+    local: Form::Span => hardware.network.local, "One-way latency between processes of one node.";
+    codec_sample: Form::Integer(0, 1_000_000) => hardware.codec_sample,
+        "Every n-th message is encoded and decoded, to test its serialisation; 0 for none.";
+    buffer: Form::Integer(1, 1_000_000) => hardware.network.buffer, "Messages that a slow receiver's buffer holds.";
+
+    [disk: DiskOptions, DISK]
+    read: Form::Span => hardware.disk.read, "Time of one read.";
+    write: Form::Span => hardware.disk.write, "Time of one write or directory operation.";
+    sync: Form::Span => hardware.disk.sync, "Time of one sync.";
+    capacity: Form::Sizes => hardware.capacity,
+        "The bytes that a node's disk can hold. It varies only if you give a range.";
+    inodes: Form::Numbers(1, MANY) => hardware.inodes,
+        "The files and directories that a node's disk can hold. It varies only if you give a range.";
+    profile: Form::Name(Vocabulary::Profile) => hardware.disk.profile,
+        "The file system to imitate in a power loss; code that is correct under posix-min is correct under all.";
+    dir_sync: Form::Switch => hardware.disk.dir_sync,
+        "Whether directories can be synced; false refuses it as some file systems do.";
+    sync_new_names as bool: Form::Switch,
+        "Syncing a new file or directory also makes its name durable, as on ext4. False if left out.";
+    atomic_sectors as bool: Form::Switch,
+        "A power loss leaves the old or the new bytes in each sector, and never garbage. False if left out.";
+
+    [host: HostOptions, HOST]
+    message_bytes as Bounds: Form::Sizes, "The largest encoded message between two nodes; 1MiB if left out.";
+    mailbox as Bounds: Form::Numbers(1, MANY),
+        "The most messages that may wait for one process, or in the send queue of one link; 4096 if left out.";
+
+    [swarm: SwarmOptions, SWARM]
+    faults: Form::Switch => swarm.faults,
+        "Varies which faults are active, and the rates that the file leaves open. If false, all are active in every \
+         run.";
+    knobs: Form::Switch => swarm.knobs,
+        "Varies the knobs of server roles that the file does not set. Half of the seeds keep their defaults.";
+    capacities: Form::Switch => swarm.capacities,
+        "Varies what the file leaves open in `[machines]`, `[network]` and `[disk]`, except the size of disks.";
+    choices: Form::Switch => swarm.choices,
+        "Lets `ctx.choose` return true in some seeds, so that actors take their rare paths.";
+    safety: Form::Switch => swarm.safety, "Ends the faults before `limits.safety` in some seeds.";
+    liveness: Form::Switch => swarm.liveness,
+        "Also tests partial recovery in some seeds: only the nodes that the system needs are repaired.";
+    tempo as bool: Form::Switch,
+        "Varies how frequent and how long faults are, and times them by the clients' operations. Follows `faults` if \
+         left out.";
+    limits as bool: Form::Switch,
+        "Lowers the constants that actors read through `limit!` in some seeds. Follows `knobs` if left out.";
+    steps as bool: Form::Switch,
+        "Gives each operation of a program its own latencies and thread schedule, which helps `shrink`. Follows \
+         `faults` if left out.";
+    threads as bool: Form::Switch,
+        "Varies when the threads of a program switch. If false, each runs until it blocks. True if left out.";
+    preempt as Preemptions: Form::Switch,
+        "Interrupts threads between system calls to expose races. If `shrink` wrote a list here, leave it as it is. \
+         Needs `threads`; on by default if `faults` or `knobs` is.";
+    quirks as bool: Form::Switch,
+        "Gives programs spurious wake-ups, late timers, EINTR and ports in TIME_WAIT. On by default if `faults` or \
+         `knobs` is.";
+    overlap as bool: Form::Switch,
+        "Lets a program's other threads run while one waits for the disk. On by default if `faults` or `knobs` is.";
+
+    [budget: BudgetOptions, BUDGET]
+    damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
+    unsurvivable: Form::Switch => budget.unsurvivable,
+        "Lets faults destroy every copy. The system then need not finish its work, but must never return wrong \
+         data.";
+    after_bootstrap as bool: Form::Switch,
+        "Delays permanent failures until a client operation has succeeded. Set it if your cluster needs all of its \
+         nodes for its first start.";
+
+    [expect: ExpectOptions, EXPECT]
+    oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; every known one if left out.";
+    reached: Form::Marks, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
+    defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
+    caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
+    panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
+    signature: Form::Text, "The failure that this file reproduces; `replay` says whether it is still the same.";
+    origin: Form::Text, "The scenario that this one was shrunk from, for `explain --guess` and `sweep --changed`.";
+}

@@ -1,0 +1,205 @@
+//! A `[[fault]]` or an `[[operator]]`. Both have a schedule and targets, so the same code draws, shrinks and explains them.
+
+use crate::file::parse_fault::strengths;
+use crate::file::procedure::Procedure;
+use crate::file::slot::{ActionSpec, Setting};
+use crate::units::Bounds;
+use contract::NodeId;
+use kernel::internal::{Slot, SlotKind};
+use kernel::{FaultKind, FaultVariant, Scope, Span};
+use std::collections::BTreeSet;
+
+/// A fault or an action. If a field is `None`, the kind's default applies or each seed draws a value.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultEntry {
+    pub(crate) kind: EntryKind,
+    /// The nodes that it may affect.
+    pub targets: Vec<NodeId>,
+    /// How many targets one occurrence affects.
+    pub scope: Scope,
+    /// An occurrence comes early once the clients have begun this many operations.
+    pub operations: Option<Bounds>,
+    /// Time from one occurrence to the next.
+    pub every: Option<Span>,
+    /// How long an occurrence lasts.
+    pub lasts: Option<Span>,
+    /// The probability of an effect, in parts per million.
+    pub chance_ppm: Option<u32>,
+    /// The size of the effect.
+    pub amount: Option<Span>,
+    /// Maximum number of occurrences.
+    pub limit: Option<u32>,
+    /// Whether it is written with `at`. The swarm never leaves out such a fault.
+    pub scripted: bool,
+    /// The key of its random draws, if that is not its slot.
+    pub key: Option<u32>,
+    /// If set, only these occurrences happen.
+    pub occurrences: Option<BTreeSet<u32>>,
+    /// If set, only messages with these identities are affected.
+    pub messages: Option<BTreeSet<u64>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum EntryKind {
+    Fault {
+        kind: FaultKind,
+        variant: Option<FaultVariant>,
+        /// The kind of mark that each occurrence waits for.
+        after: Option<String>,
+        /// The other ends of its links; empty for all other nodes.
+        peers: Vec<NodeId>,
+    },
+    Action(ActionSpec),
+}
+
+impl FaultEntry {
+    pub(crate) fn new(kind: FaultKind, targets: Vec<NodeId>) -> FaultEntry {
+        FaultEntry::of(EntryKind::Fault { kind, variant: None, after: None, peers: Vec::new() }, targets)
+    }
+
+    pub(crate) fn of(kind: EntryKind, targets: Vec<NodeId>) -> FaultEntry {
+        FaultEntry {
+            kind,
+            targets,
+            scope: Scope::Node,
+            operations: None,
+            every: None,
+            lasts: None,
+            chance_ppm: None,
+            amount: None,
+            limit: None,
+            scripted: false,
+            key: None,
+            occurrences: None,
+            messages: None,
+        }
+    }
+
+    /// The kind of fault; `None` for an action.
+    pub fn fault_kind(&self) -> Option<FaultKind> {
+        if let EntryKind::Fault { kind, .. } = self.kind { Some(kind) } else { None }
+    }
+
+    /// Whether it is a fault whose kind passes the test.
+    pub fn is(&self, test: impl FnOnce(FaultKind) -> bool) -> bool {
+        self.fault_kind().is_some_and(test)
+    }
+
+    /// The variant of its kind, if it is one.
+    pub fn variant(&self) -> Option<FaultVariant> {
+        if let EntryKind::Fault { variant, .. } = self.kind { variant } else { None }
+    }
+
+    /// The operator's action; `None` for a fault.
+    pub fn action(&self) -> Option<&ActionSpec> {
+        if let EntryKind::Action(action) = &self.kind { Some(action) } else { None }
+    }
+
+    /// Like [`FaultEntry::action`], for changing it.
+    pub fn action_mut(&mut self) -> Option<&mut ActionSpec> {
+        if let EntryKind::Action(action) = &mut self.kind { Some(action) } else { None }
+    }
+
+    /// The procedure, if this is an action.
+    pub fn procedure(&self) -> Option<Procedure> {
+        self.action().map(|action| action.procedure)
+    }
+
+    /// The knobs that its action may change.
+    pub fn settings(&self) -> &[Setting] {
+        self.action().map_or(&[], |action| &action.settings)
+    }
+
+    /// The name of its action or of its kind.
+    pub fn name(&self) -> &'static str {
+        match &self.kind {
+            EntryKind::Fault { kind, .. } => kind.name(),
+            EntryKind::Action(action) => action.procedure.name(),
+        }
+    }
+
+    /// The kind of mark that it waits for.
+    pub fn awaited(&self) -> Option<&str> {
+        if let EntryKind::Fault { after, .. } = &self.kind { after.as_deref() } else { None }
+    }
+
+    /// Lets a fault wait for this kind of mark, or for none. An action never waits for a mark.
+    pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
+        if let EntryKind::Fault { after, .. } = &mut self.kind {
+            *after = mark.map(str::to_owned);
+        }
+    }
+
+    /// The nodes that it names besides its targets: the peers of a fault, or the checks of an action.
+    pub fn others(&self) -> &[NodeId] {
+        match &self.kind {
+            EntryKind::Fault { peers, .. } => peers,
+            EntryKind::Action(action) => &action.checks,
+        }
+    }
+
+    /// Gives all its nodes their new IDs, and drops those that have none.
+    pub fn renumber(&mut self, new_id: impl Fn(&NodeId) -> Option<NodeId>) {
+        let renumbered = |nodes: &[NodeId]| nodes.iter().filter_map(&new_id).collect();
+        self.targets = renumbered(&self.targets);
+        match &mut self.kind {
+            EntryKind::Action(action) => action.checks = renumbered(&action.checks),
+            EntryKind::Fault { peers, .. } => {
+                *peers = renumbered(peers);
+                // As in the parser, a target whose only peer is itself has no link.
+                self.targets.retain(|target| *peers != [*target]);
+            }
+        }
+    }
+
+    /// Whether `limit = 0` switches it off.
+    pub fn is_disabled(&self) -> bool {
+        self.limit == Some(0)
+    }
+
+    /// The same entry, switched off, and without its times, its strength and its mark.
+    pub fn disabled(&self) -> FaultEntry {
+        let mut bare = FaultEntry::of(self.kind.clone(), self.targets.clone());
+        bare.set_awaited(None);
+        FaultEntry { limit: Some(0), scope: self.scope, operations: self.operations, ..bare }
+    }
+
+    /// The kernel's slot with this index, with the usual schedule and strength. An action has the schedule of a crash.
+    pub fn usual_slot(&self, index: usize) -> Slot {
+        let kind = self.fault_kind().unwrap_or(FaultKind::ProcessCrash);
+        let mut slot = Slot::usual(kind, self.targets.clone(), self.key.unwrap_or(index as u32));
+        match (&self.kind, slot.fault_mut()) {
+            (EntryKind::Fault { variant, after, peers, .. }, Some(fault)) => {
+                fault.variant = *variant;
+                fault.after = after.as_deref().map(Into::into);
+                fault.operations = self.operations.map(|it| it.least..=it.most);
+                fault.peers.clone_from(peers);
+            }
+            _ => slot.kind = SlotKind::Action { name: self.name().into() },
+        }
+        slot
+    }
+
+    /// The same entry with the values that a seed drew for it.
+    pub fn drawn(&self, slot: &Slot) -> FaultEntry {
+        let scheduled = FaultEntry {
+            targets: slot.targets.clone(),
+            every: Some(slot.every),
+            lasts: Some(slot.lasts),
+            limit: (slot.limit < u32::MAX).then_some(slot.limit),
+            occurrences: slot.occurrences.as_deref().cloned(),
+            ..self.clone()
+        };
+        let Some(fault) = slot.fault() else { return scheduled };
+        let takes = strengths(fault.kind);
+        let after = fault.after.as_deref().map(str::to_owned);
+        FaultEntry {
+            kind: EntryKind::Fault { kind: fault.kind, variant: fault.variant, after, peers: fault.peers.clone() },
+            operations: fault.operations.as_ref().map(|range| Bounds { least: *range.start(), most: *range.end() }),
+            chance_ppm: takes.contains(&"chance").then_some(fault.chance_ppm),
+            amount: takes.contains(&"amount").then_some(fault.amount),
+            messages: fault.messages.as_deref().cloned(),
+            ..scheduled
+        }
+    }
+}

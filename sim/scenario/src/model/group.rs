@@ -1,0 +1,72 @@
+//! The nodes of one role, and the program that they run.
+
+use crate::file::executable::Executable;
+use crate::file::knob;
+use crate::units::Bounds;
+use contract::knobs::{Knob, Knobs};
+use contract::plan::Role;
+use contract::program::ProgramSpec;
+use std::sync::Arc;
+
+/// The nodes of one role.
+#[derive(Clone)]
+pub struct NodeGroup {
+    /// The role.
+    pub role: Role,
+    /// The number of nodes; the most, if the file gives a range.
+    pub count: usize,
+    /// The knobs that the file sets.
+    pub set: knob::Set,
+    /// The fewest nodes, if the file gives a range.
+    pub(crate) count_least: Option<u64>,
+    pub(crate) is_command: bool,
+    /// Whether the bootstrap waits for a success of this workload.
+    pub(crate) ends_bootstrap: bool,
+    pub(crate) program: Option<Program>,
+}
+
+/// A table `[program.ROLE]`. Copies of a scenario share its contents.
+#[derive(Clone)]
+pub(crate) struct Program {
+    pub spec: Arc<ProgramSpec>,
+    /// The `from` of each file whose `fallback` is used.
+    pub missing: Vec<String>,
+}
+
+impl NodeGroup {
+    pub(crate) fn new(role: Role, count: usize, set: knob::Set) -> NodeGroup {
+        NodeGroup { role, count, set, count_least: None, is_command: false, ends_bootstrap: false, program: None }
+    }
+
+    /// The role's default knobs, with the file's settings applied. `draw` picks the value from the bounds of a setting.
+    pub fn knobs(&self, draw: impl Fn(&Knob, Bounds) -> u64) -> Knobs {
+        let mut knobs = Knobs::defaults(self.role.knobs);
+        for knob in self.role.knobs {
+            if let Some(&set) = self.set.get(knob.name) {
+                knobs.set(knob, draw(knob, set));
+            }
+        }
+        knobs
+    }
+
+    /// Whether its nodes start only when the operator runs them.
+    pub fn is_command(&self) -> bool {
+        self.is_command
+    }
+
+    /// The executable that its nodes run, if they run one.
+    pub fn executable(&self) -> Option<&Executable> {
+        self.program.as_ref()?.spec.executable.as_deref()
+    }
+
+    /// The numbers of nodes that a seed may draw.
+    pub fn counts(&self) -> Bounds {
+        let most = self.count as u64;
+        Bounds { least: self.count_least.map_or(most, |least| least.min(most)), most }
+    }
+
+    pub(crate) fn set_counts(&mut self, counts: Bounds) {
+        self.count = counts.most as usize;
+        self.count_least = (counts.least < counts.most).then_some(counts.least);
+    }
+}

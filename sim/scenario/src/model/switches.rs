@@ -1,0 +1,69 @@
+//! The values of the switches whose defaults depend on other keys.
+
+use super::scenario::Model;
+use crate::file::value::{Preemptions, Version};
+use contract::machine::Conditions;
+use kernel::internal::Behaviour;
+
+impl Model {
+    /// Writes out the behaviour version, so that it stays the same when other keys change.
+    pub fn pin_behaviour(&mut self) {
+        self.options.top.behaviour = Some(Version(Behaviour::of(self.conditions()).number()));
+    }
+
+    /// `behaviour`, `swarm.preempt`, `swarm.quirks`, `swarm.overlap` and the guarantees of `[disk]`, without a seed.
+    pub fn conditions(&self) -> Conditions {
+        let swarm = &self.options.swarm;
+        let mut conditions = self.usual_conditions();
+        let listed = swarm.preempt.map_or(conditions.preemptions, |Preemptions(bits)| bits);
+        conditions.preemptions = if swarm.threads == Some(false) { 0 } else { listed };
+        conditions.has_quirks = swarm.quirks.unwrap_or(conditions.has_quirks);
+        conditions.overlaps_disk_calls = swarm.overlap.unwrap_or(conditions.overlaps_disk_calls);
+        conditions.behaviour = self.options.top.behaviour.map(|Version(number)| number);
+        conditions.disk.syncs_new_names = self.options.disk.sync_new_names == Some(true);
+        conditions.disk.has_atomic_sectors = self.options.disk.atomic_sectors == Some(true);
+        conditions
+    }
+
+    /// Sets those of the three keys of `[swarm]` that differ from their defaults, and removes the others.
+    pub fn set_conditions(&mut self, conditions: Conditions) {
+        let usual = self.usual_conditions();
+        let swarm = &mut self.options.swarm;
+        swarm.preempt = Some(conditions.preemptions).filter(|it| *it != usual.preemptions).map(Preemptions);
+        swarm.quirks = Some(conditions.has_quirks).filter(|it| *it != usual.has_quirks);
+        swarm.overlap = Some(conditions.overlaps_disk_calls).filter(|it| *it != usual.overlaps_disk_calls);
+    }
+
+    /// Replaces a list of preemptions, which suits only the seed that it was shrunk for.
+    pub fn widen_preemptions(&mut self, preemptions: u32) {
+        if let Some(Preemptions(listed @ 1..)) = &mut self.options.swarm.preempt {
+            *listed = preemptions;
+        }
+    }
+
+    /// `swarm.tempo`. It follows `swarm.faults` by default, so that a shrunk file of any release keeps its run.
+    pub fn draws_tempo(&self) -> bool {
+        self.options.swarm.tempo.unwrap_or(self.swarm.faults)
+    }
+
+    /// `swarm.limits`. It follows `swarm.knobs` by default, for the same reason.
+    pub fn draws_limits(&self) -> bool {
+        self.options.swarm.limits.unwrap_or(self.swarm.knobs)
+    }
+
+    /// `swarm.steps`. It follows `swarm.faults` by default, for the same reason.
+    pub fn reseeds_steps(&self) -> bool {
+        self.options.swarm.steps.unwrap_or(self.swarm.faults)
+    }
+
+    /// The defaults of the conditions, which are all off in a shrunk file of any release.
+    fn usual_conditions(&self) -> Conditions {
+        let mut conditions = Conditions::default();
+        if self.swarm.faults || self.swarm.knobs {
+            conditions.preemptions = u32::MAX;
+            conditions.has_quirks = true;
+            conditions.overlaps_disk_calls = true;
+        }
+        conditions
+    }
+}
