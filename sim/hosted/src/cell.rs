@@ -1,12 +1,11 @@
 //! A hosted program as a process of a plan.
 
-use crate::machine::backend::Backend;
-use crate::os::tasks::Tasks;
-use crate::os::{End, Os};
+use crate::backend::{Backend, executable, function};
+use crate::linux::tasks::Tasks;
+use crate::linux::{End, Os};
 use crate::outside::{DIVERGED, Input, Outside, Tape};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
-use crate::{child, machine};
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
@@ -79,8 +78,8 @@ impl Boot {
 
     fn process(&self, tape: Tape) -> Box<dyn Backend> {
         match self.setup.code {
-            Code::Function(main) => Box::new(machine::Process::new(&self.setup, main, self.os(tape))),
-            Code::Executable(_) => Box::new(child::Node::new(self.os(tape))),
+            Code::Function(main) => Box::new(function::Process::new(&self.setup, main, self.os(tape))),
+            Code::Executable(_) => Box::new(executable::Node::new(self.os(tape))),
         }
     }
 }
@@ -119,7 +118,7 @@ fn replay(process: &mut dyn Backend, tape: &Tape) {
 fn waits(boot: &Boot, tape: &Tape) -> Vec<String> {
     let Code::Function(main) = boot.setup.code else { return Vec::new() };
     let watched = |tasks: Tasks| {
-        let mut process = machine::Process::new(&boot.setup, main, boot.os(tape.clone()));
+        let mut process = function::Process::new(&boot.setup, main, boot.os(tape.clone()));
         process.watch_tasks(tasks);
         replay(&mut process, tape);
         process

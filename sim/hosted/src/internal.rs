@@ -2,9 +2,9 @@
 
 use crate::abi::syscall::{DataCall, MetadataCall, Syscall};
 use crate::abi::{decode_sample, process};
-use crate::child::OWN_CALLS;
-use crate::machine::mapping::is_mapping;
-use crate::os::OtherCall;
+use crate::backend::executable::OWN_CALLS;
+use crate::backend::mapping::is_mapping;
+use crate::linux::OtherCall;
 
 /// The numbers from here on belong to the x32 ABI.
 const NUMBERS_END: i64 = 512;

@@ -33,27 +33,24 @@
 //! library and its system calls go to a simulated Linux. This needs Linux 5.11 with glibc on x86-64; elsewhere the
 //! crate is empty.
 
-// `machine` makes the copies and switches between them, `guest` is the C library inside a copy, `abi` decodes its
-// system calls, and `os` answers them. `outside` connects that to the simulator, and `cell` makes it a process of a plan.
-// For an executable, `child` takes the place of `machine` and `guest`.
+// A `backend` runs the program, `abi` decodes its system calls, and `linux` answers them. `outside` connects that
+// Linux to the simulator, and `cell` makes it a process of a plan.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 #[allow(unsafe_code, reason = "it reads and writes a program's memory")]
 mod abi;
 mod addresses;
+mod backend;
 mod cell;
-mod child;
 pub mod delivery;
-#[allow(unsafe_code, reason = "it implements functions of the C library")]
-mod guest;
 #[doc(hidden)]
 pub mod internal;
+#[allow(unsafe_code, reason = "it erases the lifetime of a reference")]
+mod lent;
 mod lines;
-#[allow(unsafe_code, reason = "it maps memory, switches stacks and handles signals")]
-mod machine;
-mod mounts;
 #[forbid(unsafe_code)]
-mod os;
+mod linux;
+mod mounts;
 mod outside;
 mod packet;
 mod role;
@@ -63,15 +60,15 @@ pub mod store;
 mod volume;
 
 #[doc(hidden)]
-pub use child::fuzz_executable;
-pub use guest::handle::{choose, mark, node, nodes, report};
-pub use guest::steps::{Step, Steps, steps};
+pub use backend::executable::fuzz_executable;
+pub use backend::function::runtime::handle::{choose, mark, node, nodes, report};
+pub use backend::function::runtime::steps::{Step, Steps, steps};
+#[doc(hidden)]
+pub use backend::x86::fuzz_instructions;
 #[doc(hidden)]
 pub use lines::fuzz_fact;
 #[doc(hidden)]
-pub use machine::fuzz_instructions;
-#[doc(hidden)]
-pub use os::net::fuzz::fuzz_packets;
+pub use linux::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, executable, system};
 pub use sim::Sim;
 

@@ -2,7 +2,7 @@
 //!
 //! A running program cannot be cloned. So its inputs and the host's answers are recorded, and a clone replays them.
 
-use crate::machine::host::Lent;
+use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};

@@ -409,7 +409,7 @@ unsafe fn step_call(&[number, a, b, ..]: &Registers) -> Option<Syscall<'_>> {
         private::BEGIN_STEP => StepCall::Begin,
         private::LABEL_STEP => StepCall::Label { drawn: a as u64 },
         private::DRAW => StepCall::Draw { drawn: a as u64, bound: b as u64 },
-        // SAFETY: only `guest` makes this call, and it passes a C string.
+        // SAFETY: only our C library makes this call, and it passes a C string.
         private::DESCRIBE_STEP => StepCall::Describe { words: unsafe { Text::new(a, UNLIMITED) }, id: b as u64 },
         _ => return None,
     }))
@@ -427,7 +427,7 @@ fn waker_call(&[number, data, table, ..]: &Registers) -> Option<Syscall<'_>> {
 /// The calls that report a mark, an exit or a failure.
 unsafe fn report_call(&[number, a, b, c, ..]: &Registers) -> Option<Syscall<'_>> {
     use EndCall::*;
-    // SAFETY: only `guest` makes the private calls with pointers. It passes C strings, and a reference to a mark, which
+    // SAFETY: only our C library makes the private calls with pointers. It passes C strings, and a reference to a mark, which
     // has the same layout in every copy of the program.
     Some(Syscall::End(unsafe {
         match number as i64 {

@@ -22,7 +22,7 @@ unsafe extern "C" {
 /// # Safety
 /// As for [`super::decode()`].
 pub(super) unsafe fn library_call(&[number, a, b, c, d, ..]: &Registers) -> Option<Syscall<'_>> {
-    // SAFETY: only `guest` makes these calls. It passes on the arguments of the C function with the same parameters.
+    // SAFETY: only our C library makes these calls. It passes on the arguments of the C function with the same parameters.
     Some(Syscall::Library(unsafe {
         match number as i64 {
             FORMAT => LibraryCall::Done(__vsnprintf(a as _, b, c as _, d as _) as isize),

@@ -1,7 +1,7 @@
 //! The interface between a hosted program and its simulated Linux.
 //!
 //! [`decode()`] turns registers into a [`syscall::Syscall`], whose pointers are the permissions of [`memory`]. The handlers
-//! in `os` get nothing else. So they cannot forge a pointer, choose its type, length or direction, or keep it after they
+//! in `linux` get nothing else. So they cannot forge a pointer, choose its type, length or direction, or keep it after they
 //! return; and threads are switched only after that.
 //!
 //! # What is trusted
@@ -15,7 +15,7 @@
 //! 3. It makes no [`private`] call itself, and calls the C library with the documented preconditions.
 //! 4. It does not write to memory that it does not own, or change its thread pointer.
 //!
-//! The program in turn trusts the results of `os`, as it would trust a kernel: that `read` has stored as many bytes as it
+//! The program in turn trusts the results of `linux`, as it would trust a kernel: that `read` has stored as many bytes as it
 //! reports, or that a thread starts once. Types cannot ensure that; the conformance tests compare the results with Linux.
 
 pub mod copy;

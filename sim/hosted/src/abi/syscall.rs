@@ -8,7 +8,7 @@ use super::messages::Batch;
 use super::plain::{Flock, SystemInfo};
 use libc::{epoll_event, itimerspec, pollfd, timespec};
 
-/// A call, by the module of `os` that handles it. `Other` stands for all calls whose arguments do not matter, and `Answered`
+/// A call, by the module of `linux` that handles it. `Other` stands for all calls whose arguments do not matter, and `Answered`
 /// is the result of a call on the program's mappings or registers, which the back end carries out itself.
 #[derive(Clone, Copy)]
 pub(crate) enum Syscall<'c> {

@@ -1,0 +1,330 @@
+//! One incarnation of a node that runs an executable: its threads, and what happens when one of them stops.
+
+use super::context::{Cause, Context};
+use super::segments::Segments;
+use super::signals::Interrupted;
+use super::space::Space;
+use super::stack::Stack;
+use super::stepping::{Cycle, Event, Stretch};
+use super::{cpuid, loader};
+use crate::abi::syscall::Syscall;
+use crate::abi::{HEAP_BYTES, PAGE, SPIN_SECONDS, STACK, private};
+use crate::backend::Backend;
+use crate::backend::x86::TRAP;
+use crate::linux::call::{Call, Stop};
+use crate::linux::signals::Delivery;
+use crate::linux::threads::ThreadId;
+use crate::linux::{Next, Os};
+use contract::Time;
+use contract::time::nanos;
+use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
+use scenario::foreign::Caller;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The memory in use is counted after so many ticks.
+const COUNT_EVERY: u32 = 16;
+/// `SEGV_ACCERR`: the page is mapped, but does not allow the access.
+const NOT_ALLOWED: i32 = 2;
+
+pub(crate) struct Node {
+    pub(super) os: Os,
+    /// All but the running one, by their indices.
+    pub(super) threads: BTreeMap<usize, Thread>,
+    /// After `vfork`, two processes have the same one.
+    pub(super) spaces: BTreeMap<usize, Space>,
+    pub(super) segments: Segments,
+    has_started: bool,
+    /// How many threads had ended at the last clean-up.
+    pub(super) ended: Option<u64>,
+    ticks: u32,
+    /// The last reading of the wall clock in this turn.
+    wall: Option<(Time, u64)>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Thread {
+    pub id: ThreadId,
+    pub space: usize,
+    pub context: Context,
+    /// The call that it has yet to finish.
+    pub call: Option<Call>,
+    /// The address of the word that is cleared when it exits, or 0.
+    pub exit_word: usize,
+    /// The address of the head of its list of robust mutexes, or 0.
+    pub robust_list: usize,
+    pub interrupted: Interrupted,
+    pub cycle: Option<Cycle>,
+}
+
+impl Backend for Node {
+    fn os(&mut self) -> &mut Os {
+        &mut self.os
+    }
+
+    fn run_threads(&mut self) {
+        self.wall = None;
+        if !std::mem::replace(&mut self.has_started, true) {
+            self.start();
+        }
+        self.clean_up();
+        while let Some(id) = self.os.next_thread() {
+            let mut thread = self.threads.remove(&id.index()).expect("a thread that has ended is not run");
+            let is_ready = loop {
+                let goes_on = self.advance(&mut thread) && self.is_alive(&thread);
+                if !goes_on || self.ended != Some(self.os.threads.ended) {
+                    break goes_on;
+                }
+            };
+            if is_ready {
+                self.os.threads.requeue();
+            }
+            self.threads.insert(id.index(), thread);
+            self.clean_up();
+        }
+    }
+
+    fn release(&mut self) {
+        self.threads.clear();
+        self.spaces.clear();
+    }
+
+    fn waits(&mut self) -> Option<Vec<String>> {
+        Some(self.threads.values().map(|it| self.os.describe_wait(it.id, &self.stack(it).walk())).collect())
+    }
+}
+
+impl Node {
+    pub fn new(mut os: Os) -> Node {
+        os.threads.spawn(None);
+        Node {
+            os,
+            threads: BTreeMap::new(),
+            spaces: BTreeMap::new(),
+            segments: Segments::default(),
+            has_started: false,
+            ended: None,
+            ticks: 0,
+            wall: None,
+        }
+    }
+
+    fn start(&mut self) {
+        let _caller = Caller::new(Box::new(kernel::Origin::default));
+        let mut command = self.os.setup.command();
+        match loader::load(&mut self.os, &mut command) {
+            Ok(loaded) => {
+                let thread = self.adopt(loaded);
+                self.threads.insert(thread.id.index(), thread);
+            }
+            Err(Stop::Refused(refusal)) => _ = self.os.refuse(&refusal),
+            // A fault of the node's disk, after which it starts again.
+            Err(Stop::Errno(libc::EIO | libc::EMFILE)) => {
+                self.os.end = Some(crate::linux::End::Failed(format!("cannot read {}", command.path)));
+            }
+            Err(stop) => {
+                let error = std::io::Error::from_raw_os_error(if let Stop::Errno(number) = stop { number } else { 0 });
+                let remedy = "install it, or add its folder to `mounts`";
+                self.os.fail_here(format!("the program needs {:?}: {error}; {remedy}", command.path));
+            }
+        }
+    }
+
+    /// Lets the running thread go on as this program.
+    pub(super) fn adopt(&mut self, loader::Loaded { space, context, command }: loader::Loaded) -> Thread {
+        self.os.replace_program(command);
+        // Its old space may now be unused.
+        self.ended = None;
+        Thread { id: self.os.threads.current, space: self.add_space(space), context, ..Thread::default() }
+    }
+
+    pub(super) fn add_space(&mut self, space: Space) -> usize {
+        let number = (0..=self.spaces.len()).find(|number| !self.spaces.contains_key(number)).expect("one is free");
+        self.spaces.insert(number, space);
+        number
+    }
+
+    pub(super) fn space(&mut self, thread: &Thread) -> &mut Space {
+        self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads")
+    }
+
+    /// Drops the threads that have ended, before their places are used again, and the spaces that only they had.
+    fn clean_up(&mut self) {
+        if self.ended.replace(self.os.threads.ended) == self.ended {
+            return;
+        }
+        let ended: Vec<_> = self.threads.extract_if(.., |_, thread| self.os.threads.has_ended(thread.id)).collect();
+        for (_, thread) in ended {
+            self.abandon_mutexes(&thread);
+            if let Some(call) = thread.call {
+                self.os.abandon(call);
+            }
+        }
+        self.spaces.retain(|number, _| self.threads.values().any(|thread| thread.space == *number));
+        self.os.release_views();
+        self.os.announce();
+    }
+
+    fn is_alive(&self, thread: &Thread) -> bool {
+        self.os.end.is_none() && !self.os.threads.has_ended(thread.id)
+    }
+
+    fn stack(&self, thread: &Thread) -> Stack {
+        let space = &self.spaces[&thread.space];
+        Stack::new(&thread.context, space.link.memory, &space.code)
+    }
+
+    /// Attributes what happens from now on to the lines at which this thread is.
+    fn caller(&self, thread: &Thread) -> Caller {
+        let stack = self.stack(thread);
+        Caller::new(Box::new(move || stack.walk()))
+    }
+
+    /// Attempts the thread's call, enters a handler, or runs it to its next event. Returns whether it keeps its turn.
+    fn advance(&mut self, thread: &mut Thread) -> bool {
+        if let Some(call) = thread.call.take() {
+            let _caller = self.caller(thread);
+            return self.attempt(thread, call);
+        } else if self.os.has_signal() {
+            let _caller = self.caller(thread);
+            if let Some(delivery) = self.os.take_signal() {
+                // glibc's own handlers check that the process has sent their signal to itself.
+                let sender = self.os.threads.process as usize | 1000 << 32;
+                self.enter_handler(
+                    thread,
+                    &delivery,
+                    Cause { signal: delivery.signal, code: libc::SI_TKILL, address: sender },
+                );
+            }
+            return true;
+        }
+        let event = self.run(thread);
+        let _caller = self.caller(thread);
+        if !self.write_back(thread) {
+            return false;
+        }
+        match event {
+            Event::Call => return self.attempt(thread, Call::new(thread.context[REG_RAX] as i64)),
+            Event::Fault(cause) => return self.take_fault(thread, cause),
+            Event::Preempted => _ = self.os.attempt(&mut Call::new(private::PREEMPT), &Syscall::Other),
+            Event::Cycle(cycle) => {
+                thread.cycle = Some(cycle);
+                self.os.attempt(&mut Call::new(private::CYCLE), &Syscall::Other);
+            }
+            Event::Silent => self.os.fail_in_program(format!(
+                "a thread computed for {SPIN_SECONDS} s without a system call: end the loop, or call `sched_yield` in it"
+            )),
+            Event::Tick => self.os.fail_in_program(format!(
+                "a node uses more than {} GiB of memory: configure smaller caches, or look for a leak",
+                HEAP_BYTES >> 30
+            )),
+        }
+        false
+    }
+
+    /// Returns whether the program goes on.
+    pub(super) fn write_back(&mut self, thread: &Thread) -> bool {
+        let dirty = self.space(thread).take_dirty();
+        if dirty.is_empty() {
+            return true;
+        }
+        self.record_mutexes(thread);
+        self.os.write_back(dirty)
+    }
+
+    /// Returns a tick only if the node uses too much memory.
+    fn run(&mut self, thread: &mut Thread) -> Event {
+        let now = self.os.outside.now;
+        let wall = self.wall.filter(|(at, _)| *at == now).map(|(_, wall)| wall);
+        let wall = wall.unwrap_or_else(|| nanos(self.os.clock(libc::CLOCK_REALTIME)));
+        self.wall = Some((now, wall));
+        let readings = self.os.free_readings();
+        let link = &self.spaces[&thread.space].link;
+        link.control().wall.store(wall as usize, Relaxed);
+        link.control().monotonic.store(nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize, Relaxed);
+        link.control().readings.store(readings as usize, Relaxed);
+        let mut stretch = Stretch::new(link, self.os.preemption.take_countdown(), thread.cycle.take());
+        let event = loop {
+            let space = self.space(thread);
+            match stretch.run(&mut space.link, &mut thread.context) {
+                Event::Fault(cause) if is_routine(space, &mut thread.context, cause) => {}
+                Event::Tick if self.has_memory_left() => {}
+                event => break event,
+            }
+        };
+        let left = self.space(thread).link.control().readings.load(Relaxed) as isize;
+        self.os.count_readings(readings - left.clamp(0, readings as isize) as u32);
+        event
+    }
+
+    fn has_memory_left(&mut self) -> bool {
+        self.ticks += 1;
+        !self.ticks.is_multiple_of(COUNT_EVERY)
+            || self.spaces.values().map(Space::resident_bytes).sum::<usize>() <= HEAP_BYTES
+    }
+
+    fn take_fault(&mut self, thread: &mut Thread, cause: Cause) -> bool {
+        let counter_len = match forbidden_instruction(&self.spaces[&thread.space], &thread.context, cause) {
+            [0x0f, 0x31, _] => 2,
+            [0x0f, 0x01, 0xf9] => {
+                thread.context[REG_RCX] = 0;
+                3
+            }
+            _ => {
+                match self.os.take_fault(cause.signal) {
+                    Some(delivery) => self.enter_handler(thread, &delivery, cause),
+                    None => self.crash(cause),
+                }
+                return true;
+            }
+        };
+        let next = self.os.attempt(&mut Call::new(private::COUNTER), &Syscall::Other);
+        if let Next::Return(counter) | Next::Yield(counter) = next {
+            thread.context[REG_RAX] = counter as u32 as usize;
+            thread.context[REG_RDX] = counter as usize >> 32;
+            thread.context[REG_RIP] += counter_len;
+        }
+        matches!(next, Next::Return(_))
+    }
+
+    fn enter_handler(&mut self, thread: &mut Thread, delivery: &Delivery, cause: Cause) {
+        let memory = self.space(thread).link.memory;
+        let stack = self.os.threads[thread.id].signals.stack;
+        thread.cycle = None;
+        if thread.interrupted.enter(&mut thread.context, memory, delivery, cause, stack).is_err() {
+            self.os.crash_by(libc::SIGSEGV, true, false);
+        }
+    }
+
+    fn crash(&mut self, Cause { signal, code, address }: Cause) {
+        let is_access = signal == libc::SIGSEGV && code != libc::SI_KERNEL;
+        let is_overflow = STACK.start.wrapping_sub(address) < STACK.len();
+        self.os.crash_by(signal, is_access && is_overflow, is_access && address < PAGE);
+    }
+}
+
+/// The first bytes of the instruction, if the processor has refused it. Otherwise zeros.
+fn forbidden_instruction(space: &Space, context: &Context, cause: Cause) -> [u8; 3] {
+    let mut bytes = [0; 3];
+    if (cause.signal, cause.code) == (libc::SIGSEGV, libc::SI_KERNEL) {
+        // A shorter one may end with its page.
+        let _ = space.link.memory.read(context[REG_RIP], &mut bytes);
+    }
+    bytes
+}
+
+/// Deals with a fault that the program must not notice. Returns whether it was one.
+fn is_routine(space: &mut Space, context: &mut Context, cause: Cause) -> bool {
+    if let [0x0f | TRAP, 0xa2, _] = forbidden_instruction(space, context, cause) {
+        let answer = cpuid::answer(context[REG_RAX] as u32, context[REG_RCX] as u32);
+        for (register, value) in
+            [(REG_RAX, answer.eax), (REG_RBX, answer.ebx), (REG_RCX, answer.ecx), (REG_RDX, answer.edx)]
+        {
+            context[register] = value as usize;
+        }
+        context[REG_RIP] += 2;
+        return true;
+    }
+    let may_be_store = (cause.signal, cause.code) == (libc::SIGSEGV, NOT_ALLOWED) && cause.address != context[REG_RIP];
+    may_be_store && space.allow_stores(cause.address, 1)
+}

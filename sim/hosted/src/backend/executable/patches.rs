@@ -1,0 +1,99 @@
+//! Finds the `CPUID` instructions of a file, so that traps can replace them where the processor cannot trap them itself.
+//!
+//! A real answer names the core and offers `RDRAND`, so a run would not repeat. Go and hand-written assembly have no
+//! table of functions that tells code from data. So the instruction must lie in a long run of valid ones.
+
+#![allow(clippy::disallowed_types, reason = "it reads real files")]
+
+use crate::backend::x86;
+use object::LittleEndian as LE;
+use object::elf::{self, FileHeader64};
+use object::read::ReadCache;
+use object::read::elf::{FileHeader, SectionHeader};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const CPUID: [u8; 2] = [0x0f, 0xa2];
+/// Decoding begins so many bytes earlier, and falls into step with the code after a few instructions.
+const LEAD: usize = 1024;
+/// About one in ten random instructions is invalid, so a table of constants has no such run.
+const RUN_MIN: usize = 150;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Version {
+    device: u64,
+    inode: u64,
+    changed: [i64; 2],
+}
+
+/// Their offsets in the file. They are remembered only for a file that `lasts`.
+pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[usize]>> {
+    static KNOWN: Mutex<BTreeMap<Version, Option<Arc<[usize]>>>> = Mutex::new(BTreeMap::new());
+    let file = File::open(path).ok()?;
+    if !lasts {
+        return in_file(file);
+    }
+    let status = file.metadata().ok()?;
+    let version = Version { device: status.dev(), inode: status.ino(), changed: [status.ctime(), status.ctime_nsec()] };
+    KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(version).or_insert_with(|| in_file(file)).clone()
+}
+
+fn in_file(file: File) -> Option<Arc<[usize]>> {
+    let file = &ReadCache::new(file);
+    let mut offsets = Vec::new();
+    for section in FileHeader64::<LE>::parse(file).ok()?.section_headers(LE, file).ok()? {
+        if section.sh_flags(LE).0 & elf::SHF_EXECINSTR.0 != 0 {
+            let start = section.sh_offset(LE) as usize;
+            offsets.extend(in_code(section.data(LE, file).ok()?).into_iter().map(|at| start + at));
+        }
+    }
+    Some(offsets.into())
+}
+
+pub(super) fn in_code(bytes: &[u8]) -> Vec<usize> {
+    let mut found = x86::find_opcodes(bytes);
+    found.retain(|at| bytes[*at..].starts_with(&CPUID) && is_instruction(bytes, *at));
+    found
+}
+
+fn is_instruction(bytes: &[u8], wanted: usize) -> bool {
+    const NOP: u8 = 0x90;
+    let start = wanted.saturating_sub(LEAD);
+    let mut window = bytes[start..bytes.len().min(wanted + LEAD)].to_vec();
+    // The decoder reads ahead, and a small program may have too few instructions.
+    window.resize(window.len() + x86::WINDOW + RUN_MIN, NOP);
+    let mut at = 0;
+    let mut run = 0;
+    while start + at < wanted {
+        let len = x86::length(&window, at);
+        run = if len == 0 { 0 } else { run + 1 };
+        at += len.max(1);
+    }
+    let is_in_step = start + at == wanted;
+    while let len @ 1.. = x86::length(&window, at) {
+        run += 1;
+        at += len;
+    }
+    is_in_step && run >= RUN_MIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CPUID, in_code};
+    use crate::outside::Random;
+
+    #[test]
+    fn an_instruction_is_found_but_no_operand_and_no_constant() {
+        // mov eax, 0xa20f; cpuid; ret
+        assert_eq!(in_code(&[0xb8, 0x0f, 0xa2, 0, 0, 0x0f, 0xa2, 0xc3]), [5]);
+        let mut random = Random(1);
+        let mut table: Vec<u8> = (0..101_000).map(|_| random.bits() as u8).collect();
+        for at in (0..100_000).step_by(100) {
+            table[at..at + 2].copy_from_slice(&CPUID);
+        }
+        assert_eq!(in_code(&table), [0; 0]);
+    }
+}

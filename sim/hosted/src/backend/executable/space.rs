@@ -1,0 +1,256 @@
+//! The address space of a process: a real child, and the books of its mappings.
+//!
+//! A shared mapping of a file is write-protected until a store makes a page dirty.
+
+use super::link::{self, Link, STUB, call};
+use super::patches;
+use super::stack::CodeMap;
+use crate::abi::{Errno, PAGE};
+use crate::backend::layout::{Backing, Layout, Mapping, merge};
+use crate::backend::region::WRITABLE;
+use crate::backend::x86::TRAP;
+use crate::linux::mapped::Extent;
+use crate::linux::robust::Place;
+use libc::{
+    MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, O_RDONLY, O_RDWR, SYS_mmap, SYS_mprotect,
+};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The addresses that a program may use.
+pub const USABLE: Range<usize> = 0x1_0000..STUB;
+pub const HEAP_START: usize = 0x1800_0000_0000;
+/// Well below Linux's usual `vm.max_map_count`, so that the limit is the same everywhere.
+const MAPPINGS_MAX: usize = 16_384;
+/// Each dirty range splits a real mapping, so beyond so many a whole mapping becomes dirty.
+const DIRTY_MAX: usize = 4096;
+const NO_CHILD: &str = "cannot start a child process: use fewer `--jobs`, or raise `ulimit -u` and `ulimit -Hn`";
+
+/// What a new mapping shows.
+pub(super) enum Source<'s> {
+    Zeros,
+    /// Child processes share them.
+    SharedZeros,
+    #[allow(clippy::disallowed_types, reason = "only a real file can be mapped")]
+    Segment {
+        id: usize,
+        file: &'s std::fs::File,
+    },
+    /// A file of the node's disk.
+    Stored(Backing),
+    /// A file of this machine. Its symbols can be read later only if it `lasts`.
+    Real {
+        path: &'s Path,
+        offset: usize,
+        lasts: bool,
+    },
+}
+
+/// Where a segment of System V was attached.
+#[derive(Clone)]
+struct Attachment {
+    id: usize,
+    range: Range<usize>,
+}
+
+pub(super) struct Space {
+    pub link: Link,
+    pub layout: Layout,
+    pub code: Arc<CodeMap>,
+    /// As `brk` returns it.
+    pub heap_end: usize,
+    /// The mappings that other processes may have too, and that are no files.
+    shared_memory: Layout,
+    attachments: Vec<Attachment>,
+    dirty: Vec<Range<usize>>,
+}
+
+impl Space {
+    pub fn new() -> Space {
+        Space {
+            link: Link::spawn().expect(NO_CHILD),
+            layout: Layout::default(),
+            code: Arc::default(),
+            heap_end: HEAP_START,
+            shared_memory: Layout::default(),
+            attachments: Vec::new(),
+            dirty: Vec::new(),
+        }
+    }
+
+    pub fn fork(&mut self) -> Space {
+        assert!(self.dirty.is_empty(), "each call first takes the dirty pages");
+        Space {
+            link: self.link.fork().expect(NO_CHILD),
+            layout: self.layout.clone(),
+            code: Arc::clone(&self.code),
+            heap_end: self.heap_end,
+            shared_memory: self.shared_memory.clone(),
+            attachments: self.attachments.clone(),
+            dirty: Vec::new(),
+        }
+    }
+
+    /// Fails unless a mapping may be made or changed there.
+    pub fn check_room(&self, range: &Range<usize>) -> Result<(), Errno> {
+        let fits = USABLE.start <= range.start && range.end <= USABLE.end && self.layout.len() < MAPPINGS_MAX;
+        if fits { Ok(()) } else { Err(Errno(libc::ENOMEM)) }
+    }
+
+    /// Replaces whatever is in the range.
+    pub fn map(&mut self, range: Range<usize>, protection: i32, source: &Source<'_>) -> Result<usize, Errno> {
+        self.check_room(&range)?;
+        let file = if let Source::Stored(backing) = source { Some(backing.clone()) } else { None };
+        let mapping = Mapping { len: range.len(), protection, file };
+        let map = |flags: i32, offset: usize| {
+            let flags = (flags | MAP_FIXED | MAP_NORESERVE) as usize;
+            call(SYS_mmap, [range.start, range.len(), mapping.real_protection() as usize, flags, 2, offset])
+        };
+        let close = call(libc::SYS_close, [2]);
+        let calls = match source {
+            Source::Zeros => vec![map(MAP_PRIVATE | MAP_ANONYMOUS, 0)],
+            Source::SharedZeros => vec![map(MAP_SHARED | MAP_ANONYMOUS, 0)],
+            Source::Segment { file, .. } => {
+                vec![self.link.open(&link::path_of(*file), O_RDWR), map(MAP_SHARED, 0), close]
+            }
+            Source::Stored(Backing { view, offset }) => {
+                let open = self.link.open(&link::path_of(&*view.cache), O_RDWR);
+                vec![open, map(if view.is_shared { MAP_SHARED } else { MAP_PRIVATE }, *offset as usize), close]
+            }
+            Source::Real { path, offset, .. } => vec![self.link.open(path, O_RDONLY), map(MAP_PRIVATE, *offset), close],
+        };
+        self.link.make(&calls)?;
+        self.shared_memory.forget(&range);
+        self.attachments.retain(|it| it.range.end <= range.start || range.end <= it.range.start);
+        if let Source::Segment { id, .. } = *source {
+            self.attachments.push(Attachment { id, range: range.clone() });
+        }
+        match *source {
+            Source::SharedZeros | Source::Segment { .. } => self.shared_memory.insert(range.start, mapping.clone()),
+            Source::Real { path, offset, lasts } if protection & libc::PROT_EXEC != 0 => {
+                if lasts {
+                    Arc::make_mut(&mut self.code).add(range.clone(), path, offset);
+                }
+                if !self.link.traps_cpuid
+                    && let Some(sites) = patches::of(path, lasts)
+                {
+                    self.set_traps(&range, protection, offset, &sites)?;
+                }
+            }
+            _ => {}
+        }
+        self.layout.replace(range.start, mapping);
+        Ok(range.start)
+    }
+
+    /// Changes a private mapping of a file. `offset` and `sites` are positions in that file.
+    fn set_traps(
+        &mut self,
+        range: &Range<usize>,
+        protection: i32,
+        offset: usize,
+        sites: &[usize],
+    ) -> Result<(), Errno> {
+        if sites.is_empty() {
+            return Ok(());
+        }
+        let protect = |protection: i32| [call(SYS_mprotect, [range.start, range.len(), protection as usize])];
+        self.link.make(&protect(WRITABLE))?;
+        for site in sites.iter().filter(|site| (offset..offset + range.len()).contains(site)) {
+            self.link.memory.write(range.start + (site - offset), &[TRAP])?;
+        }
+        self.link.make(&protect(protection)).map(drop)
+    }
+
+    pub fn unmap(&mut self, range: &Range<usize>) -> Result<usize, Errno> {
+        if range.end > USABLE.end {
+            return Err(Errno(libc::EINVAL));
+        }
+        self.link.make(&[call(libc::SYS_munmap, [range.start, range.len()])])?;
+        self.layout.forget(range);
+        self.shared_memory.forget(range);
+        Ok(0)
+    }
+
+    /// `shmdt`.
+    pub fn detach(&mut self, start: usize) -> Result<usize, Errno> {
+        let len = self.shared_memory.get(&start).ok_or(Errno(libc::EINVAL))?.len;
+        self.unmap(&(start..start + len))
+    }
+
+    /// `None` unless the address is in a shared mapping of a file.
+    pub fn place_in_file(&self, address: usize) -> Option<Place> {
+        let (start, mapping) = self.layout.range(..=address).next_back()?;
+        let Backing { view, offset } = mapping.shared().filter(|_| address - start < mapping.len)?;
+        Some(Place { inode: view.inode, offset: offset + (address - start) as u64 })
+    }
+
+    /// Identifies a futex among all processes of the node. `own` is a number that no other space has.
+    pub fn futex_key(&self, own: usize, address: usize) -> usize {
+        let around = |layout: &Layout| {
+            let (start, mapping) = layout.range(..=address).next_back()?;
+            (address - start < mapping.len).then(|| mapping.part(address - start, 1))
+        };
+        match around(&self.layout).as_ref().and_then(Mapping::shared) {
+            Some(Backing { view, offset }) => (1 << 63 | view.inode << 32 | offset) as usize,
+            None if around(&self.shared_memory).is_some() => {
+                match self.attachments.iter().find(|it| it.range.contains(&address)) {
+                    // Inodes count up from the other end of these bits.
+                    Some(Attachment { id, range }) => !id << 32 | (address - range.start),
+                    None => address,
+                }
+            }
+            None => (own + 1) << 47 | address,
+        }
+    }
+
+    /// Makes the pages of files in a range dirty, if the program may write to them. Returns whether there are any.
+    pub fn allow_stores(&mut self, at: usize, len: usize) -> bool {
+        let mut pages = at / PAGE * PAGE..at.saturating_add(len).min(USABLE.end).next_multiple_of(PAGE);
+        if self.dirty.len() >= DIRTY_MAX
+            && let Some((start, mapping)) =
+                self.layout.range(..=at).next_back().filter(|(start, it)| at - *start < it.len)
+        {
+            pages = *start..pages.end.max(start + mapping.len);
+        }
+        let mut calls = Vec::new();
+        for (start, part) in self.layout.parts(&pages) {
+            if part.real_protection() != part.protection {
+                calls.push(call(SYS_mprotect, [start, part.len, part.protection as usize]));
+                self.dirty.push(start..start + part.len);
+            }
+        }
+        !calls.is_empty() && self.link.make(&calls).is_ok()
+    }
+
+    /// Returns what has been stored to, and watches it again.
+    pub fn take_dirty(&mut self) -> Vec<Extent> {
+        let mut extents = Vec::new();
+        let mut calls = Vec::new();
+        merge(&mut self.dirty);
+        for range in self.dirty.drain(..) {
+            for (start, part) in self.layout.parts(&range) {
+                calls.push(call(SYS_mprotect, [start, part.len, part.real_protection() as usize]));
+            }
+            extents
+                .extend(self.layout.extents(range.start, range.len()).expect("each call first takes the dirty pages"));
+        }
+        crate::backend::region::needed(self.link.make(&calls));
+        extents
+    }
+
+    /// The real memory that the child uses, apart from files of this machine.
+    #[allow(clippy::disallowed_methods, reason = "it only ends a run that would exhaust the machine")]
+    pub fn resident_bytes(&self) -> usize {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.link.id)).unwrap_or_default();
+        let mut sum = 0;
+        for line in status.lines() {
+            let mut words = line.split_whitespace();
+            if let Some("RssAnon:" | "RssShmem:" | "VmPTE:" | "VmSwap:") = words.next() {
+                sum += words.next().and_then(|kibibytes| kibibytes.parse::<usize>().ok()).unwrap_or(0) << 10;
+            }
+        }
+        sum
+    }
+}

@@ -1,0 +1,152 @@
+//! Runs a thread until it does something that the simulation sees.
+//!
+//! Real ticks stop it in between, but leave no trace unless they end the run.
+
+use super::context::{Cause, Context, SINGLE_STEP};
+use super::link::{Link, TICKS_PER_SECOND};
+use crate::abi::SPIN_SECONDS;
+use crate::backend::spin::{Detector, Finding, State};
+use crate::outside::Digest;
+use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
+use std::cell::RefCell;
+use std::hash::Hasher;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The bits of `rflags` that a program computes.
+const COMPUTED_FLAGS: usize = 0xcd5;
+/// A single step takes tens of microseconds. So a thread is watched only if its stack hardly moves, or after so many ticks.
+const LOOP_STACK_BYTES: usize = 256;
+const SUSPECT_TICKS: u32 = 64;
+
+thread_local! {
+    /// It remembers the last loop, which only makes it faster.
+    static DETECTOR: RefCell<Detector> = RefCell::default();
+}
+
+pub(super) enum Event {
+    Call,
+    /// Also an instruction that the simulator carries out, or the first store to a mapped page.
+    Fault(Cause),
+    Preempted,
+    /// It is in a loop that only another thread can end.
+    Cycle(Cycle),
+    /// It has computed for too long.
+    Silent,
+    /// Real time has passed. Run it on with the same [`Stretch`].
+    Tick,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Cycle {
+    /// Where the thread has stopped.
+    state: State,
+    period: usize,
+}
+
+/// The time from one event of a thread to the next.
+pub(super) struct Stretch {
+    ticks: u32,
+    /// The stack pointer at the last tick.
+    depth: usize,
+    mode: Mode,
+    /// The cycle in which it began, and the steps that are left of one round.
+    round: Option<(Cycle, usize)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Free,
+    /// The stub counts single steps down to a preemption.
+    Counting,
+    /// The detector sees each step.
+    Watched,
+}
+
+impl Stretch {
+    /// The thread is preempted after `countdown` instructions, unless that is 0.
+    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> Stretch {
+        link.control().steps.store(countdown.saturating_sub(1) as usize, Relaxed);
+        let mode = if countdown > 0 {
+            Mode::Counting
+        } else if cycle.is_some() {
+            // Most such loops go on, and a tick would take long to notice.
+            Mode::Watched
+        } else {
+            Mode::Free
+        };
+        Stretch { ticks: 0, depth: 0, mode, round: cycle.filter(|_| countdown == 0).map(|cycle| (cycle, cycle.period)) }
+    }
+
+    pub fn run(&mut self, link: &mut Link, context: &mut Context) -> Event {
+        loop {
+            context[REG_EFL] |= if self.mode == Mode::Free { 0 } else { SINGLE_STEP };
+            link.run(context);
+            context[REG_EFL] &= !SINGLE_STEP;
+            let cause = context.cause();
+            match (cause.signal, cause.code, self.mode) {
+                (libc::SIGPROF, ..) => return self.tick(context),
+                // Someone on the real machine has sent it.
+                (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}
+                (libc::SIGSYS, ..) => {
+                    // `syscall` has copied the flags there.
+                    context[REG_R11] &= !SINGLE_STEP;
+                    return Event::Call;
+                }
+                (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Counting) => return Event::Preempted,
+                (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Watched) => {
+                    if let Some(cycle) = self.watch(state(context)) {
+                        return Event::Cycle(cycle);
+                    }
+                }
+                _ => {
+                    // A loop with a trap is no cycle, because the trap may change something.
+                    if self.mode == Mode::Watched {
+                        self.mode = Mode::Free;
+                        self.round = None;
+                    }
+                    return Event::Fault(cause);
+                }
+            }
+        }
+    }
+
+    fn watch(&mut self, state: State) -> Option<Cycle> {
+        match self.round.take() {
+            Some((cycle, 1)) if cycle.state == state => return Some(cycle),
+            Some((_, 1)) => self.mode = Mode::Free,
+            Some((cycle, left)) => self.round = Some((cycle, left - 1)),
+            None => match DETECTOR.with_borrow_mut(|detector| detector.step(state)) {
+                Finding::Unknown => {}
+                Finding::Progress => self.mode = Mode::Free,
+                Finding::Cycle => return Some(Cycle { state, period: DETECTOR.with_borrow(Detector::period) }),
+            },
+        }
+        None
+    }
+
+    fn tick(&mut self, context: &Context) -> Event {
+        self.ticks += 1;
+        let has_stayed =
+            std::mem::replace(&mut self.depth, context[REG_RSP]).abs_diff(context[REG_RSP]) < LOOP_STACK_BYTES;
+        let is_suspect = has_stayed || self.ticks >= SUSPECT_TICKS;
+        if self.ticks > u32::from(SPIN_SECONDS) * TICKS_PER_SECOND {
+            return Event::Silent;
+        } else if self.mode == Mode::Free && is_suspect && self.ticks.is_power_of_two() {
+            DETECTOR.with_borrow_mut(|detector| detector.begin(self.ticks, context[REG_RIP]));
+            self.mode = Mode::Watched;
+        }
+        Event::Tick
+    }
+}
+
+fn state(context: &Context) -> State {
+    let mut hash = Digest::default();
+    hash.write_u64((context[REG_EFL] & COMPUTED_FLAGS) as u64);
+    for register in 0..REG_RSP {
+        hash.write_u64(context[register] as u64);
+    }
+    for word in &context.vectors()[4..] {
+        hash.write_u64(*word as u64);
+    }
+    State { depth: std::cmp::Reverse(context[REG_RSP]), instruction: context[REG_RIP], registers: hash.finish() }
+}

@@ -1,0 +1,232 @@
+//! The way from guest mode to the simulated Linux and back.
+//!
+//! Each thread has a second stack for the host. So the program never finds the host's values, which differ between
+//! runs, in the unwritten bytes of its own.
+
+use super::fiber::{self, HOST_TOP, PORT};
+use super::port::Port;
+use crate::abi::syscall::Syscall;
+use crate::abi::{Registers, decode};
+use crate::backend::mapping;
+use crate::linux::call::Call;
+use crate::linux::{End, Next, Os};
+use std::arch::{asm, naked_asm};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// # Safety
+/// The thread is in guest mode.
+#[inline(always)]
+pub unsafe fn port() -> *mut Port {
+    // SAFETY: it has the same precondition.
+    unsafe { fiber::word::<PORT>() as *mut Port }
+}
+
+/// The first frame of a thread, where backtraces end. `Fiber::new` has set the registers.
+#[unsafe(naked)]
+pub unsafe extern "C" fn begin() {
+    unsafe extern "C" fn enter(port: *mut Port, pointer: usize) {
+        // SAFETY: `pointer` belongs to this new fiber, and only the program's code runs afterwards.
+        unsafe {
+            arm(port);
+            to_guest(port, pointer);
+        }
+    }
+    naked_asm!(
+        ".cfi_startproc",
+        ".cfi_undefined rip",
+        "mov rdi, r12; mov rsi, r13; call {enter}",
+        "call {scrub}",
+        "mov rsp, rbx; mov rdi, r15; xor eax, eax; xor r12d, r12d; xor r15d, r15d",
+        "call r14",
+        "ud2",
+        ".cfi_endproc",
+        enter = sym enter,
+        scrub = sym scrub,
+    )
+}
+
+/// Answers a system call. A negative result is an error number.
+///
+/// # Safety
+/// The thread is in guest mode, and the program keeps the promises of [`crate::abi`].
+#[unsafe(naked)]
+pub unsafe extern "C" fn serve(registers: &Registers) -> isize {
+    naked_asm!(
+        ".cfi_startproc",
+        "push rbp; mov rbp, rsp",
+        ".cfi_def_cfa rbp, 16",
+        ".cfi_offset rbp, -16",
+        "mov rsi, rsp; mov rsp, fs:{HOST_TOP}",
+        "call {cross}",
+        "leave",
+        "jmp {scrub}",
+        ".cfi_endproc",
+        HOST_TOP = const HOST_TOP,
+        cross = sym cross,
+        scrub = sym scrub,
+    )
+}
+
+/// Clears the scratch registers, apart from `rax`.
+#[unsafe(naked)]
+unsafe extern "C" fn scrub() {
+    naked_asm!(
+        ".irp register, ecx, edx, esi, edi, r8d, r9d, r10d, r11d",
+        "xor \\register, \\register",
+        ".endr",
+        ".irp number, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15",
+        "xorps xmm\\number, xmm\\number",
+        ".endr",
+        "ret",
+    )
+}
+
+/// # Safety
+/// `pointer` is the running fiber's, and the caller uses no thread-local variable.
+#[inline(always)]
+unsafe fn to_guest(port: *mut Port, pointer: usize) {
+    // SAFETY: the fiber has thread-local variables at `pointer`, and `Process::run` has stored this real thread's watch.
+    unsafe {
+        asm!("wrfsbase {}", in(reg) pointer, options(nostack, preserves_flags));
+        (*(*port).watch).trap_calls();
+    }
+}
+
+/// # Safety
+/// The thread is in guest mode, and the caller uses no thread-local variable.
+#[inline(always)]
+unsafe fn to_host(port: *mut Port) {
+    // SAFETY: the port describes the real thread, also after a switch has moved the process to another one.
+    unsafe {
+        (*(*port).watch).allow_calls();
+        asm!("wrfsbase {}", in(reg) (*port).thread_pointer, options(nostack, preserves_flags));
+    }
+}
+
+/// The thread that has made a call.
+#[derive(Clone, Copy)]
+struct Caller {
+    port: *mut Port,
+    thread_pointer: usize,
+    /// The program's stack is free below this.
+    stack: usize,
+}
+
+/// [`serve`] on the host's stack.
+///
+/// # Safety
+/// The same, and the program's stack is free below `stack`.
+pub unsafe extern "C" fn cross(registers: &Registers, stack: usize) -> isize {
+    // SAFETY: nothing else refers to the `Os` while a thread runs, and `clock_gettime` may write one `timespec`. This
+    // function uses no thread-local variable, and `answer` is not inlined.
+    unsafe {
+        let port = port();
+        if registers[0] == libc::SYS_clock_gettime as usize
+            && registers[1] as i32 == libc::CLOCK_MONOTONIC
+            && registers[2] != 0
+            && let Some(reading) = (*(*port).os).quick_clock()
+        {
+            (registers[2] as *mut libc::timespec).write_unaligned(reading);
+            return 0;
+        }
+        let caller = Caller { port, thread_pointer: fiber::thread_pointer(), stack };
+        to_host(port);
+        let result = answer(&caller, registers);
+        to_guest(port, caller.thread_pointer);
+        result
+    }
+}
+
+/// Tries the call until it has a result. A process that dies is never resumed, so this frame owns nothing.
+#[inline(never)]
+unsafe fn answer(caller: &Caller, registers: &Registers) -> isize {
+    let port = caller.port;
+    let mut call = Call::new(registers[0] as i64);
+    // SAFETY: the program has made this call, which returns only after this function. The scheduler holds no reference to
+    // the `Os` or the space while a thread runs, and resumes each thread once.
+    unsafe {
+        call.mask = crate::abi::signal::mask_of_wait(registers);
+        let mut syscall = if mapping::is_mapping(call.number) { Syscall::Other } else { decode(registers) };
+        loop {
+            let next = attempt(port, &mut call, registers, &mut syscall);
+            if let Next::Yield(_) | Next::Retry = next {
+                fiber::switch(&raw mut (*port).thread, (*port).scheduler);
+            }
+            if !matches!(next, Next::Retry) {
+                arm(port);
+                if (*(*port).os).has_signal() {
+                    run_handlers(caller);
+                }
+            }
+            if let Next::Return(result) | Next::Yield(result) = next {
+                return result;
+            }
+        }
+    }
+}
+
+#[inline(always)]
+unsafe fn arm(port: *mut Port) {
+    // SAFETY: as in `answer`.
+    unsafe { (*(*port).space).image.arm((*(*port).os).preemption.is_counting()) };
+}
+
+/// Not inlined, so that no address of a thread-local variable is kept across a switch.
+#[inline(never)]
+unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, syscall: &mut Syscall<'_>) -> Next {
+    // SAFETY: as in `answer`. The borrow of the pages ends before `os` copies anything, which may make one dirty.
+    let (os, pages): (&mut Os, _) = unsafe { (&mut *(*port).os, || &mut (*(*port).space).pages) };
+    let attempt = || {
+        if pages().is_dirty() && !os.write_back(pages().take_dirty()) {
+            return Next::Retry;
+        } else if mapping::is_mapping(call.number) && !call.has_waited {
+            *syscall = Syscall::Answered(pages().answer(os, registers));
+        }
+        os.attempt(call, syscall)
+    };
+    catch_unwind(AssertUnwindSafe(attempt)).unwrap_or_else(|payload| {
+        os.end = Some(End::Unwound(payload));
+        Next::Retry
+    })
+}
+
+/// Calls the program's handlers of the signals that are due.
+#[cold]
+#[inline(never)]
+unsafe fn run_handlers(&Caller { port, thread_pointer, stack }: &Caller) {
+    // SAFETY: as in `answer`. Zero is valid for both structures. The program has installed the handler, and on x86-64 one
+    // that takes only the number ignores the other arguments.
+    unsafe {
+        while let Some(delivery) = (*(*port).os).take_signal() {
+            let mut info: libc::siginfo_t = std::mem::zeroed();
+            let mut context: libc::ucontext_t = std::mem::zeroed();
+            info.si_signo = delivery.signal;
+            to_guest(port, thread_pointer);
+            call_handler(delivery.signal, &raw mut info, &raw mut context, delivery.action.handler, stack);
+            to_host(port);
+            (*(*port).os).set_blocked(delivery.blocked);
+        }
+    }
+}
+
+/// Calls `handler` on the program's stack. Its own calls use the host's stack below this frame.
+#[unsafe(naked)]
+unsafe extern "C" fn call_handler(
+    _: i32,
+    _: *mut libc::siginfo_t,
+    _: *mut libc::ucontext_t,
+    handler: usize,
+    stack: usize,
+) {
+    naked_asm!(
+        ".cfi_startproc",
+        ".cfi_undefined rip",
+        "push rbp; push qword ptr fs:{HOST_TOP}; push 0; mov rbp, rsp",
+        "mov fs:{HOST_TOP}, rsp",
+        "mov rsp, r8; and rsp, -16; call rcx",
+        "lea rsp, [rbp + 8]; pop qword ptr fs:{HOST_TOP}; pop rbp",
+        "ret",
+        ".cfi_endproc",
+        HOST_TOP = const HOST_TOP,
+    )
+}

@@ -1,0 +1,298 @@
+//! Decodes as much of x86-64 as it takes to find the instructions that the simulator intercepts.
+//!
+//! It reads all code of a test program, usually without optimisation, so it avoids iterators and finds only lengths.
+
+/// What follows each opcode: `m` a ModRM byte; `b`, `w` and `d` 1, 2 and 4 bytes; `z` 2 or 4 bytes, and `v` also 8; `B` and
+/// `Z` a ModRM byte and then those. `p` and `r` are prefixes, `E` leads to another table, and `x` is invalid.
+const ONE_BYTE: &[u8; 256] = b"\
+    mmmmbzxxmmmmbzxEmmmmbzxxmmmmbzxxmmmmbzpxmmmmbzpxmmmmbzpxmmmmbzpx\
+    rrrrrrrrrrrrrrrr................xxEmppppzZbB....bbbbbbbbbbbbbbbb\
+    BZxBmmmmmmmmmmmg..........x.....oooo....bz......bbbbbbbbvvvvvvvv\
+    BBw.EEBZe.w..bx.mmmmxxx.mmmmmmmmbbbbbbbbddxb....p.pp..gg......mm";
+/// The same after `0f`.
+const TWO_BYTES: &[u8; 256] = b"\
+    mmmmx.....x.xm.Bmmmmmmmmmmmmmmmmxxxxxxxxmmmmmmmm......x.xxxxxxxx\
+    mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmBBBBmmm.xmxxmmmm\
+    ddddddddddddddddmmmmmmmmmmmmmmmm...mBmxx...mBmmmmmmmmmmmmmBmmmmm\
+    mmBmBBBm........mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmm";
+/// `hlt`, which a program may not execute. Debuggers keep `int3` for themselves.
+pub const TRAP: u8 = 0xf4;
+/// The first two bytes of `pause`, `cpuid`, `rdtsc`, `rdtscp`, and of `rdrand` and `rdseed`, each repeated to fill a block.
+const OPCODES: [[u16; BLOCK / 2]; 5] = [[0x90f3; _], [0xa20f; _], [0x310f; _], [0x010f; _], [0xc70f; _]];
+const BLOCK: usize = 16;
+const PREFIXES_MAX: usize = 14;
+/// The decoder may look at so many bytes, so the code must not end sooner.
+pub const WINDOW: usize = 32;
+pub const LOCK: u8 = 0xf0;
+const OPERAND_SIZE: u8 = 0x66;
+const ADDRESS_SIZE: u8 = 0x67;
+
+/// The length of the instruction at `start`, or 0 if it is unknown.
+pub fn length(code: &[u8], start: usize) -> usize {
+    if start + WINDOW > code.len() {
+        return 0;
+    }
+    let (mut at, mut operand_bytes, mut address_bytes) = (start, 4, 8);
+    let mut form = ONE_BYTE[code[at] as usize];
+    while (form == b'p' || form == b'r') && at - start < PREFIXES_MAX {
+        match code[at] {
+            OPERAND_SIZE => operand_bytes = 2,
+            ADDRESS_SIZE => address_bytes = 4,
+            0x48..=0x4f => operand_bytes = 8,
+            _ => {}
+        }
+        at += 1;
+        form = ONE_BYTE[code[at] as usize];
+    }
+    if form == b'E' {
+        let (table, skipped) = match (code[at], code[at + 1]) {
+            (0x0f, 0x38) => (2, 2),
+            (0x0f, 0x3a) => (3, 2),
+            (0x0f, _) => (1, 1),
+            (0xc5, _) => (1, 2),
+            (0xc4, next) => (next & 0x1f, 3),
+            (_, next) => (next & 7, 4),
+        };
+        at += skipped;
+        form = match table {
+            1 => TWO_BYTES[code[at] as usize],
+            2 => b'm',
+            3 => b'B',
+            _ => b'x',
+        };
+    } else if form == b'g' {
+        form = match (code[at], code[at + 1] >> 3 & 7) {
+            (0x8f, 1..) => b'x',
+            (0xf6, 0 | 1) => b'B',
+            (0xf7, 0 | 1) => b'Z',
+            _ => b'm',
+        };
+    }
+    at += 1;
+    let immediate = if operand_bytes == 2 { 2 } else { 4 };
+    let rest = match form {
+        b'm' => modrm_bytes(code, at),
+        b'B' => modrm_bytes(code, at) + 1,
+        b'Z' => modrm_bytes(code, at) + immediate,
+        b'.' => 0,
+        b'b' => 1,
+        b'w' => 2,
+        b'e' => 3,
+        b'd' => 4,
+        b'z' => immediate,
+        b'v' => operand_bytes,
+        b'o' => address_bytes,
+        _ => return 0,
+    };
+    at + rest - start
+}
+
+#[inline(always)]
+fn modrm_bytes(code: &[u8], at: usize) -> usize {
+    match (code[at] >> 6, code[at] & 7) {
+        (0, 4) if code[at + 1] & 7 == 5 => 6,
+        (2, 4) => 6,
+        (0, 5) | (2, _) => 5,
+        (1, 4) => 3,
+        (0, 4) | (1, _) => 2,
+        _ => 1,
+    }
+}
+
+/// An instruction that the simulator can intercept. Registers have the processor's numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Instruction {
+    /// Begins with `lock`.
+    Locked,
+    /// `xchg` with memory.
+    Exchange(Access),
+    /// `mov` to memory.
+    Store(Access),
+    Pause,
+    Cpuid,
+    /// `rdtsc` or `rdtscp`.
+    Counter {
+        names_processor: bool,
+    },
+    /// `rdrand` or `rdseed`.
+    Random(Register),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Register {
+    pub number: u8,
+    pub bytes: usize,
+}
+
+/// The operands of an instruction that writes a register to memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Access {
+    pub register: Register,
+    pub base: Base,
+    pub index: Option<u8>,
+    pub scale: i64,
+    pub displacement: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Base {
+    Register(u8),
+    NextInstruction,
+}
+
+impl Access {
+    /// Whether the address is just a register, and not the stack pointer.
+    pub fn is_through_pointer(&self) -> bool {
+        const STACK_POINTER: u8 = 4;
+        matches!(self.base, Base::Register(base) if base != STACK_POINTER)
+            && self.index.is_none()
+            && self.displacement == 0
+    }
+}
+
+/// Recognises the bytes of exactly one instruction.
+pub fn classify(bytes: &[u8]) -> Option<Instruction> {
+    let (size, rest) = match bytes {
+        [LOCK, ..] => return Some(Instruction::Locked),
+        [0xf3, 0x90] => return Some(Instruction::Pause),
+        [0x0f, 0xa2] => return Some(Instruction::Cpuid),
+        [0x0f, 0x31] | [0x0f, 0x01, 0xf9] => return Some(Instruction::Counter { names_processor: bytes.len() == 3 }),
+        [OPERAND_SIZE, rest @ ..] => (2, rest),
+        _ => (4, bytes),
+    };
+    let (rex, rest) = if let [rex @ 0x40..=0x4f, rest @ ..] = rest { (*rex, rest) } else { (0, rest) };
+    let size = if rex & 8 == 0 { size } else { 8 };
+    match *rest {
+        [0x0f, 0xc7, modrm @ 0xf0..=0xff] => {
+            Some(Instruction::Random(Register { number: modrm & 7 | rex << 3 & 8, bytes: size }))
+        }
+        [opcode @ 0x86..=0x89, modrm @ ..0xc0, ref rest @ ..] => {
+            let access = access(rex, if opcode % 2 == 0 { 1 } else { size }, modrm, rest)?;
+            Some(if opcode < 0x88 { Instruction::Exchange(access) } else { Instruction::Store(access) })
+        }
+        _ => None,
+    }
+}
+
+/// `None` for the forms that compilers do not use for atomics: `ah` to `bh`, and an address without a base.
+fn access(rex: u8, bytes: usize, modrm: u8, rest: &[u8]) -> Option<Access> {
+    const NO_INDEX: u8 = 4;
+    let register = Register { number: modrm >> 3 & 7 | rex << 1 & 8, bytes };
+    if bytes == 1 && rex == 0 && register.number >= 4 {
+        return None;
+    }
+    let (sib, rest) =
+        if modrm & 7 == 4 { rest.split_first().map(|(sib, rest)| (Some(*sib), rest))? } else { (None, rest) };
+    let base = match (modrm >> 6, sib.unwrap_or(modrm) & 7) {
+        (0, 5) if sib.is_some() => return None,
+        (0, 5) => Base::NextInstruction,
+        (_, low) => Base::Register(low | rex << 3 & 8),
+    };
+    let displacement = match *rest {
+        [] => 0,
+        [byte] => byte.cast_signed().into(),
+        _ => i32::from_le_bytes(rest.try_into().ok()?).into(),
+    };
+    let index = sib.map(|sib| sib >> 3 & 7 | rex << 2 & 8).filter(|index| *index != NO_INDEX);
+    Some(Access { register, base, index, scale: 1 << (sib.unwrap_or(0) >> 6), displacement })
+}
+
+/// Where the bytes look like an instruction that is always intercepted.
+pub fn find_opcodes(bytes: &[u8]) -> Vec<usize> {
+    let mut found = Vec::new();
+    let mut from = 0;
+    while from < bytes.len() {
+        from += skip_blocks(&bytes[from..]);
+        for at in from..bytes.len().min(from + BLOCK) {
+            if let [0xf3, 0x90, ..] | [0x0f, 0xa2 | 0x31, ..] | [0x0f, 0x01, 0xf9, ..] | [0x0f, 0xc7, 0xf0..=0xff, ..] =
+                bytes[at..]
+            {
+                found.push(at);
+            }
+        }
+        from += BLOCK;
+    }
+    found
+}
+
+/// The length of the first blocks in which none of [`OPCODES`] begins. Every test program runs this over all its code, also
+/// without optimisation.
+#[allow(unsafe_code, reason = "only assembly is fast in a build without optimisation")]
+fn skip_blocks(bytes: &[u8]) -> usize {
+    let mut skipped = 0;
+    // SAFETY: it reads the opcodes, and a block and one byte only where the slice has them.
+    unsafe {
+        std::arch::asm!(
+            ".irp nth, 0, 1, 2, 3, 4",
+            "movdqu xmm1\\nth, [rdx + {BLOCK} * \\nth]",
+            ".endr",
+            "2: cmp rax, rsi; jae 3f",
+            "pxor xmm0, xmm0",
+            ".irp nth, 0, 1, 2, 3, 4",
+            "movdqu xmm1, [rdi + rax]; pcmpeqw xmm1, xmm1\\nth; por xmm0, xmm1",
+            "movdqu xmm1, [rdi + rax + 1]; pcmpeqw xmm1, xmm1\\nth; por xmm0, xmm1",
+            ".endr",
+            "pmovmskb ecx, xmm0; test ecx, ecx; jnz 3f",
+            "add rax, {BLOCK}; jmp 2b",
+            "3:",
+            BLOCK = const BLOCK,
+            inout("rax") skipped, in("rdi") bytes.as_ptr(), in("rsi") bytes.len().saturating_sub(BLOCK), in("rdx") &OPCODES,
+            clobber_abi("C"), options(nostack, readonly),
+        );
+    }
+    skipped
+}
+
+/// Decodes any bytes, for the fuzzer.
+pub fn fuzz_instructions(code: &[u8]) {
+    for start in 0..code.len() {
+        classify(&code[start..start + length(code, start)]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outside::Random;
+    use iced_x86::{Decoder, DecoderOptions};
+
+    #[test]
+    fn each_opcode_is_found_at_every_position() {
+        for opcode in [&[0xf3, 0x90][..], &[0x0f, 0xa2], &[0x0f, 0x31], &[0x0f, 0x01, 0xf9], &[0x0f, 0xc7, 0xf8]] {
+            for at in 0..=64 - opcode.len() {
+                let mut bytes = [0; 64];
+                bytes[at..at + opcode.len()].copy_from_slice(opcode);
+                assert_eq!(find_opcodes(&bytes), [at]);
+            }
+        }
+    }
+
+    #[test]
+    fn random_instructions_have_the_lengths_and_operands_of_another_decoder() {
+        let mut random = Random(1);
+        let code: Vec<u8> = (0..300_000).map(|_| random.bits() as u8).collect();
+        let number = |register: iced_x86::Register| register.full_register().number() as u8;
+        let mut accesses = 0;
+        for start in 0..code.len() {
+            let bytes = &code[start..start + length(&code, start)];
+            let ours = classify(bytes);
+            let theirs = Decoder::new(64, &code[start..], DecoderOptions::NONE).decode();
+            // The processor ignores a REX prefix before another prefix, and no compiler writes one.
+            let is_odd = |pair: &[u8]| pair[0] >> 4 == 4 && b"pr".contains(&ONE_BYTE[pair[1] as usize]);
+            if bytes.is_empty() || theirs.is_invalid() || bytes.windows(2).any(is_odd) {
+                continue;
+            }
+            assert_eq!(bytes.len(), theirs.len(), "{bytes:02x?}");
+            let Some(Instruction::Exchange(access) | Instruction::Store(access)) = ours else { continue };
+            let value = |register: u8| 1_000_003 * (i64::from(register) + 1);
+            let base = if let Base::Register(base) = access.base { value(base) } else { bytes.len() as i64 };
+            let address = base + access.index.map_or(0, value) * access.scale + access.displacement;
+            let read = |it: iced_x86::Register, _, _| Some(if it.is_gpr() { value(number(it)) as u64 } else { 0 });
+            assert_eq!(Some(address as u64), theirs.virtual_address(0, 0, read), "{bytes:02x?}");
+            let source = theirs.op1_register();
+            assert_eq!(access.register, Register { number: number(source), bytes: source.size() });
+            accesses += 1;
+        }
+        assert!(accesses > 1_000);
+    }
+}

@@ -1,0 +1,263 @@
+//! How a program ends: by itself, or with a panic, a crash, a refused call, a deadlock or an endless loop.
+
+#![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
+
+use super::call::{Refusal, Reply, Stop, Wait, refuse};
+use super::processes::Exit;
+use super::threads::ThreadId;
+use super::{Next, Os, system};
+use crate::abi::syscall::EndCall;
+use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
+use crate::backend::function::runtime::imports::STUBS;
+use crate::outside::HISTORY_MAX;
+use kernel::Origin;
+use scenario::panics::Caught;
+use scenario::places::{self, Place, Symbols};
+use std::any::Any;
+use std::cell::RefCell;
+use std::sync::LazyLock;
+
+/// So much of the latest output is kept, to explain an abort.
+const OUTPUT_KEPT: usize = 300;
+/// All output of an incarnation. Each write counts as at least a short line.
+const OUTPUT_MAX: usize = 128 << 20;
+const LINE_BYTES: usize = 64;
+/// The stack frames shown for each thread in a deadlock.
+const FRAMES_SHOWN: usize = 4;
+
+pub enum End {
+    /// The main function has returned `Ok`, or the program has exited with code 0.
+    Succeeded,
+    /// The program has exited with this error.
+    Failed(String),
+    /// The run ends, with this as the payload of a panic.
+    Unwound(Box<dyn Any + Send>),
+}
+
+#[derive(Default)]
+pub struct Evidence {
+    output: Vec<u8>,
+    printed: usize,
+    /// Whether the output ends in the middle of a line.
+    is_in_line: bool,
+    /// Panics that the scenario expects, and that have yet to unwind.
+    expected: u32,
+    pub is_deadlocked: bool,
+    stacks: Vec<(ThreadId, Origin)>,
+}
+
+/// The program's own lines in a call stack, innermost first.
+pub(super) fn lines(origin: &Origin) -> Vec<Place> {
+    thread_local! {
+        /// Finding a line takes long, and a sweep may meet the same failure thousands of times.
+        static SYMBOLS: RefCell<Symbols> = RefCell::default();
+    }
+    // A process that `explain` traces meets thousands of failures, and nobody reads them.
+    if scenario::program::is_twin() { Vec::new() } else { SYMBOLS.with_borrow_mut(|symbols| symbols.of(origin)) }
+}
+
+fn shown(place: &Place) -> String {
+    format!("{}:{}", portable(&place.file), place.line)
+}
+
+pub(super) fn call_chain(lines: &[Place]) -> String {
+    lines.iter().take(FRAMES_SHOWN).map(shown).collect::<Vec<_>>().join(", called from ")
+}
+
+/// A file from a registry begins with its package, so that a signature is the same on every machine.
+fn portable(file: &str) -> &str {
+    file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/')).map_or(file, |(_, rest)| rest)
+}
+
+fn caller() -> Option<String> {
+    lines(&places::here()).first().map(shown)
+}
+
+impl Os {
+    fn fail(&mut self, caught: Caught) {
+        self.end = Some(End::Unwound(Box::new(caught)));
+    }
+
+    /// Fails at the innermost line of the program itself.
+    pub fn fail_here(&mut self, message: String) {
+        let place = caller().unwrap_or_else(|| match self.setup.executable() {
+            Some(executable) => executable.path.clone(),
+            None => format!("a library in {}", self.threads.name(self.threads.current)),
+        });
+        self.fail(Caught { message, place, caller: None });
+    }
+
+    /// Fails without a line, because real time has decided where the thread was stopped.
+    pub fn fail_in_program(&mut self, message: String) {
+        self.fail(Caught { message, place: self.setup.command().path, caller: None });
+    }
+
+    #[cold]
+    pub fn refuse(&mut self, Refusal { what, remedy }: &Refusal) -> Next {
+        self.fail_here(format!("{what} is not simulated: {remedy}"));
+        Next::Retry
+    }
+
+    pub(super) fn end_call(&mut self, operation: EndCall<'_>) -> Reply {
+        match operation {
+            EndCall::ExitThread
+                if self.setup.executable().is_some() && self.threads.of(self.threads.process).count() == 1 =>
+            {
+                self.exit(Exit::Code(0));
+            }
+            EndCall::ExitThread => self.threads.end(self.threads.current),
+            EndCall::Exit { code } => self.exit(Exit::Code(code)),
+            EndCall::Fail { error } => self.end = Some(End::Failed(error.to_string_lossy()?)),
+            EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
+                self.failure.expected += 1;
+                return Ok(0);
+            }
+            EndCall::Panic { message, place } => {
+                let place = place.to_string_lossy()?;
+                let file = place.rsplit_once(':').map_or("", |(file, _)| file);
+                let caller = if places::is_own(file.as_ref()) { None } else { caller() };
+                self.fail(Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller });
+            }
+            EndCall::Unwind if self.failure.expected > 0 => {
+                self.failure.expected -= 1;
+                return Ok(0);
+            }
+            EndCall::Unwind => self.fail_here(self.with_last_output("a panic went to the program's own hook")),
+            EndCall::Abort => self.abort(),
+            EndCall::Refuse { stub } => {
+                let name = self.refused.get(stub).filter(|_| stub < STUBS - 1);
+                let what =
+                    name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
+                return refuse(what, system::remedy(name.map_or("", |name| name)));
+            }
+            EndCall::Crash { signal, is_overflow, is_null } => self.crash_by(signal, is_overflow, is_null),
+            EndCall::Spin => self.fail_here(format!(
+                "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
+                 end the loop, or call `hint::spin_loop` in it"
+            )),
+        }
+        Err(Stop::Wait { on: Wait::Time, until: None })
+    }
+
+    pub(super) fn abort(&mut self) {
+        let mut message = self.with_last_output("the program aborted");
+        if message.contains("memory allocation of") {
+            message += &format!("\na process may use {} GiB of heap, and as much in mappings", HEAP_BYTES >> 30);
+        }
+        self.die(libc::SIGABRT, message);
+    }
+
+    /// Ends a run before the recording of this process fills the simulator's memory.
+    #[cold]
+    pub(super) fn exceed_history(&mut self) {
+        let limit = HISTORY_MAX >> 30;
+        self.fail_here(format!(
+            "a process has transferred, read and reported more than {limit} GiB: give it less work"
+        ));
+    }
+
+    pub fn crash_by(&mut self, signal: i32, is_overflow: bool, is_null: bool) {
+        let cause = match signal {
+            _ if is_overflow => "a stack overflow",
+            libc::SIGSEGV if is_null => "a segmentation fault at a null pointer",
+            libc::SIGSEGV => "a segmentation fault",
+            libc::SIGBUS => "a bus error",
+            libc::SIGFPE => "an arithmetic error, such as a division by zero",
+            _ => "an illegal instruction",
+        };
+        self.crash(signal, cause);
+    }
+
+    /// An executable that is expected to die in this way only exits.
+    fn die(&mut self, signal: i32, message: String) {
+        if self.setup.executable().is_some() && self.outside.expects_panic(&message) {
+            return self.exit(Exit::Signal(signal));
+        }
+        self.fail_here(message);
+    }
+
+    /// A sentence on where a thread waits.
+    pub fn describe_wait(&self, thread: ThreadId, origin: &Origin) -> String {
+        let lines = lines(origin);
+        let frames = if lines.is_empty() { "a library".to_owned() } else { call_chain(&lines) };
+        format!("{} waits in {frames}", self.threads.name(thread))
+    }
+
+    pub(super) fn crash(&mut self, signal: i32, cause: &str) {
+        let thread = self.threads.name(self.threads.current);
+        let stack = lines(&places::here());
+        let stack = if stack.is_empty() { "a library".to_owned() } else { call_chain(&stack) };
+        self.die(signal, self.with_last_output(&format!("the program crashed with {cause}\n{thread} was in {stack}")));
+    }
+
+    pub(super) fn with_last_output(&self, what: &str) -> String {
+        match String::from_utf8_lossy(&self.failure.output).trim() {
+            "" => what.to_owned(),
+            output => format!("{what}\nits last output: {}", output.escape_debug()),
+        }
+    }
+
+    /// Takes what the program writes to its standard output and error.
+    pub(super) fn print(&mut self, bytes: &[u8]) {
+        static IS_SHOWN: LazyLock<bool> =
+            LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
+        self.failure.printed += bytes.len().max(LINE_BYTES);
+        if self.failure.printed > OUTPUT_MAX && self.outside.is_simulated {
+            let (size, writes) = (OUTPUT_MAX >> 20, OUTPUT_MAX / LINE_BYTES);
+            return self
+                .fail_here(format!("a process has printed more than {size} MiB or {writes} times: let it log less"));
+        }
+        let text = std::fmt::from_fn(|out| out.write_str(&String::from_utf8_lossy(bytes)));
+        self.outside.narrate(format_args!("prints: {text}"));
+        let Evidence { output, is_in_line, .. } = &mut self.failure;
+        output.extend(&bytes[bytes.len().saturating_sub(OUTPUT_KEPT)..]);
+        output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
+        if !*IS_SHOWN || self.outside.is_replay() {
+            return;
+        }
+        for part in String::from_utf8_lossy(bytes).split_inclusive('\n') {
+            if !std::mem::replace(is_in_line, !part.ends_with('\n')) {
+                eprint!("{} {} | ", self.outside.now, self.setup.name);
+            }
+            eprint!("{part}");
+        }
+    }
+
+    /// Called when no thread is ready. In a deadlock each runs once more, to show its stack.
+    #[inline]
+    pub(super) fn examine_deadlock(&mut self) -> Option<ThreadId> {
+        if self.failure.is_deadlocked {
+            self.report_deadlock();
+        } else if self.threads.is_deadlocked() && !self.expects_signal() {
+            self.ask_for_stacks();
+            return self.threads.next(&mut self.outside.random);
+        }
+        None
+    }
+
+    /// Lets each thread run up to its next call, where it shows its stack. Then the program ends.
+    #[cold]
+    pub fn ask_for_stacks(&mut self) {
+        self.failure.is_deadlocked = true;
+        self.threads.wake(|_, _| true);
+    }
+
+    #[cold]
+    pub(super) fn show_stack(&mut self) -> Next {
+        self.failure.stacks.push((self.threads.current, places::here()));
+        Next::Retry
+    }
+
+    #[cold]
+    fn report_deadlock(&mut self) {
+        let mut stacks = std::mem::take(&mut self.failure).stacks;
+        stacks.sort_by_key(|(thread, _)| thread.index());
+        let mut place = None;
+        for (thread, origin) in stacks {
+            place = place.or(lines(&origin).first().map(shown));
+            self.waits.push(self.describe_wait(thread, &origin));
+        }
+        let message = format!("deadlock: every thread waits for another one\n{}", self.waits.join("\n"));
+        self.fail(Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None });
+    }
+}

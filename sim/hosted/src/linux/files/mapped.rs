@@ -1,0 +1,168 @@
+//! Mapped files. Each has a real file in memory as its page cache, which all its mappings share.
+//!
+//! Stores reach the simulated disk before the next system call, as writes that are not synced. So a crash of the
+//! process keeps them, and a power loss treats them like any others.
+
+#![allow(clippy::disallowed_types, reason = "a page cache must be a real file to be mapped")]
+
+use super::Kind;
+use crate::abi::Errno;
+use crate::linux::Os;
+use crate::linux::call::{Call, Stop};
+use crate::linux::descriptors::Object;
+use crate::linux::ids::Handle;
+use crate::outside::{Change, Touched};
+use contract::DiskError;
+use contract::disk::Storage;
+use contract::machine::DiskTiming;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+const CHUNK: u64 = 256 << 10;
+const IN_MEMORY: &str = "a file in memory can be read and written";
+
+/// What one call of `mmap` has mapped.
+pub struct View {
+    pub cache: Arc<std::fs::File>,
+    pub is_shared: bool,
+    pub may_write: bool,
+    /// A mapping keeps its description open.
+    handle: Handle,
+    pub(super) file: contract::File,
+    pub inode: u64,
+}
+
+/// A part of a mapped file.
+pub(crate) struct Extent {
+    pub view: Arc<View>,
+    pub range: Range<u64>,
+}
+
+fn number(stop: impl Into<Stop>) -> Errno {
+    if let Stop::Errno(number) = stop.into() { Errno(number) } else { Errno(libc::ENODEV) }
+}
+
+impl Os {
+    /// `None` stands for zeros. `new_cache` makes an empty file in memory.
+    pub fn map_file(
+        &mut self,
+        descriptor: i32,
+        is_shared: bool,
+        writes: bool,
+        new_cache: fn() -> std::fs::File,
+    ) -> Result<Option<Arc<View>>, Errno> {
+        if let Object::Zero = self.descriptors[self.descriptors.handle(descriptor).map_err(number)?].object {
+            return Ok(None);
+        }
+        let open = self.file_at(descriptor, libc::ENODEV).map_err(number)?;
+        let Kind::Regular { file, .. } = self.files[open.id].kind else { return Err(Errno(libc::ENODEV)) };
+        let (inode, may_write) = (self.files[open.id].inode, self.may_write(open));
+        if !self.may_read(open) || is_shared && writes && !may_write {
+            return Err(Errno(libc::EACCES));
+        }
+        let known = self.views.iter().find(|view| view.inode == inode).map(|view| Arc::clone(&view.cache));
+        let is_new = known.is_none();
+        let cache = known.unwrap_or_else(|| Arc::new(new_cache()));
+        let view = Arc::new(View { cache, is_shared, may_write, handle: open.handle, file, inode });
+        if is_new {
+            self.cached(|os| os.load(&view, &Change::Appended)).map_err(number)?;
+        }
+        if may_write && self.outside.has_tmpfs {
+            self.cached(|os| os.inherit_mutexes(&view)).map_err(number)?;
+        }
+        self.hold(&mut Call::new(libc::SYS_mmap), descriptor);
+        self.views.push(Arc::clone(&view));
+        self.outside.touched.get_or_insert_default();
+        Ok(Some(view))
+    }
+
+    /// Closes the files that are no longer mapped.
+    pub fn release_views(&mut self) {
+        while let Some(nth) = self.views.iter().position(|view| Arc::strong_count(view) == 1) {
+            let handle = self.views.remove(nth).handle;
+            self.release(handle);
+        }
+        if self.views.is_empty() {
+            self.outside.touched = None;
+        }
+    }
+
+    fn cached<T>(&mut self, work: impl FnOnce(&mut Os) -> T) -> T {
+        let (timing, touched) = (self.outside.timing, self.outside.touched.take());
+        self.outside.timing = DiskTiming::Cached;
+        let result = work(self);
+        (self.outside.timing, self.outside.touched) = (timing, touched);
+        result
+    }
+
+    /// Reads from the disk what has changed, because a call that fails may have done any part of its work.
+    pub(super) fn load(&mut self, view: &View, change: &Change) -> Result<(), DiskError> {
+        let (old_len, len) = (view.cache.metadata().expect(IN_MEMORY).len(), self.outside.len(view.file)?);
+        if len != old_len {
+            view.cache.set_len(len).expect(IN_MEMORY);
+        }
+        let Range { mut start, end } = match change {
+            Change::Written(range) => range.start..range.end.min(len),
+            Change::Appended => old_len..len,
+            Change::Resized => return Ok(()),
+        };
+        while start < end {
+            let mut bytes = vec![0; CHUNK.min(end - start) as usize];
+            let count @ 1.. = self.outside.read_at(view.file, start, &mut bytes)? else { return Err(DiskError::Io) };
+            if start < old_len || !crate::outside::is_zeros(&bytes) {
+                view.cache.write_all_at(&bytes[..count], start).expect(IN_MEMORY);
+            }
+            start += count as u64;
+        }
+        Ok(())
+    }
+
+    /// Shows the mappings what the last call has changed.
+    #[cold]
+    pub(in crate::linux) fn refresh_mapped(&mut self) {
+        for Touched { file, change } in self.outside.touched.replace(Vec::new()).unwrap_or_default() {
+            let has_file = |kind: &Kind| matches!(kind, Kind::Regular { file: open, .. } if *open == file);
+            let views: Vec<_> = match self.files.open.iter().flatten().find(|open| has_file(&open.kind)) {
+                Some(open) => self.views.iter().filter(|view| view.inode == open.inode).take(1).cloned().collect(),
+                // `truncate` has closed its file again.
+                None => self.views.clone(),
+            };
+            for view in views {
+                // Linux too keeps the pages that it has when a sector goes bad.
+                let _ = self.cached(|os| os.load(&view, &change));
+            }
+        }
+    }
+
+    /// Returns whether the program goes on.
+    #[cold]
+    pub fn write_back(&mut self, dirty: Vec<Extent>) -> bool {
+        for extent in dirty {
+            if let Err(error) = self.cached(|os| os.store(&extent)) {
+                self.crash(libc::SIGBUS, &format!("a bus error, because a store to a mapped file failed: {error}"));
+                return false;
+            }
+            self.note_modified(extent.view.inode);
+        }
+        true
+    }
+
+    fn store(&mut self, Extent { view, range }: &Extent) -> Result<(), DiskError> {
+        let (mut start, end) = (range.start, range.end.min(self.outside.len(view.file)?));
+        while start < end {
+            let mut bytes = vec![0; CHUNK.min(end - start) as usize];
+            view.cache.read_exact_at(&mut bytes, start).expect(IN_MEMORY);
+            start += self.outside.write_at(view.file, start, &bytes)? as u64;
+        }
+        Ok(())
+    }
+
+    /// `msync`.
+    pub fn sync_mapped(&mut self, extents: &[Extent]) -> Result<usize, Errno> {
+        for Extent { view, range } in extents.iter().filter(|extent| extent.view.may_write) {
+            self.outside.sync_range(view.file, range.clone()).map_err(number)?;
+        }
+        Ok(0)
+    }
+}

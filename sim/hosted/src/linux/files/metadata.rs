@@ -1,0 +1,289 @@
+//! `stat` and its relatives.
+//!
+//! The disk stores a file's kind, length and inode number. Modes, times and link counts live in the process: after a
+//! restart a file has the usual mode, one link, and the time at which the new process first used any metadata.
+//! Modes are reported but not enforced, and reading changes no time.
+
+use super::paths::{Lookup, NAME_MAX, device, parent};
+use super::provided::Provided;
+use super::special::Special;
+use crate::abi::plain::zeroed;
+use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
+use crate::linux::Os;
+use crate::linux::call::{Reply, Stop, duration, errno};
+use crate::linux::descriptors::Object;
+use crate::volume::Volume;
+use contract::Duration;
+use contract::disk::{Space, Stat, Storage};
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
+
+const BLOCK_BYTES: u64 = 4096;
+/// The unit of `st_blocks`.
+const SECTOR_BYTES: u64 = 512;
+/// What `statfs` reports as the size and as free if the host cannot tell: 1 TiB.
+const BLOCKS: u64 = 1 << 28;
+/// The user and the group of every process.
+const OWNER: u32 = 1000;
+const DISK_MAJOR: u32 = 8;
+const PERMISSIONS: u32 = 0o7777;
+
+pub struct Inodes {
+    known: BTreeMap<u64, Attributes>,
+    /// The times of what was on the disk when the process started.
+    inherited: Option<Duration>,
+    pub umask: u32,
+}
+
+#[derive(Clone, Copy)]
+struct Attributes {
+    /// `None` for the default permissions.
+    permissions: Option<u32>,
+    links: u32,
+    created: Duration,
+    accessed: Duration,
+    modified: Duration,
+}
+
+/// The file that a call asks about.
+#[derive(Clone, Copy)]
+enum Subject {
+    /// `is_named` if it was found by a name, and so has at least one link.
+    Stored { stat: Stat, is_named: bool },
+    /// Not on the disk; with its `S_IFMT` bits.
+    Special(u32),
+}
+
+/// The fields that `stat` and `statx` have in common.
+struct Status {
+    mode: u32,
+    inode: u64,
+    len: u64,
+    major: u32,
+    attributes: Attributes,
+}
+
+impl Default for Inodes {
+    fn default() -> Inodes {
+        Inodes { known: BTreeMap::new(), inherited: None, umask: 0o022 }
+    }
+}
+
+impl Attributes {
+    fn new(time: Duration) -> Attributes {
+        Attributes { permissions: None, links: 1, created: time, accessed: time, modified: time }
+    }
+}
+
+impl Os {
+    pub(in crate::linux) fn metadata_call(&mut self, file: FileRef<'_>, operation: MetadataCall<'_>) -> Reply {
+        let subject = match file {
+            FileRef::Path { path, flags } => self.subject(path, flags)?,
+            FileRef::Descriptor(descriptor) => self.open_subject(descriptor)?,
+        };
+        let is_in_memory =
+            matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory);
+        match operation {
+            MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
+            MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
+            MetadataCall::Statfs { into } if is_in_memory => {
+                let mut stat = file_system(self.outside.space_of(Volume::Memory).ok());
+                stat.f_type = libc::TMPFS_MAGIC;
+                into.write(stat)?;
+            }
+            MetadataCall::Statfs { into } => into.write(file_system(self.shown_space()))?,
+            MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
+            MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
+            MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional())?,
+            // As on a file system without extended attributes.
+            MetadataCall::Attribute => return errno(libc::ENOTSUP),
+            MetadataCall::ListAttributes => {}
+            MetadataCall::SetOwner { user, group } => check_owner([user, group])?,
+        }
+        Ok(0)
+    }
+
+    /// The fault `disk_full` does not show in the runs of older shrunk files.
+    fn shown_space(&mut self) -> Option<Space> {
+        let mut space = self.outside.space().ok()?;
+        if self.outside.conditions.has_quirks {
+            space.free = space.free.min(self.outside.ask_machine(|machine| machine.room_left()));
+        }
+        Some(space)
+    }
+
+    fn subject(&mut self, path: PathAt<'_>, flags: i32) -> Result<Subject, Stop> {
+        if flags & libc::AT_EMPTY_PATH != 0 && path.text.is_null_or_empty() {
+            if path.start != libc::AT_FDCWD {
+                return self.open_subject(path.start);
+            }
+            let path = self.files.working.path.clone();
+            return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
+        }
+        let lookup = if flags & libc::AT_SYMLINK_NOFOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow };
+        let target = self.look_up(path, lookup)?;
+        let stat = target.stat()?;
+        Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
+    }
+
+    fn open_subject(&mut self, descriptor: i32) -> Result<Subject, Stop> {
+        Ok(match self.descriptors[self.descriptors.handle(descriptor)?].object {
+            Object::File(id) => {
+                let len = self.file_len(id)?;
+                let file = &self.files[id];
+                let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
+                Subject::Stored { stat, is_named: !file.location.is_removed }
+            }
+            Object::Fifo { inode } => {
+                Subject::Stored { stat: Stat { len: 0, directory: false, inode }, is_named: false }
+            }
+            Object::Socket(id) if self.net.is_pipe(id) => Subject::Special(libc::S_IFIFO),
+            // Some programs colour what they write to any device.
+            Object::Output if self.setup.executable().is_some() => Subject::Special(libc::S_IFIFO),
+            Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
+            Object::Null | Object::Zero | Object::Random | Object::Output | Object::Facts(_) | Object::Steps(_) => {
+                Subject::Special(libc::S_IFCHR)
+            }
+            _ => Subject::Special(0),
+        })
+    }
+
+    fn status(&mut self, subject: Subject) -> Status {
+        match subject {
+            Subject::Special(kind) => {
+                Status { mode: kind | 0o666, inode: 1, len: 0, major: 0, attributes: Attributes::new(Duration::ZERO) }
+            }
+            Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
+                let mut attributes = *self.attributes(inode);
+                if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
+                    attributes.permissions = Some(file.metadata.mode() & 0o555);
+                    // Python uses its compiled modules only if they have the time of their source.
+                    if file.source.extension() == Some("py".as_ref()) {
+                        attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);
+                    }
+                }
+                attributes.links = attributes.links.max(is_named.into());
+                // Servers refuse keys and data that others can read, and shells skip scripts that they cannot execute.
+                let private = self.setup.executable().map(|_| 0o700);
+                let permissions = |usual| attributes.permissions.or(private).unwrap_or(usual);
+                let (mode, len) = match self.special(inode) {
+                    Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, target.len() as u64),
+                    Some(Special::Socket) => (libc::S_IFSOCK | permissions(0o755), 0),
+                    Some(Special::Fifo) => (libc::S_IFIFO | permissions(0o644), 0),
+                    None if directory => (libc::S_IFDIR | permissions(0o755), BLOCK_BYTES),
+                    None => (libc::S_IFREG | permissions(0o644), len),
+                };
+                let major = if self.volume_of(inode) == Volume::Disk { DISK_MAJOR } else { 0 };
+                Status { mode, inode, len, major, attributes }
+            }
+        }
+    }
+
+    fn set_permissions(&mut self, subject: Subject, mode: i32) -> Result<(), Stop> {
+        let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
+        self.attributes(stat.inode).permissions = Some(mode as u32 & PERMISSIONS);
+        Ok(())
+    }
+
+    fn set_times(&mut self, subject: Subject, times: Option<[libc::timespec; 2]>) -> Result<(), Stop> {
+        let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
+        let now = self.clock(libc::CLOCK_REALTIME);
+        let time = |nth, old| match times.map(|both| both[nth]) {
+            None | Some(libc::timespec { tv_nsec: libc::UTIME_NOW, .. }) => Ok(now),
+            Some(libc::timespec { tv_nsec: libc::UTIME_OMIT, .. }) => Ok(old),
+            Some(time) => duration(libc::timespec { tv_sec: time.tv_sec.max(0), ..time }),
+        };
+        let it = self.attributes(stat.inode);
+        (it.accessed, it.modified) = (time(0_usize, it.accessed)?, time(1, it.modified)?);
+        Ok(())
+    }
+
+    fn attributes(&mut self, inode: u64) -> &mut Attributes {
+        let inherited = self.files.inodes.inherited.unwrap_or_else(|| self.clock(libc::CLOCK_REALTIME));
+        self.files.inodes.inherited = Some(inherited);
+        self.files.inodes.known.entry(inode).or_insert(Attributes::new(inherited))
+    }
+
+    /// Call it after any attempt to create `path`, since a failing disk may have created it too.
+    pub(super) fn note_created(&mut self, path: &str, mode: i32) {
+        let Ok(stat) = self.stat_stored(path) else { return };
+        self.note_entry(path);
+        let permissions = Some(mode as u32 & PERMISSIONS & !self.files.inodes.umask);
+        *self.attributes(stat.inode) = Attributes { permissions, ..Attributes::new(self.clock(libc::CLOCK_REALTIME)) };
+    }
+
+    pub(super) fn note_modified(&mut self, inode: u64) {
+        self.attributes(inode).modified = self.clock(libc::CLOCK_REALTIME);
+    }
+
+    /// This name has been added to its directory, or removed.
+    pub(super) fn note_entry(&mut self, path: &str) {
+        if let Ok(directory) = self.stat_path(parent(path)) {
+            self.note_modified(directory.inode);
+        }
+    }
+
+    pub(super) fn note_links(&mut self, inode: u64, change: i32) {
+        let attributes = self.attributes(inode);
+        attributes.links = attributes.links.max(1).saturating_add_signed(change);
+    }
+}
+
+impl Status {
+    fn sectors(&self) -> u64 {
+        self.len.next_multiple_of(BLOCK_BYTES) / SECTOR_BYTES
+    }
+
+    fn to_stat(&self) -> libc::stat {
+        let Attributes { links, accessed, modified, .. } = self.attributes;
+        let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
+        let mut stat: libc::stat = zeroed();
+        (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
+        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, OWNER, OWNER);
+        (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
+        (stat.st_atime, stat.st_atime_nsec) = split(accessed);
+        (stat.st_mtime, stat.st_mtime_nsec) = split(modified);
+        (stat.st_ctime, stat.st_ctime_nsec) = split(modified);
+        stat
+    }
+
+    fn to_statx(&self) -> libc::statx {
+        let Attributes { links, created, accessed, modified, .. } = self.attributes;
+        let mut stat: libc::statx = zeroed();
+        stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
+        (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, links);
+        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, OWNER, OWNER);
+        (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
+        let stamps = [&mut stat.stx_btime, &mut stat.stx_atime, &mut stat.stx_mtime, &mut stat.stx_ctime];
+        for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
+            (stamp.tv_sec, stamp.tv_nsec) = (time.as_secs() as i64, time.subsec_nanos());
+        }
+        stat
+    }
+
+    /// As for the superuser: only a file without any execute bit is refused anything.
+    fn check_access(&self, wanted: i32) -> Result<(), Stop> {
+        if wanted & !(libc::R_OK | libc::W_OK | libc::X_OK) != 0 {
+            return errno(libc::EINVAL);
+        }
+        let is_executable = self.mode & libc::S_IFMT == libc::S_IFDIR || self.mode & 0o111 != 0;
+        if wanted & libc::X_OK == 0 || is_executable { Ok(()) } else { errno(libc::EACCES) }
+    }
+}
+
+/// `space` is `None` if a real host cannot tell.
+fn file_system(space: Option<Space>) -> libc::statfs {
+    let mut stat: libc::statfs = zeroed();
+    (stat.f_type, stat.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
+    (stat.f_bsize, stat.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
+    stat.f_blocks = space.map_or(BLOCKS, |space| space.total / BLOCK_BYTES);
+    stat.f_bfree = space.map_or(BLOCKS, |space| space.free / BLOCK_BYTES);
+    stat.f_bavail = stat.f_bfree;
+    (stat.f_files, stat.f_ffree) = (BLOCKS, BLOCKS);
+    stat
+}
+
+/// A user and a group; -1 keeps the old one.
+fn check_owner(wanted: [i32; 2]) -> Result<(), Stop> {
+    if wanted.iter().all(|id| [-1, OWNER as i32].contains(id)) { Ok(()) } else { errno(libc::EPERM) }
+}

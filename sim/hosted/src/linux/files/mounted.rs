@@ -1,0 +1,94 @@
+//! Opening and reading the files of this machine, and finding the file that `execve` loads.
+
+#![allow(clippy::disallowed_types, reason = "it reads real files")]
+
+use super::Kind;
+use super::paths::Lookup;
+use super::provided::{Provided, is_provided};
+use crate::abi::memory::Sink;
+use crate::linux::Os;
+use crate::linux::call::{Reply, Stop, errno};
+use crate::mounts::HostFile;
+use contract::Open;
+use contract::disk::Storage;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::sync::Arc;
+
+/// What `execve` has found.
+pub(crate) struct Found {
+    /// Absolute, and without links.
+    pub path: String,
+    pub contents: Contents,
+}
+
+pub(crate) enum Contents {
+    Mounted(Arc<HostFile>),
+    Stored(Vec<u8>),
+}
+
+fn unreadable(error: &std::io::Error) -> Stop {
+    Stop::Errno(error.raw_os_error().unwrap_or(libc::EIO))
+}
+
+pub(super) fn read(file: &HostFile, offset: u64, into: Sink<'_>) -> Reply {
+    let mut bytes = vec![0; into.len().min(file.metadata.len().saturating_sub(offset) as usize)];
+    if !bytes.is_empty() {
+        // It is not kept open, because all nodes share the simulator's limit on descriptors.
+        let read = std::fs::File::open(&file.source).and_then(|open| open.read_exact_at(&mut bytes, offset));
+        read.map_err(|error| unreadable(&error))?;
+    }
+    Ok(into.scatter(0, &bytes)?)
+}
+
+impl Os {
+    /// Opens a provided file. One of this machine becomes an input of the run.
+    pub(super) fn open_provided(&mut self, path: &str) -> Result<Kind, Stop> {
+        let Some(Provided::Mounted(file)) = self.provided(path) else { return Ok(Kind::Provided(Vec::new())) };
+        if !self.files.inputs.contains(path) {
+            let hash = file.hash().map_err(|error| unreadable(&error))?;
+            self.outside.mark(scenario::host_files::mark(&format!("/{path}"), hash));
+            self.files.inputs.insert(path.to_owned());
+        }
+        Ok(Kind::Mounted(file))
+    }
+
+    /// The file of this machine that a descriptor is open for.
+    pub fn mounted_file(&self, descriptor: i32) -> Option<Arc<HostFile>> {
+        match &self.files[self.file_at(descriptor, libc::EBADF).ok()?.id].kind {
+            Kind::Mounted(file) => Some(Arc::clone(file)),
+            _ => None,
+        }
+    }
+
+    /// Any file on the node's disk may be executed, because the disk keeps no modes.
+    pub fn find_executable(&mut self, path: &[u8]) -> Result<Found, Stop> {
+        let target = self.resolve(libc::AT_FDCWD, path, Lookup::Follow)?;
+        let stat = target.stat()?;
+        let contents = if stat.directory {
+            return errno(libc::EACCES);
+        } else if is_provided(stat.inode) {
+            match self.open_provided(&target.path)? {
+                Kind::Mounted(file) if file.metadata.mode() & 0o111 != 0 => Contents::Mounted(file),
+                _ => return errno(libc::EACCES),
+            }
+        } else {
+            let file = self.outside.open(&target.path, Open::Read)?;
+            let bytes = self.read_whole(file, stat.len as usize);
+            self.outside.close(file);
+            Contents::Stored(bytes?)
+        };
+        Ok(Found { path: format!("/{}", target.path), contents })
+    }
+
+    fn read_whole(&mut self, file: contract::File, len: usize) -> Result<Vec<u8>, Stop> {
+        let mut bytes = vec![0; len];
+        let mut done = 0;
+        while done < len {
+            let count @ 1.. = self.outside.read_at(file, done as u64, &mut bytes[done..])? else {
+                return errno(libc::EIO);
+            };
+            done += count;
+        }
+        Ok(bytes)
+    }
+}

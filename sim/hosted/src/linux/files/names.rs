@@ -1,0 +1,139 @@
+//! The calls that add, move and remove names.
+//!
+//! A failing disk may report an error for a change that it has made. So after an error we look at what it did.
+
+use super::paths::{Last, Location, Lookup, below};
+use crate::abi::syscall::PathAt;
+use crate::linux::Os;
+use crate::linux::call::{Reply, errno};
+use contract::disk::{Stat, Storage};
+
+impl Os {
+    pub(super) fn make_directory(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
+        let lookup = if self.setup.executable().is_some() { Lookup::Entry } else { Lookup::StoredEntry };
+        let target = self.look_up(path, lookup)?;
+        if target.found.is_some() {
+            return errno(libc::EEXIST);
+        }
+        self.prepare_parent(&target.path)?;
+        let result = self.outside.mkdir(&target.path);
+        self.note_created(&target.path, mode);
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn remove_directory(&mut self, path: PathAt<'_>) -> Reply {
+        let target = self.look_up(path, Lookup::Entry)?;
+        let stat = target.stat()?;
+        match target.last {
+            Last::Dot => return errno(libc::EINVAL),
+            Last::Dots => return errno(libc::ENOTEMPTY),
+            _ if !stat.directory => return errno(libc::ENOTDIR),
+            _ if target.is_fixed() => return errno(libc::EBUSY),
+            _ => {}
+        }
+        let result = self.outside.rmdir(&target.path);
+        if result.is_ok() || self.stat_stored(&target.path).is_err() {
+            self.forget_name(&target.path, stat);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
+        let target = self.look_up(path, Lookup::Entry)?;
+        let stat = target.stat()?;
+        if stat.directory {
+            return errno(libc::EISDIR);
+        } else if target.is_fixed() {
+            return errno(libc::EACCES);
+        }
+        let result = self.outside.unlink(&target.path);
+        if result.is_ok() || self.stat_stored(&target.path).is_err() {
+            self.forget_name(&target.path, stat);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>, flags: i32) -> Reply {
+        let lookup = if flags & libc::AT_SYMLINK_FOLLOW == 0 { Lookup::NoFollow } else { Lookup::Follow };
+        let from = self.look_up(existing, lookup)?;
+        let stat = from.stat()?;
+        let to = self.look_up(new, Lookup::Entry)?.for_creation();
+        if to.found.is_some() {
+            return errno(libc::EEXIST);
+        } else if to.has_slash {
+            return errno(libc::ENOENT);
+        } else if stat.directory {
+            return errno(libc::EPERM);
+        } else if from.is_fixed() || from.volume != to.volume {
+            return errno(libc::EXDEV);
+        }
+        self.prepare_parent(&to.path)?;
+        let result = self.outside.link(&from.path, &to.path);
+        if result.is_ok() || self.stat_stored(&to.path).is_ok() {
+            self.note_links(stat.inode, 1);
+            self.note_entry(&to.path);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    /// The errors come in the order in which Linux looks for them.
+    pub(super) fn rename_path(&mut self, old: PathAt<'_>, new: PathAt<'_>, flags: u32) -> Reply {
+        // As on a file system without `RENAME_EXCHANGE` and `RENAME_WHITEOUT`.
+        if flags & !libc::RENAME_NOREPLACE != 0 {
+            return errno(libc::EINVAL);
+        }
+        let from = self.look_up(old, Lookup::Entry)?;
+        let to = self.look_up(new, Lookup::Entry)?.for_creation();
+        if from.is_fixed() {
+            return errno(libc::EBUSY);
+        } else if to.is_fixed() {
+            return errno(if flags == 0 { libc::EBUSY } else { libc::EEXIST });
+        } else if from.volume != to.volume {
+            return errno(libc::EXDEV);
+        }
+        let Some(moved) = from.found else { return errno(libc::ENOENT) };
+        let is_inside = |path, directory| below(path, directory).is_some_and(|rest| !rest.is_empty());
+        match to.found {
+            Some(_) if flags != 0 => return errno(libc::EEXIST),
+            _ if !moved.directory && (from.has_slash || to.has_slash) => return errno(libc::ENOTDIR),
+            _ if is_inside(&to.path, &from.path) => return errno(libc::EINVAL),
+            _ if is_inside(&from.path, &to.path) => return errno(libc::ENOTEMPTY),
+            Some(replaced) if replaced.inode == moved.inode => return Ok(0),
+            Some(replaced) if moved.directory && !replaced.directory => return errno(libc::ENOTDIR),
+            Some(replaced) if !moved.directory && replaced.directory => return errno(libc::EISDIR),
+            _ => self.prepare_parent(&to.path)?,
+        }
+        let result = self.outside.rename(&from.path, &to.path);
+        if result.is_ok() || self.stat_stored(&from.path).is_err() {
+            if let Some(replaced) = to.found {
+                self.forget_name(&to.path, replaced);
+            }
+            self.move_name(&from.path, &to.path);
+        }
+        Ok(result.map(|()| 0)?)
+    }
+
+    fn forget_name(&mut self, path: &str, stat: Stat) {
+        for location in self.locations().filter(|it| it.path == path) {
+            location.is_removed = true;
+        }
+        self.note_links(stat.inode, -1);
+        self.note_entry(path);
+    }
+
+    fn move_name(&mut self, from: &str, to: &str) {
+        for location in self.locations() {
+            if let Some(rest) = below(&location.path, from) {
+                location.path = [to, rest].concat();
+            }
+        }
+        self.note_entry(from);
+        self.note_entry(to);
+    }
+
+    /// The working directory and the open files, unless they were removed.
+    fn locations(&mut self) -> impl Iterator<Item = &mut Location> {
+        let open = self.files.open.iter_mut().flatten().map(|file| &mut file.location);
+        open.chain([&mut self.files.working]).chain(self.processes.parked_directories()).filter(|it| !it.is_removed)
+    }
+}

@@ -1,0 +1,111 @@
+//! `open` and its flags.
+
+use super::paths::{Location, Lookup, Target, device};
+use super::provided::{Provided, is_provided};
+use super::special::Special;
+use super::{Kind, OpenFile};
+use crate::abi::syscall::PathAt;
+use crate::linux::Os;
+use crate::linux::call::{Call, Reply, Stop, errno};
+use crate::linux::descriptors::Object;
+use crate::linux::ids::FileId;
+use contract::Open;
+use contract::disk::{Stat, Storage};
+use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
+
+impl Os {
+    pub(super) fn open_path(&mut self, call: &mut Call, path: PathAt<'_>, flags: i32, mode: i32) -> Reply {
+        let flags = if flags & O_PATH == 0 { flags } else { flags & (O_PATH | O_DIRECTORY | O_NOFOLLOW) };
+        let has = |wanted: i32| flags & wanted == wanted;
+        if has(O_CREAT | O_DIRECTORY) {
+            return errno(libc::EINVAL);
+        }
+        self.descriptors.check_room(1)?;
+        if self.setup.executable().is_some()
+            && let Some(descriptor) = named_descriptor(&path.text.to_string_lossy()?)
+        {
+            let handle = self.descriptors.handle(descriptor).or(errno(libc::ENOENT))?;
+            return self.descriptors.duplicate(handle, 0);
+        }
+        let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
+        let target = self.look_up(path, lookup)?;
+        // An empty file must not silently take the place of a mounted one.
+        let is_mounted =
+            matches!(target.found.and_then(|stat| self.provided_inode(stat.inode)), Some(Provided::Mounted(_)));
+        let target = if has(O_CREAT) && (has(O_TRUNC) || !is_mounted) { target.for_creation() } else { target };
+        if has(O_CREAT) && target.has_slash {
+            return errno(libc::EISDIR);
+        } else if has(O_CREAT) && target.found.is_none() {
+            let file = self.create_file(&target.path, mode)?;
+            let inode = self.stat_path(&target.path)?.inode;
+            return self.add_file(target, inode, Kind::Regular { file, syncs: has(O_DSYNC) }, flags);
+        }
+        let stat = target.stat()?;
+        let changes = flags & O_ACCMODE != O_RDONLY || has(O_TRUNC);
+        if has(O_CREAT | O_EXCL) {
+            return errno(libc::EEXIST);
+        } else if has(O_DIRECTORY) && !stat.directory {
+            return errno(libc::ENOTDIR);
+        } else if has(O_TMPFILE) {
+            return errno(libc::EOPNOTSUPP);
+        } else if let Some(object) = device(&target.path) {
+            return Ok(self.descriptors.open(object, flags)?.descriptor);
+        }
+        let special = self.special(stat.inode);
+        let kind = match stat.directory {
+            is_directory if has(O_PATH) => Kind::Path { is_directory },
+            true if changes || has(O_CREAT) => return errno(libc::EISDIR),
+            true => Kind::Directory(None),
+            false if matches!(special, Some(Special::Link(_))) => return errno(libc::ELOOP),
+            false if matches!(special, Some(Special::Fifo)) => {
+                return self.open_fifo(call, stat.inode, target.path, flags);
+            }
+            false if special.is_some() => return errno(libc::ENXIO),
+            false if is_provided(stat.inode) && changes => return errno(libc::EACCES),
+            false if is_provided(stat.inode) => self.open_provided(&target.path)?,
+            false => {
+                let file = self.outside.open(&target.path, if changes { Open::Write } else { Open::Read })?;
+                if has(O_TRUNC) {
+                    self.empty_file(file, stat).inspect_err(|_| self.outside.close(file))?;
+                }
+                // `O_SYNC` includes the bit of `O_DSYNC`.
+                Kind::Regular { file, syncs: has(O_DSYNC) }
+            }
+        };
+        self.add_file(target, stat.inode, kind, flags)
+    }
+
+    fn create_file(&mut self, path: &str, mode: i32) -> Result<contract::File, Stop> {
+        self.prepare_parent(path)?;
+        let created = self.outside.open(path, Open::Create);
+        self.note_created(path, mode);
+        Ok(created?)
+    }
+
+    fn empty_file(&mut self, file: contract::File, stat: Stat) -> Result<(), Stop> {
+        if stat.len > 0 {
+            self.outside.truncate(file, 0)?;
+        }
+        self.note_modified(stat.inode);
+        Ok(())
+    }
+
+    fn add_file(&mut self, target: Target, inode: u64, kind: Kind, flags: i32) -> Reply {
+        let open = &mut self.files.open;
+        let at = open.iter().position(Option::is_none).unwrap_or(open.len());
+        open.resize_with(open.len().max(at + 1), || None);
+        let location = Location { path: target.path, is_removed: false };
+        open[at] = Some(OpenFile { location, inode, offset: 0, kind });
+        Ok(self.descriptors.open(Object::File(FileId(at)), flags)?.descriptor)
+    }
+}
+
+/// The descriptor that a path such as `/dev/stdin` or `/dev/fd/7` stands for.
+fn named_descriptor(path: &str) -> Option<i32> {
+    match path.strip_prefix("/dev/")? {
+        "stdin" => Some(0),
+        "stdout" => Some(1),
+        "stderr" => Some(2),
+        other => other.strip_prefix("fd/")?.parse().ok(),
+    }
+}

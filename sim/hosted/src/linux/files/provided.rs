@@ -1,0 +1,92 @@
+//! A read-only layer of files beneath the node's disk. It takes no time and meets no fault.
+//!
+//! Whatever the disk has at a path hides this layer. Its directories follow from the paths of its files.
+
+use crate::linux::Os;
+use crate::mounts::{HostFile, Mounted};
+use contract::disk::Stat;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// No disk has an inode with such a number.
+const FIRST_INODE: u64 = 1 << 62;
+
+/// What the layer has at a path.
+#[derive(Clone)]
+pub(crate) enum Provided {
+    File(Vec<u8>),
+    Mounted(Arc<HostFile>),
+    Link(String),
+    /// With the names of its system files.
+    Directory(Vec<String>),
+}
+
+#[derive(Default)]
+pub struct Layer {
+    /// The paths that have been looked up, by their inodes.
+    paths: BTreeMap<u64, String>,
+    /// What the process `viewer` has found at a path. Making the system files takes long.
+    found: RefCell<BTreeMap<String, Option<Provided>>>,
+    viewer: Cell<u32>,
+}
+
+pub fn is_provided(inode: u64) -> bool {
+    inode >= FIRST_INODE
+}
+
+impl Os {
+    /// The contents of a system file may be out of date.
+    pub(super) fn provided(&self, path: &str) -> Option<Provided> {
+        match self.setup.executable().and_then(|executable| executable.mounts.look_up(path)) {
+            Some(Mounted::File(file)) => Some(Provided::Mounted(file)),
+            Some(Mounted::Link(target)) => Some(Provided::Link(target)),
+            Some(Mounted::Directory) if path != "etc" => Some(Provided::Directory(Vec::new())),
+            _ => self.remembered_system_file(path),
+        }
+    }
+
+    fn remembered_system_file(&self, path: &str) -> Option<Provided> {
+        let mut names = path.split('/');
+        if !matches!(names.next(), Some("etc" | "proc" | "sys" | "usr")) {
+            return None;
+        } else if matches!(names.nth(1), Some("cwd" | "exe" | "fd")) {
+            return self.system_file(path);
+        }
+        let mut found = self.files.layer.found.borrow_mut();
+        if self.files.layer.viewer.replace(self.threads.process) != self.threads.process {
+            found.retain(|path, _| !path.starts_with("proc"));
+        }
+        found.entry(path.to_owned()).or_insert_with(|| self.system_file(path)).clone()
+    }
+
+    pub(super) fn system_file(&self, path: &str) -> Option<Provided> {
+        let mut names = Vec::new();
+        for (known, provided) in self.system_files(path) {
+            if known == path {
+                return Some(provided);
+            }
+            let below = known.strip_prefix(path).and_then(|rest| rest.strip_prefix('/'));
+            names.extend(below.and_then(|rest| rest.split('/').next()).map(str::to_owned));
+        }
+        names.dedup();
+        (!names.is_empty()).then_some(Provided::Directory(names))
+    }
+
+    pub(super) fn provided_inode(&self, inode: u64) -> Option<Provided> {
+        self.provided(self.files.layer.paths.get(&inode)?)
+    }
+
+    pub(super) fn stat_provided(&mut self, path: &str) -> Option<Stat> {
+        let provided = self.provided(path)?;
+        // It does not depend on what else this machine has.
+        let inode = FIRST_INODE + xxhash_rust::xxh3::xxh3_64(path.as_bytes()) % FIRST_INODE;
+        self.files.layer.paths.entry(inode).or_insert_with(|| path.to_owned());
+        let len = match &provided {
+            Provided::Mounted(file) => file.metadata.len(),
+            Provided::File(bytes) if !path.starts_with("proc/") => bytes.len() as u64,
+            _ => 0,
+        };
+        Some(Stat { len, directory: matches!(provided, Provided::Directory(_)), inode })
+    }
+}
