@@ -6,10 +6,10 @@
 
 use crate::nearest::quiet;
 use contract::Time;
-use scenario::draw::Drawn;
+use scenario::Registry;
 use scenario::engine::{End, Engine, Phase};
+use scenario::internal::{Model, RunSetup};
 use scenario::liveness::Check;
-use scenario::{Registry, Scenario, run};
 
 /// How many events are kept after a stall has set in, to show what repeats.
 const TAIL: u64 = 500;
@@ -26,18 +26,18 @@ pub(crate) struct Course {
 
 impl Course {
     /// Covers every event.
-    pub fn whole(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
-        let mut end = run::checked(scenario, registry, &quiet(drawn));
+    pub fn whole(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Course {
+        let mut end = scenario.checked_engine(registry, &quiet(drawn));
         end.run_out();
         Course { last: end.world().events(), end }
     }
 
     /// Covers a stall only until shortly after its onset: when the first oracle begins to wait for what the verdict names.
-    pub fn abridged(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
+    pub fn abridged(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Course {
         let whole = Course::whole(scenario, registry, drawn);
         let is_stall = *whole.end.phase() == Phase::Over(End::NotConverged);
         let Some(healed) = whole.end.healed().filter(|_| is_stall).map(|world| world.events()) else { return whole };
-        let mut engine = run::checked(scenario, registry, &quiet(drawn));
+        let mut engine = scenario.checked_engine(registry, &quiet(drawn));
         engine.follow(whole.check(), healed + 1);
         let awaited = whole.end.judge.panel.pending();
         let has_set_in = |engine: &Engine| engine.judge.panel.pending().first() == awaited.first();
@@ -49,13 +49,13 @@ impl Course {
 
     /// Covers the events up to `last` of the run, or of the healed copy that is made at `copied_at`.
     pub fn until(
-        scenario: &Scenario,
+        scenario: &Model,
         registry: &Registry,
-        drawn: &Drawn,
+        drawn: &RunSetup,
         copied_at: Option<Time>,
         last: u64,
     ) -> Course {
-        let mut end = run::checked(scenario, registry, &quiet(drawn));
+        let mut end = scenario.checked_engine(registry, &quiet(drawn));
         let check = end.checks.iter().find(|check| Some(check.at) == copied_at).cloned();
         end.follow(check.as_ref(), last + 1);
         Course { last, end }

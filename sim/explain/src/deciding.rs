@@ -11,10 +11,10 @@ use crate::model::Run;
 use crate::significance::Share;
 use contract::Time;
 use kernel::What;
-use scenario::draw::Drawn;
 use scenario::engine::{End, Engine, Phase};
+use scenario::internal::{Model, RunSetup};
 use scenario::liveness::Check;
-use scenario::{Registry, Scenario, parallel, run};
+use scenario::{Registry, parallel};
 use std::mem::{Discriminant, discriminant};
 
 /// Events that all forks together should handle. After a tenth of them, only the deciding event is narrowed down.
@@ -121,8 +121,8 @@ impl Prober<'_> {
 
 impl Curve {
     /// Measures it for a run that fails; `None` if its forks take far too long.
-    pub fn of(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Curve> {
-        let start = run::checked(scenario, registry, &crate::nearest::quiet(drawn));
+    pub(crate) fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Option<Curve> {
+        let start = scenario.checked_engine(registry, &crate::nearest::quiet(drawn));
         Curve::along(&Course::abridged(scenario, registry, drawn), &start, drawn.seed)
     }
 

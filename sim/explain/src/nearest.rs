@@ -1,13 +1,15 @@
 //! Finds the nearest run that passes. It first tries the same seed with single faults removed, then without one kind of
 //! fault, then without any, and finally other seeds.
 
+pub use crate::compat::{Nearest, find};
+
 use crate::causes::Slice;
 use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
-use scenario::draw::{self, Drawn};
-use scenario::run::{self, Keep};
-use scenario::{Registry, Scenario};
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
+use scenario::run::Keep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -49,9 +51,9 @@ pub enum Change {
 }
 
 /// A passing run and how to reproduce it.
-pub struct Nearest {
+pub(crate) struct NearestRun {
     /// The input that produces it.
-    pub drawn: Drawn,
+    pub drawn: RunSetup,
     /// How that differs from the failing run's input.
     pub change: Change,
     /// A description that completes "the nearest passing run is ...".
@@ -61,14 +63,14 @@ pub struct Nearest {
 }
 
 /// Searches for the nearest passing run and calls `tick` for each try. If there is none, the error says why.
-pub fn find(
-    scenario: &Scenario,
+pub(crate) fn search(
+    scenario: &Model,
     registry: &Registry,
-    drawn: &Drawn,
+    drawn: &RunSetup,
     run: &Run,
     slice: &Slice,
     mut tick: impl FnMut(u64),
-) -> Result<Nearest, String> {
+) -> Result<NearestRun, String> {
     let mut tried = 0;
     let mut events = 0;
     let mut failures: BTreeMap<String, u64> = BTreeMap::new();
@@ -79,9 +81,9 @@ pub fn find(
         tried += 1;
         tick(tried);
         let Some(changed) = apply(scenario, drawn, run, &change) else { continue };
-        let mut engine = run::checked(scenario, registry, &quiet(&changed));
+        let mut engine = scenario.checked_engine(registry, &quiet(&changed));
         engine.explains = false;
-        let verdict = run::finished(scenario, changed.seed, engine.run()).verdict;
+        let verdict = scenario.finish(changed.seed, engine.run()).verdict;
         events += if scenario.has_executables() {
             verdict.events * EXECUTABLE_EVENT + verdict.coverage.get("system.boot").unwrap_or(&0) * EXECUTABLE_START
         } else {
@@ -92,9 +94,9 @@ pub fn find(
             if matches!(change, Change::Seed(_)) && !failures.is_empty() {
                 words += &format!(" ({})", most(&failures, run));
             }
-            return Ok(Nearest { drawn: changed, change, words, tried });
+            return Ok(NearestRun { drawn: changed, change, words, tried });
         }
-        *failures.entry(verdict.signature.unwrap_or_default()).or_default() += 1;
+        *failures.entry(verdict.signature.clone().unwrap_or_default()).or_default() += 1;
     }
     let without = if run.windows.is_empty() {
         "it fails without any fault"
@@ -115,7 +117,7 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
 }
 
 /// The same run, for when only its verdict is needed.
-pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
+pub(crate) fn quiet(drawn: &RunSetup) -> RunSetup {
     let mut quiet = drawn.clone();
     quiet.settings.trace_capacity = Keep::LITTLE.trace;
     quiet.settings.narrate = false;
@@ -123,7 +125,7 @@ pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
 }
 
 /// What to try: the smallest change first; among equals, those in the causal cone first, then the latest.
-fn candidates(drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Change> {
+fn candidates(drawn: &RunSetup, run: &Run, slice: &Slice) -> Vec<Change> {
     let mut found = messages(run, slice);
     let mut windows: Vec<_> = run.windows.iter().collect();
     windows.sort_by_key(|window| std::cmp::Reverse((slice.holds(window.event), window.from)));
@@ -157,16 +159,16 @@ fn messages(run: &Run, slice: &Slice) -> Vec<Change> {
 }
 
 /// The input of the changed run; `None` if no plan can be built for the other seed.
-fn apply(scenario: &Scenario, drawn: &Drawn, run: &Run, change: &Change) -> Option<Drawn> {
+fn apply(scenario: &Model, drawn: &RunSetup, run: &Run, change: &Change) -> Option<RunSetup> {
     let mut changed = drawn.clone();
-    let faults = &mut changed.settings.faults;
+    let faults = &mut changed.slots;
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().filter(|event| event.met.iter().any(|it| run.windows[*it].slot == *slot));
             let met = met.filter_map(|event| event.message.as_ref()).map(|message| message.identity);
             let mut spared: BTreeSet<u64> = met.collect();
             spared.remove(identity);
-            faults[*slot].messages = Some(Arc::new(spared));
+            faults[*slot].fault_mut()?.messages = Some(Arc::new(spared));
         }
         Change::Occurrence { slot, occurrence } => {
             let begun = run.windows.iter().filter(|window| window.slot == *slot).map(|window| window.occurrence);
@@ -178,13 +180,13 @@ fn apply(scenario: &Scenario, drawn: &Drawn, run: &Run, change: &Change) -> Opti
                 fault.limit = 0;
             }
         }
-        Change::Seed(seed) => changed = draw::draw(scenario, *seed, Keep::LITTLE.trace, false).ok()?,
+        Change::Seed(seed) => changed = scenario.draw(*seed, Keep::LITTLE.trace, false).ok()?,
     }
     Some(changed)
 }
 
-fn words(change: &Change, drawn: &Drawn, run: &Run) -> String {
-    let kind = |slot: &usize| drawn.settings.faults[*slot].name();
+fn words(change: &Change, drawn: &RunSetup, run: &Run) -> String {
+    let kind = |slot: &usize| drawn.slots[*slot].name();
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().find(|it| it.message.as_ref().is_some_and(|it| it.identity == *identity));

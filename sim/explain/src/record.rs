@@ -1,14 +1,17 @@
 //! Repeats a run with notes and builds its model for a report.
 
+pub use crate::compat::record;
+
 use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
 use crate::{changes, nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
-use kernel::{FaultSpec, Happening, Note, What, World};
-use scenario::draw::Drawn;
-use scenario::{Registry, Scenario, legible, run};
+use kernel::internal::Slot;
+use kernel::{Happening, Note, What, World};
+use scenario::internal::{Model, RunSetup};
+use scenario::{Registry, legible};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
@@ -17,18 +20,18 @@ pub const EVENTS_MAX: usize = 100_000;
 const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.
-pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
+pub(crate) fn with_notes(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Run {
     along(&Course::whole(scenario, registry, drawn), scenario, registry, drawn)
 }
 
 /// Records the events of a course.
-pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
+pub(crate) fn along(course: &Course, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Run {
     let quiet = nearest::quiet(drawn);
     let mut drawn = drawn.clone();
     drawn.settings.trace_capacity = EVENTS_MAX;
     drawn.settings.narrate = true;
     drawn.settings.finder = kernel::Finder(scenario::places::here);
-    let mut engine = run::checked(scenario, registry, &drawn).recording();
+    let mut engine = scenario.checked_engine(registry, &drawn).recording();
     let mut outline = oracles::Outline::default();
     while course.continues(&engine) {
         course.advance(&mut engine);
@@ -37,10 +40,10 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
         }
     }
     let healed = engine.healed_at().map(|at| at.0);
-    let verdict = run::finished(scenario, drawn.seed, course.end.clone().run()).verdict;
+    let verdict = scenario.finish(drawn.seed, course.end.clone().run()).verdict;
     let world = engine.world();
     let plan = world.plan();
-    let mut taken = Taken { run: empty(verdict, plan, healed, world.now()), kinds: BTreeMap::new() };
+    let mut taken = Taken { run: empty(verdict.into(), plan, healed, world.now()), kinds: BTreeMap::new() };
     for happening in world.happenings() {
         taken.event(&happening);
     }
@@ -155,7 +158,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Pairs the beginning of each fault with its end.
-fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>) {
+fn windows(run: &mut Run, drawn: &RunSetup, world: &World, core: &BTreeSet<NodeId>) {
     let limit = run.healed.unwrap_or(run.end);
     let mut open: BTreeMap<u32, usize> = BTreeMap::new();
     for (at, happening) in world.happenings().enumerate() {
@@ -175,14 +178,14 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             }
             continue;
         }
-        let spec = &drawn.settings.faults[slot as usize];
-        run.events[at].text.extend(spec.action().or(spec.variant().map(|variant| variant.name())));
+        let spec = &drawn.slots[slot as usize];
+        run.events[at].text.extend(spec.detail());
         let affected = happening.notes.iter().find_map(|note| match note {
             Note::Struck(nodes) => Some(nodes.iter().map(|node| node.0 as usize).collect()),
             _ => None,
         });
         let nodes = affected.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
-        let kind = drawn.settings.faults[slot as usize].kind;
+        let kind = spec.released_kind();
         let from = happening.at.0;
         let to = limit.max(happening.at.0);
         open.insert(slot, run.windows.len());
@@ -195,12 +198,12 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             run.windows[window].to = run.end;
         }
     }
-    number(&mut run.windows, &drawn.settings.faults);
+    number(&mut run.windows, &drawn.slots);
 }
 
 /// Numbers the windows for display: by occurrence within their slot, or across slots if several have the same kind of
 /// fault.
-fn number(windows: &mut [Window], faults: &[FaultSpec]) {
+fn number(windows: &mut [Window], faults: &[Slot]) {
     let name = |window: &Window| faults[window.slot].name();
     let mut slots: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
     for window in windows.iter() {

@@ -13,8 +13,8 @@ use crate::record;
 use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
-use scenario::draw::Drawn;
-use scenario::{Exit, Registry, Scenario, run};
+use scenario::internal::{Model, RunSetup};
+use scenario::{Exit, Registry};
 
 /// An explained run.
 pub struct Report {
@@ -56,15 +56,18 @@ pub struct Passing {
 
 impl Report {
     /// Runs `drawn` and, if it fails, searches for the nearest run that passes. Calls `tick` for each try.
-    pub fn new(scenario: &Scenario, registry: &Registry, drawn: &Drawn, mut tick: impl FnMut(u64)) -> Report {
-        let mut report = Report::without_passing(scenario, registry, drawn);
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup, mut tick: impl FnMut(u64)) -> Report {
+        let mut report = Report::of_run_alone(scenario, registry, drawn);
         let Report { failing, slice, .. } = &report;
         if !failing.verdict.failed() {
             return report;
         }
-        match nearest::find(scenario, registry, drawn, failing, slice, &mut tick) {
+        match nearest::search(scenario, registry, drawn, failing, slice, &mut tick) {
             Ok(nearest) => {
-                let mut run = record::record(scenario, registry, &nearest.drawn);
+                let mut run = record::with_notes(scenario, registry, &nearest.drawn);
                 record::number_like(&mut run.windows, &failing.windows);
                 // A run with another seed differs from the start, and runs without their beginnings cannot be aligned.
                 let is_comparable = !matches!(nearest.change, Change::Seed(_)) && failing.left_out + run.left_out == 0;
@@ -92,12 +95,15 @@ impl Report {
     }
 
     /// Adds the event that decides a failure, and what it changed.
-    pub fn with_curve(mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn with_deciding_event(mut self, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
         if !self.failing.verdict.failed() {
             return self;
         }
         let course = Course::abridged(scenario, registry, drawn);
-        let start = run::checked(scenario, registry, &nearest::quiet(drawn));
+        let start = scenario.checked_engine(registry, &nearest::quiet(drawn));
         self.curve = Curve::along(&course, &start, drawn.seed);
         if let Some((event, ..)) = self.curve.as_ref().and_then(|curve| curve.deciding(&self.failing))
             && self.sites.iter().all(|site| site.event != event)
@@ -108,11 +114,14 @@ impl Report {
     }
 
     /// Runs `drawn` without searching for a run to compare with.
-    pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn of_run_alone(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
         let failing = record::along(&Course::abridged(scenario, registry, drawn), scenario, registry, drawn);
         let slice = causes::slice(&failing);
         let sites = if failing.verdict.failed() {
-            sites::sites(scenario, registry, drawn, &failing, &slice)
+            sites::of_evidence(scenario, registry, drawn, &failing, &slice)
         } else {
             Vec::new()
         };

@@ -3,6 +3,8 @@
 //!
 //! A client that received wrong data did nothing wrong, so the process that sent the data is reported instead.
 
+pub use crate::compat::sites;
+
 use crate::causes::Slice;
 use crate::changes;
 use crate::course::Course;
@@ -10,10 +12,10 @@ use crate::model::{Deed, Effect, Run};
 use crate::nearest::quiet;
 use contract::ProcessId;
 use kernel::What;
-use scenario::draw::Drawn;
 use scenario::engine::Engine;
+use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
-use scenario::{Registry, Scenario, legible, run};
+use scenario::{Registry, legible};
 use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.
@@ -35,12 +37,18 @@ pub struct Site {
 }
 
 /// The sites of a run's evidence, latest event first. Empty if the verdict points at no event.
-pub fn sites(scenario: &Scenario, registry: &Registry, drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Site> {
+pub(crate) fn of_evidence(
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+    run: &Run,
+    slice: &Slice,
+) -> Vec<Site> {
     if !run.has_evidence() {
         return Vec::new();
     }
     let course = Course::whole(scenario, registry, drawn);
-    let start = run::checked(scenario, registry, &quiet(drawn));
+    let start = scenario.checked_engine(registry, &quiet(drawn));
     let mut evidence = slice.evidence.clone();
     evidence.sort_unstable_by(|a, b| b.cmp(a));
     let mut places = Symbols::default();

@@ -4,7 +4,7 @@
 //! other file of the kernel reads that text. The engine passes slots, and never makes it. See decision 0067.
 
 use crate::clock::{Clock, Error};
-use crate::fault::{FaultSpec, FaultVariant};
+use crate::fault::{FaultKind, FaultSpec, FaultVariant};
 use crate::slot::{Fault, Slot, SlotKind};
 use crate::trace::{Record, Trace, What};
 use rand_core::Rng;
@@ -118,6 +118,13 @@ fn without_operations(after: Option<&str>) -> Option<&str> {
     match after?.strip_prefix(OPERATIONS) {
         Some(words) => words.split_once(' ').map(|(_, rest)| rest),
         None => after,
+    }
+}
+
+impl Slot {
+    /// Its kind in released structs, which show an action as a crash.
+    pub fn released_kind(&self) -> FaultKind {
+        self.fault().map_or(FaultKind::ProcessCrash, |fault| fault.kind)
     }
 }
 

@@ -10,6 +10,7 @@ use contract::{Observed, ProcessId};
 use kernel::{FaultCount, FaultKind};
 use scenario::draw::Drawn;
 use scenario::engine::End;
+use scenario::internal::{Model, RunResult};
 use scenario::panics::Caught;
 use scenario::verdict::Verdict;
 use scenario::{Exit, Judge, Registry, Scenario};
@@ -128,7 +129,7 @@ pub(crate) fn without_credentials(url: &str) -> String {
 }
 
 /// Builds the verdict of a real run, like that of a simulated one.
-pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report: &RealReport) -> Verdict {
+pub(crate) fn verdict(scenario: &Model, seed: u64, judge: &mut Judge, report: &RealReport) -> RunResult {
     if report.converged {
         judge.finish();
     }
@@ -148,5 +149,5 @@ pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report:
         faults: report.faults.clone(),
         ..Verdict::default()
     };
-    measured.judged(scenario, seed, &end, judge)
+    RunResult::judged(measured, scenario, seed, &end, judge)
 }

@@ -6,18 +6,19 @@ use contract::knobs::{Knob, Knobs};
 use contract::mark::Name;
 use contract::time::nanos;
 use explain::determinism;
-use kernel::{FaultCount, FaultKind, FaultSpec, Settings, TraceLine};
+use kernel::internal::Slot;
+use kernel::{FaultCount, FaultKind, Settings, TraceLine};
 use scenario::Exit;
-use scenario::draw::{Drawn, Tempo, lowers_limits};
 use scenario::file::procedure::Procedure;
-use scenario::file::write::slot_rows;
-use scenario::file::{FaultAsk, Group, Hardware, Scenario, keys, knob};
+use scenario::file::{Hardware, knob};
+use scenario::internal::RunResult;
+use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
-pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracles: &[&str]) {
+pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracles: &[&str]) {
     let scenario = &*scenario.sized(drawn.seed);
     console.row("scenario", format!("{}  {}", scenario.path, scenario.title));
     console.row("seed", drawn.seed);
@@ -28,10 +29,10 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
     if let Some(refused) = &drawn.refused {
         console.say(format!("          the drawn knobs were rejected: {refused}"));
     }
-    if let Some(tempo) = Tempo::of(scenario, drawn.seed).filter(|_| !scenario.faults.is_empty()) {
+    if let Some(tempo) = scenario.tempo(drawn.seed).filter(|_| !scenario.faults.is_empty()) {
         console.row("tempo", tempo.name);
     }
-    for (slot, spec) in drawn.settings.faults.iter().enumerate() {
+    for (slot, spec) in drawn.slots.iter().enumerate() {
         let line = fault_line(scenario, &scenario.faults[slot], spec, drawn.present[slot]);
         console.row(if slot == 0 { "faults" } else { "" }, line);
     }
@@ -43,7 +44,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
         show_nanos(nanos(scenario.limits.liveness)),
         show_span(scenario.limits.restart),
         if drawn.settings.choices { "on" } else { "off" },
-        if lowers_limits(scenario, drawn.seed) { ", some limits lowered" } else { "" }
+        if scenario.lowers_limits(drawn.seed) { ", some limits lowered" } else { "" }
     );
     console.row("limits", limits);
     console.row("hardware", hardware_line(scenario, &drawn.settings));
@@ -55,28 +56,25 @@ pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracl
 }
 
 /// The main properties of machines, disks and links, and all that differ from their defaults.
-fn hardware_line(scenario: &Scenario, settings: &Settings) -> String {
+fn hardware_line(scenario: &Model, settings: &Settings) -> String {
     /// Keys that are shown even at their default.
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
-    let mut drawn = Scenario::default();
-    let mut usual = Scenario::default();
+    let mut drawn = Model::default();
     drawn.hardware = Hardware::of(settings);
     let mut items = Vec::new();
-    for key in [keys::NETWORK, keys::DISK, keys::MACHINES].into_iter().flatten() {
-        let Some(field) = key.field else { continue };
-        let value = field(&mut drawn).show(key);
-        let usually = field(&mut usual).show(key);
-        let who = if scenario.hardware.said.contains(key.name) || value == usually { "" } else { " (drawn)" };
-        if ALWAYS.contains(&key.name) || value != usually {
-            items.push(format!("{} {}{who}", key.name, value.trim_matches('"')));
+    for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Model::default().hardware_rows()) {
+        let Some((value, usually)) = value.zip(usually) else { continue };
+        let who = if scenario.hardware.said.contains(key) || value == usually { "" } else { " (drawn)" };
+        if ALWAYS.contains(&key) || value != usually {
+            items.push(format!("{key} {}{who}", value.trim_matches('"')));
         }
     }
     items.join(", ")
 }
 
 /// For each role, the knobs that are not at their default; marks those that the seed drew.
-fn knob_lines(scenario: &Scenario, drawn: &Drawn) -> Vec<String> {
-    let line = |(group, knobs): (&Group, &Knobs)| {
+fn knob_lines(scenario: &Model, drawn: &RunSetup) -> Vec<String> {
+    let line = |(group, knobs): (&NodeGroup, &Knobs)| {
         let turned = |knob: &&Knob| group.set.contains_key(knob.name) || knobs.get(knob.name) != knob.default;
         let show = |knob: &Knob| {
             let is_written = group.set.get(knob.name).is_some_and(|set| set.least == set.most);
@@ -90,18 +88,18 @@ fn knob_lines(scenario: &Scenario, drawn: &Drawn) -> Vec<String> {
 }
 
 /// A fault with the values that the seed drew, as in a scenario file.
-fn fault_line(scenario: &Scenario, ask: &FaultAsk, spec: &FaultSpec, present: bool) -> String {
+fn fault_line(scenario: &Model, ask: &FaultEntry, spec: &Slot, present: bool) -> String {
     let name = spec.name();
     if !present {
         return format!("{name:<18} left out by this seed");
     }
-    let rows = slot_rows(scenario, &ask.drawn(spec)).into_iter().skip(1);
+    let rows = scenario.slot_rows(&ask.drawn(spec)).into_iter().skip(1);
     let said = rows.filter_map(|(key, value)| Some(format!("{key} {}", value?.replace('"', ""))));
     format!("{name:<18} {}", said.collect::<Vec<_>>().join(", "))
 }
 
 /// Prints the result of a run. The replay command is printed separately, as the last line.
-pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
+pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLine]) {
     end(console, "", verdict);
     for warning in &verdict.warnings {
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
@@ -111,7 +109,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]
     }
     evidence(console, verdict, trace);
     console.say("");
-    counts(console, verdict.faults.iter().copied(), &verdict.for_counting().coverage);
+    counts(console, verdict.faults.iter().copied(), &verdict.coverage);
     for (oracle, facts) in &verdict.undecided {
         console.say(format!("undecided: oracle {oracle} could not decide {}", counted(facts, "fact")));
     }
@@ -133,7 +131,7 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
 }
 
 /// Prints the events that show the failure. If there are none, or after a panic, also prints the last events.
-fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
+fn evidence(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLine]) {
     if !verdict.failed() || trace.is_empty() {
         return;
     }

@@ -23,16 +23,16 @@
 use contract::time::Duration;
 use explain::Tracee;
 use explain::locate::tracee;
-use scenario::file::{LoadError, Scenario};
+use scenario::file::LoadError;
+use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, draw, program, units};
+use scenario::{Exit, Registry, program, units};
 use search::shrink;
-use search::sweep::findings::{self, Finding};
+use search::sweep::findings::{self, FirstFailure};
 use search::sweep::tally::Tally;
-use search::sweep::{self, Options, Watcher};
+use search::sweep::{self, Listener, Options};
 use std::error::Error;
 use std::io::Write;
 use std::ops::Range;
@@ -46,7 +46,7 @@ const SCENARIO: &str = "STORMPROOF_SCENARIO";
 pub struct Test<'r> {
     registry: &'r Registry,
     /// An error is reported only when the test runs, because a variable may name another scenario.
-    scenario: Result<Scenario, LoadError>,
+    scenario: Result<Model, LoadError>,
     seeds: Option<Range<u64>>,
     time: Option<Duration>,
     shrink_time: Duration,
@@ -55,15 +55,15 @@ pub struct Test<'r> {
 impl<'r> Test<'r> {
     /// Tests a scenario file. Cargo runs tests in the folder of their package.
     pub fn file(registry: &'r Registry, path: &str) -> Test<'r> {
-        Test::new(registry, Scenario::load(path, registry))
+        Test::new(registry, Model::load(path, registry))
     }
 
     /// Tests a scenario given as text, in the format of scenario files.
     pub fn text(registry: &'r Registry, text: &str) -> Test<'r> {
-        Test::new(registry, Scenario::parse("scenario.toml", text, registry).map_err(LoadError::from))
+        Test::new(registry, Model::parse("scenario.toml", text, registry).map_err(LoadError::from))
     }
 
-    fn new(registry: &'r Registry, scenario: Result<Scenario, LoadError>) -> Test<'r> {
+    fn new(registry: &'r Registry, scenario: Result<Model, LoadError>) -> Test<'r> {
         Test { registry, scenario, seeds: None, time: None, shrink_time: Duration::from_secs(20) }
     }
 
@@ -102,7 +102,7 @@ impl<'r> Test<'r> {
     fn outcome(self) -> Result<(), Box<dyn Error>> {
         let Test { registry, scenario, seeds, time, shrink_time } = self;
         let (scenario, written) = match std::env::var(SCENARIO) {
-            Ok(path) => (Scenario::load(&path, registry), scenario.ok()),
+            Ok(path) => (Model::load(&path, registry), scenario.ok()),
             Err(_) => (scenario, None),
         };
         let scenario = scenario?;
@@ -111,8 +111,8 @@ impl<'r> Test<'r> {
         })?;
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
         if tracee::is_asked() {
-            let drawn = draw::draw(&scenario, one.unwrap_or(0), Keep::ALL.trace, true);
-            let exit = tracee::be_in_test(&scenario, registry, &drawn?, written);
+            let drawn = scenario.draw(one.unwrap_or(0), Keep::ALL.trace, true);
+            let exit = tracee::act_in_test(&scenario, registry, &drawn?, written);
             std::process::exit(exit.unwrap_or(Exit::Infrastructure).code().into());
         }
         program::is_called("cargo run --");
@@ -126,7 +126,7 @@ impl<'r> Test<'r> {
             ..Options::default()
         };
         let scenarios = [scenario];
-        let tallies = sweep::sweep(&scenarios, registry, &options, None, &mut Silent)?;
+        let tallies = sweep::run_all(&scenarios, registry, &options, None, &mut Silent)?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
         // In one run, not every fault that was asked for needs to occur.
@@ -134,7 +134,7 @@ impl<'r> Test<'r> {
             return Ok(());
         }
         let options = shrink::Options::new(Some(shrink_time), options.threads());
-        let failure = match findings::all(&scenarios, &tallies).first() {
+        let failure = match findings::first_failures(&scenarios, &tallies).first() {
             // A shrunk scenario is explained already, in the folder from which it probably comes.
             Some(first) if std::env::var_os(SCENARIO).is_some() => first.verdict.facts.clone(),
             Some(first) => explain(first, registry, &options)?,
@@ -146,7 +146,7 @@ impl<'r> Test<'r> {
 
 /// Shrinks the failure and writes its folder; returns what to print.
 fn explain(
-    failure: &Finding<'_>,
+    failure: &FirstFailure<'_>,
     registry: &Registry,
     options: &shrink::Options,
 ) -> Result<Vec<String>, Box<dyn Error>> {
@@ -223,8 +223,8 @@ fn warn_if_unoptimised() {
 /// The test prints only the end.
 struct Silent;
 
-impl Watcher for Silent {
-    fn finished(&mut self, _: &Scenario, _: &Verdict) -> std::io::Result<()> {
+impl Listener for Silent {
+    fn finished(&mut self, _: usize, _: &Model, _: &RunResult) -> std::io::Result<()> {
         Ok(())
     }
     fn tick(&mut self, _: u64, _: Option<u64>, _: u64) {}

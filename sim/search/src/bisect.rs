@@ -4,7 +4,7 @@
 //! not build, or fails in another way, says nothing: the search goes around it.
 
 use crate::checkout::{self, Built, Checkout, git};
-use scenario::Scenario;
+use scenario::internal::Model;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -53,11 +53,14 @@ impl Search {
     }
 
     /// Builds and tries commits until the first that fails is known, or cannot be told. Fails if git does.
-    pub fn run(
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn narrow_down(
         &mut self,
         commits: &[Commit],
         checkout: &Checkout,
-        scenario: &Scenario,
+        scenario: &Model,
         seeds: Range<u64>,
         tell: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), String> {

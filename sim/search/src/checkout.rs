@@ -5,10 +5,11 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
+pub use crate::compat::divergence;
+
 use explain::story::{Divergence, Transcript};
-use scenario::Scenario;
 use scenario::file::Strategy;
-use scenario::file::write::{Comments, write};
+use scenario::internal::Model;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -89,9 +90,11 @@ fn hunks(diff: &[String], root: &Path) -> Changes {
 }
 
 /// Repeats a run at `commit`, and finds the first event that differs from the transcript.
+///
+/// Internal.
 #[doc(hidden)]
-pub fn divergence(
-    scenario: &Scenario,
+pub fn divergence_at(
+    scenario: &Model,
     seed: u64,
     commit: &str,
     cargo: &[String],
@@ -99,13 +102,13 @@ pub fn divergence(
 ) -> Result<Option<Divergence>, String> {
     // A token's strategy and forks are not in its file.
     let is_changed = scenario.strategy != Strategy::Uniform || !scenario.forks.is_empty();
-    let checkout = Checkout::open(scenario, cargo)?;
+    let checkout = Checkout::for_scenario(scenario, cargo)?;
     checkout.switch(commit)?;
     let built = checkout.build()?;
     let file = built.scenario.with_file_name("transcript.json");
     let broken = |error| format!("cannot write beside {}: {error}", file.display());
     if is_changed {
-        fs::write(&built.scenario, write(scenario, &Comments::default())).map_err(broken)?;
+        fs::write(&built.scenario, scenario.text()).map_err(broken)?;
     }
     fs::write(&file, serde_json::json!(transcript).to_string()).map_err(broken)?;
     let mut explain = Command::new(&built.program);
@@ -169,7 +172,10 @@ fn complaint(output: &Output) -> String {
 
 impl Checkout {
     /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
-    pub fn open(scenario: &Scenario, cargo: &[String]) -> Result<Checkout, String> {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn for_scenario(scenario: &Model, cargo: &[String]) -> Result<Checkout, String> {
         let folder = scratch()?.join("commits");
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
@@ -178,11 +184,7 @@ impl Checkout {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
         // Older commits understand the file best as it is written, but a path in it would lead nowhere.
-        let text = if scenario.needs_other_files() {
-            write(scenario, &Comments::default())
-        } else {
-            input::source(&scenario.path)?
-        };
+        let text = if scenario.needs_other_files() { scenario.text() } else { input::source(&scenario.path)? };
         fs::write(folder.join("scenario.toml"), text).map_err(broken)?;
         let root = folder.join("clone");
         if !root.join(".git").exists() {

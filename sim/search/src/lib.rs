@@ -10,10 +10,16 @@ pub mod bisect;
 pub mod checkout;
 #[doc(hidden)]
 pub mod compare;
+mod compat;
 #[doc(hidden)]
 pub mod crash_points;
 #[doc(hidden)]
 pub mod detection;
+/// For our own crates. Nothing here is part of the supported interface.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::crash_points::base::{BaseRun, CrashTarget};
+}
 #[doc(hidden)]
 pub mod prove;
 pub mod shrink;

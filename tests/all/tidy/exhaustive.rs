@@ -197,6 +197,11 @@ fn unlisted(folder: &str, files: &[TextFile], released: &str) -> Vec<String> {
     let mut places: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (file, tokens) in &parsed {
         for Exhaustive { name, line } in finder.find(tokens) {
+            // The listings of releases leave such a type out, so it may change.
+            let mut above = file.text.lines().take(line - 1).skip(line.saturating_sub(4));
+            if above.any(|text| text == "/// Internal.") {
+                continue;
+            }
             places.entry(name).or_default().push(format!("{}:{line}", file.path));
         }
     }
@@ -257,6 +262,7 @@ fn a_type_that_can_grow_is_accepted() {
     for code in [
         "#[non_exhaustive]\n/// Text.\n#[derive(Debug)]\npub enum New { A }",
         "pub(crate) enum New { A } struct Other;",
+        "/// Internal.\n#[doc(hidden)]\npub struct New;",
         "pub struct New { pub a: Vec<u8>, b: u8 }",
         "pub struct New(pub u8, pub(crate) u8);",
         "#[cfg(test)] mod tests { pub struct New; }",

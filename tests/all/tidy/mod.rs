@@ -4,6 +4,7 @@
 //! Each message says how to fix the problem.
 #![allow(clippy::disallowed_methods, reason = "tidy reads the source tree")]
 
+mod adapters;
 mod book;
 mod cycles;
 mod deployment;

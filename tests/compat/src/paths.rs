@@ -73,6 +73,8 @@ impl<'a> Walk<'a> {
                 ("use", import) => self.visit_import(import, path),
                 // These modules serve only our own crates, so a release promises nothing about them.
                 ("module", _) if member["name"] == "internal" => {}
+                // A method cannot live in such a module, so an item may also say so in the last line of its documentation.
+                _ if member["docs"].as_str().is_some_and(|docs| docs.lines().last() == Some("Internal.")) => {}
                 ("impl", _) if !impls::belongs_to(member, item) => {}
                 ("impl", block) if block["trait"].is_null() => {
                     // `impl Log<u8>` and `impl Log<u16>` may have methods of the same name.

@@ -20,15 +20,15 @@ pub use timeline::{Moment, Target, Timeline};
 use command::{count, target};
 use contract::plan::PlanError;
 use scenario::engine::Phase;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario, draw, run};
+use scenario::internal::{Model, RunResult};
+use scenario::{Exit, Registry};
 
 /// Maximum number of events that can be listed. To see earlier ones, go back.
 const LISTED: usize = 512;
 
 /// One run under the debugger.
 pub struct Debugger {
-    scenario: Scenario,
+    scenario: Model,
     seed: u64,
     /// The run with its history.
     pub timeline: Timeline,
@@ -46,13 +46,16 @@ pub struct Answer {
 impl Debugger {
     /// Opens a run at its start. If it fails in a healed copy, the steps lead into that copy.
     /// Fails only if the scenario's plan cannot be built.
-    pub fn new(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
-        let drawn = draw::draw(scenario, seed, LISTED, true)?;
-        let mut ahead = run::checked(scenario, registry, &draw::draw(scenario, seed, 1, false)?);
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn of_run(scenario: &Model, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
+        let drawn = scenario.draw(seed, LISTED, true)?;
+        let mut ahead = scenario.checked_engine(registry, &scenario.draw(seed, 1, false)?);
         if !ahead.checks.is_empty() {
             ahead.run_out();
         }
-        let timeline = Timeline::new(run::checked(scenario, registry, &drawn).heading_for(ahead.check));
+        let timeline = Timeline::new(scenario.checked_engine(registry, &drawn).heading_for(ahead.check));
         Ok(Debugger { scenario: scenario.clone(), seed, timeline })
     }
 
@@ -106,9 +109,9 @@ impl Debugger {
     }
 
     /// The verdict, once the run is over.
-    fn verdict(&self) -> Option<Verdict> {
+    fn verdict(&self) -> Option<RunResult> {
         let engine = &self.timeline.here.engine;
         let over = matches!(engine.phase(), Phase::Over(_));
-        over.then(|| run::finished(&self.scenario, self.seed, engine.clone().run()).verdict)
+        over.then(|| self.scenario.finish(self.seed, engine.clone().run()).verdict)
     }
 }

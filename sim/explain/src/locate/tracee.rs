@@ -2,12 +2,17 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
+pub use crate::compat::be;
+
+pub use crate::compat::be_in_test;
+
 use crate::course::Course;
 use contract::mark::Name;
 use contract::time::Duration;
-use scenario::draw::{self, Drawn, Draws, below};
+use scenario::draw::{Draws, below};
+use scenario::internal::{Model, RunSetup};
 use scenario::run::{self, Keep};
-use scenario::{Exit, Registry, Scenario, places, program};
+use scenario::{Exit, Registry, places, program};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -214,20 +219,25 @@ pub fn is_asked() -> bool {
 }
 
 /// Carries out the orders of the process that has started this tracee.
-pub fn be(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result<Exit> {
-    be_in_test(scenario, registry, drawn, None)
+///
+/// Internal.
+#[doc(hidden)]
+pub fn act(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> io::Result<Exit> {
+    act_in_test(scenario, registry, drawn, None)
 }
 
 /// The same in a test that was `written` for that scenario. A test may have no file for it, so it stands in for an
 /// origin that cannot be read.
+///
+/// Internal.
 #[doc(hidden)]
-pub fn be_in_test(
-    scenario: &Scenario,
+pub fn act_in_test(
+    scenario: &Model,
     registry: &Registry,
-    drawn: &Drawn,
-    written: Option<Scenario>,
+    drawn: &RunSetup,
+    written: Option<Model>,
 ) -> io::Result<Exit> {
-    let origin = scenario.expect.origin.as_ref().and_then(|path| Scenario::load(path, registry).ok().or(written));
+    let origin = scenario.expect.origin.as_ref().and_then(|path| Model::load(path, registry).ok().or(written));
     program::ON_COPY.get_or_init(|| trail::copied);
     trail::serve(&mut |order| match serde_json::from_str(order) {
         Ok(Order::Steps { effects }) => {
@@ -249,7 +259,7 @@ pub fn be_in_test(
     Ok(Exit::Passed)
 }
 
-fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool) {
+fn steps(scenario: &Model, registry: &Registry, drawn: &RunSetup, effects: bool) {
     let mut drawn = drawn.clone();
     drawn.settings.narrate = effects;
     drawn.settings.finder = kernel::Finder(|| {
@@ -257,7 +267,7 @@ fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool)
         kernel::Origin::default()
     });
     let course = Course::abridged(scenario, registry, &drawn);
-    let mut engine = run::checked(scenario, registry, &drawn);
+    let mut engine = scenario.checked_engine(registry, &drawn);
     if !effects {
         engine.around_steps = |event| trail::moment(&event.map_or(ORACLES.to_owned(), |event| event.to_string()));
     }
@@ -272,7 +282,7 @@ fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool)
 }
 
 /// The scenario of [`Variant::Near`].
-fn near(scenario: &Scenario, nth: u64) -> Scenario {
+fn near(scenario: &Model, nth: u64) -> Model {
     let mut near = scenario.loosened();
     near.limits.requests +=
         below(&mut Draws { seed: nth }.stream("near"), 3 * scenario.limits.requests + 2) * (nth % 2);
@@ -284,18 +294,12 @@ fn near(scenario: &Scenario, nth: u64) -> Scenario {
     near
 }
 
-fn trial(
-    mut scenario: Scenario,
-    registry: &Registry,
-    seed: u64,
-    events_max: u64,
-    slice_max: Duration,
-) -> Option<Trial> {
+fn trial(mut scenario: Model, registry: &Registry, seed: u64, events_max: u64, slice_max: Duration) -> Option<Trial> {
     let begun = trail::processor_time();
     scenario.limits.liveness = scenario.limits.liveness.max(LIVENESS_MIN);
-    let mut drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).ok()?;
+    let mut drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;
     drawn.settings.events_max = drawn.settings.events_max.min(events_max);
-    let mut engine = run::checked(&scenario, registry, &drawn);
+    let mut engine = scenario.checked_engine(registry, &drawn);
     engine.explains = false;
     // A forced condition can make every slice slow, and a stall has hundreds of them.
     let time_max = Duration::from_millis(250) + 8 * slice_max;
@@ -303,11 +307,11 @@ fn trial(
         trail::limit(slice_max);
         !slice_max.is_zero() && trail::processor_time().saturating_sub(begun) > time_max
     }));
-    let verdict = run::finished(&scenario, seed, engine.run()).verdict;
+    let verdict = scenario.finish(seed, engine.run()).verdict;
     let took = trail::processor_time().saturating_sub(begun);
     let is_stalled = verdict.exit == Exit::NotConverged;
-    let mut marks = verdict.coverage;
+    let mut marks = verdict.coverage.clone();
     // It tells when the faults came, not what the code did.
     marks.remove(run::UNDER_FAULTS);
-    Some(Trial { signature: verdict.signature, is_stalled, events: verdict.events, took, marks })
+    Some(Trial { signature: verdict.signature.clone(), is_stalled, events: verdict.events, took, marks })
 }

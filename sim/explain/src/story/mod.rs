@@ -30,10 +30,10 @@ use crate::report::Report;
 use case::Case;
 use contract::Time;
 use episode::Episodes;
-use scenario::draw::Drawn;
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
-use scenario::{Registry, Scenario};
 use screen::Room;
 use serde_json::{Value, json};
 use step::Step;
@@ -70,7 +70,10 @@ pub struct Story {
 
 impl Story {
     /// The story of the run that `report` is about.
-    pub fn new(report: &Report, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Story {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn of_run(report: &Report, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Story {
         let mut story = Story::default();
         if !report.failing.verdict.failed() {
             return story;

@@ -10,8 +10,8 @@ use contract::actor::Handlers;
 use contract::machine::PREEMPTED;
 use contract::timer::Alarm;
 use kernel::{Note, What, World};
-use scenario::draw::Drawn;
-use scenario::{Registry, Scenario, run};
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -102,16 +102,16 @@ pub(super) fn first_event(course: &Course, run: &Run) -> u64 {
 /// An entry for each event of `run`. Those before the number `first` are empty.
 pub(super) fn watch(
     course: &Course,
-    scenario: &Scenario,
+    scenario: &Model,
     registry: &Registry,
-    drawn: &Drawn,
+    drawn: &RunSetup,
     run: &Run,
     first: u64,
 ) -> Vec<Watched> {
     let mut drawn = drawn.clone();
     drawn.settings.trace_capacity = TRACE_EVENTS;
     drawn.settings.narrate = run.events.iter().any(|event| is_hosted(&drawn.plan, event));
-    let mut engine = run::checked(scenario, registry, &drawn);
+    let mut engine = scenario.checked_engine(registry, &drawn);
     let mut pasts = vec![Past::default(); run.processes.len()];
     let mut all = vec![Watched::default(); run.events.len()];
     for (event, watched) in run.events.iter().zip(&mut all) {

@@ -34,9 +34,9 @@ pub struct BisectArgs {
 pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
     let scenario = session.load(&args.file)?;
     let commits = commits(&args.bad, args.good.as_deref()).map_err(Error::usage)?;
-    let checkout = Checkout::open(&scenario, &args.cargo).map_err(Error::infrastructure)?;
+    let checkout = Checkout::for_scenario(&scenario, &args.cargo).map_err(Error::infrastructure)?;
     let mut search = Search::new(commits.len(), args.good.is_some());
-    let ended = search.run(&commits, &checkout, &scenario, args.seeds.clone(), &mut |progress| {
+    let ended = search.narrow_down(&commits, &checkout, &scenario, args.seeds.clone(), &mut |progress| {
         session.console.note(match progress {
             Progress::Building { commit, left } => {
                 format!("{left:>5} left, building {:.10} {}", commit.hash, commit.subject)

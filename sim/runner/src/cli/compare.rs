@@ -7,7 +7,7 @@ use clap::Args;
 use explain::difference::rounded;
 use explain::page::tables;
 use scenario::Exit;
-use search::compare::worlds::{self, Column, simulate};
+use search::compare::worlds::{self, Column, simulated_column};
 use search::compare::{Measured, PAGE};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -37,12 +37,18 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     let mut ready = real_run::prepare(session, args.what)?;
     let times = ready.real.measure().map_err(Error::infrastructure)?;
     let (verdict, report) = ready.run(session)?;
-    worlds::restrict(&mut ready.drawn, &report.faults);
-    let reliefs = worlds::reliefs(&ready.drawn);
-    let real = Column { name: "real", verdict, measured: Measured::of(&report.marks, &reliefs), took: report.elapsed };
-    let simulated = simulate("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs);
-    let calibration = worlds::calibrate(&mut ready.drawn, &times);
-    let columns = [simulated, simulate("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs), real];
+    worlds::keep_attempted(&mut ready.drawn, &report.faults);
+    let reliefs = worlds::fault_ends(&ready.drawn);
+    let real = Column {
+        name: "real",
+        verdict: verdict.into(),
+        measured: Measured::of(&report.marks, &reliefs),
+        took: report.elapsed,
+    };
+    let simulated = simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs);
+    let calibration = worlds::apply_times(&mut ready.drawn.settings, &times);
+    let columns =
+        [simulated, simulated_column("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs), real];
     let worlds: Vec<Value> = columns.iter().map(|column| column.object(&columns[2])).collect();
     let data = json!({
         "title": ready.scenario.title, "scenario": ready.scenario.path, "seed": ready.drawn.seed,

@@ -6,7 +6,8 @@ use clap::Args;
 use explain::determinism;
 use kernel::TraceLine;
 use scenario::run::Keep;
-use search::crash_points::{Background, Base, CrashPoint, Options, Subject, certify, command, replay};
+use search::crash_points::{Background, CrashPoint, Options, command};
+use search::internal::{BaseRun, CrashTarget};
 
 mod report;
 
@@ -39,9 +40,9 @@ pub struct CrashPointsArgs {
 pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Outcome {
     let scenario = &session.load(&args.file)?;
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
-    let background = args.faults.unwrap_or_else(|| Background::usual(scenario));
-    let subject = Subject { scenario, registry: session.registry, seed, background };
-    let base = Base::new(subject, Keep::LITTLE).map_err(Error::usage)?;
+    let background = args.faults.unwrap_or_else(|| Background::default_for(scenario));
+    let subject = CrashTarget::new(scenario, session.registry, seed, background);
+    let base = BaseRun::new(subject, Keep::LITTLE).map_err(Error::usage)?;
     if let Some(token) = &args.at {
         return replay_crashes(session, &base, token, args.json);
     }
@@ -52,16 +53,16 @@ pub fn crash_points(session: &mut Session<'_, '_>, args: &CrashPointsArgs) -> Ou
         return Ok(report::uncertifiable(session, &base, args.json));
     }
     let mut pace = Pace::start();
-    let certificate = certify(&base, &args.options, &mut |what, done, of| {
+    let certificate = base.certify(&args.options, &mut |what, done, of| {
         pace.tell(session.console, || format!("{done} of {of} {what}"));
     });
     Ok(report::certificate(session, &base, &certificate, pace.started.elapsed(), args))
 }
 
 /// Repeats the crashes of a token and shows the events around them.
-fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, json: bool) -> Outcome {
+fn replay_crashes(session: &mut Session<'_, '_>, base: &BaseRun<'_>, token: &str, json: bool) -> Outcome {
     let points = CrashPoint::read_all(token, &base.drawn.plan).map_err(Error::usage)?;
-    let replayed = replay(base.subject, &points).map_err(Error::usage)?;
+    let replayed = base.subject.replay(&points).map_err(Error::usage)?;
     let verdict = &replayed.finished.verdict;
     if json {
         session.console.say(verdict.object());
@@ -78,7 +79,7 @@ fn replay_crashes(session: &mut Session<'_, '_>, base: &Base<'_>, token: &str, j
         session.console.say(line);
     }
     show::verdict(session.console, verdict, &trace);
-    session.say_command("replay: ", &command(&points, base));
+    session.say_command("replay: ", &base.command(&points));
     Ok(verdict.exit)
 }
 

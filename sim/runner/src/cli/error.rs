@@ -10,7 +10,7 @@ pub(crate) enum Error {
     /// This build leaves out a part that the command needs.
     NotBuilt(String),
     /// The text of a scenario is wrong.
-    Scenario(FileErrors),
+    InvalidFile(FileErrors),
     /// The machine has failed, not the system under test.
     Infrastructure(String),
     NotDeterministic(String),

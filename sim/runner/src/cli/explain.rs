@@ -7,9 +7,10 @@ use clap::Args;
 use explain::locate::{self, tracee};
 use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
-use scenario::draw::{self, Drawn};
+use scenario::Exit;
+use scenario::internal::RunResult;
+use scenario::internal::{Model, RunSetup};
 use scenario::run::Keep;
-use scenario::{Exit, Scenario};
 use search::checkout;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -65,9 +66,9 @@ impl ExplainArgs {
 /// Runs the scenario, explains it and writes the requested outputs.
 pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
-    let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).map_err(Error::usage)?;
+    let drawn = scenario.draw(seed, Keep::ALL.trace, true).map_err(Error::usage)?;
     if tracee::is_asked() {
-        let tracee = tracee::be(&scenario, session.registry, &drawn);
+        let tracee = tracee::act(&scenario, session.registry, &drawn);
         return tracee.map_err(|error| Error::infrastructure(format!("this process cannot be traced: {error}")));
     }
     if let Some(path) = &args.against {
@@ -75,17 +76,17 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     }
     let since = args.since.as_deref().map(checkout::commit).transpose().map_err(Error::usage)?;
     if let Some(path) = &args.transcript {
-        let report = Report::without_passing(&scenario, session.registry, &drawn);
-        let story = Story::new(&report, &scenario, session.registry, &drawn);
+        let report = Report::of_run_alone(&scenario, session.registry, &drawn);
+        let story = Story::of_run(&report, &scenario, session.registry, &drawn);
         write_file(path, json!(story.transcript(&report)).to_string().as_bytes())?;
         session.console.say(story.json(&report));
         return Ok(report.failing.verdict.exit);
     }
     let report = report(session, args, &scenario, &drawn)?;
-    let mut story = Story::new(&report, &scenario, session.registry, &drawn);
+    let mut story = Story::of_run(&report, &scenario, session.registry, &drawn);
     if let Some((name, commit)) = args.since.as_deref().zip(since).filter(|_| report.failing.verdict.failed()) {
         session.console.note(format!("building {name}"));
-        match checkout::divergence(&scenario, seed, &commit, &args.cargo, &story.transcript(&report)) {
+        match checkout::divergence_at(&scenario, seed, &commit, &args.cargo, &story.transcript(&report)) {
             Ok(divergence) => story.compared(&report, name, divergence),
             Err(why) => session.console.note(format!("warning: the run was not repeated at {name}: {why}")),
         }
@@ -115,18 +116,18 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
 fn report(
     session: &mut Session<'_, '_>,
     args: &ExplainArgs,
-    scenario: &Scenario,
-    drawn: &Drawn,
+    scenario: &Model,
+    drawn: &RunSetup,
 ) -> Result<Report, Error> {
     let tick = |nth: u64| {
         if session.console.live && nth.is_multiple_of(8) {
             session.console.note(format!("looking for the nearest passing run: {nth} tried"));
         }
     };
-    let mut report = Report::new(scenario, session.registry, drawn, tick);
+    let mut report = Report::of_run(scenario, session.registry, drawn, tick);
     let guesses = args.guess || locate::is_requested();
     if guesses || args.text || args.json {
-        report = report.with_curve(scenario, session.registry, drawn);
+        report = report.with_deciding_event(scenario, session.registry, drawn);
     }
     if !guesses {
         return Ok(report);
@@ -137,11 +138,11 @@ fn report(
 }
 
 /// Compares the run with the transcript that another build has written.
-fn against(session: &mut Session<'_, '_>, path: &Path, scenario: &Scenario, drawn: &Drawn) -> Outcome {
+fn against(session: &mut Session<'_, '_>, path: &Path, scenario: &Model, drawn: &RunSetup) -> Outcome {
     let bytes = input::bytes(path, TRANSCRIPT_BYTES_MAX).map_err(|why| Error::usage(format!("cannot read {why}")))?;
     let transcript: Transcript = serde_json::from_slice(&bytes)
         .map_err(|why| Error::usage(format!("{} is not a transcript: {why}", path.display())))?;
-    session.console.say(json!({ "divergence": transcript.divergence(scenario, session.registry, drawn) }));
+    session.console.say(json!({ "divergence": transcript.divergence_from(scenario, session.registry, drawn) }));
     Ok(Exit::Passed)
 }
 
@@ -153,7 +154,7 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
 
 fn json(report: &Report, story: &Story) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
-    let mut object = failing.verdict.record();
+    let mut object = RunResult::from(&failing.verdict).record();
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();
     let deciding = curve.as_ref().and_then(|curve| curve.deciding(failing));

@@ -4,9 +4,10 @@ use super::{ChosenRun, Error, Outcome, Session, write_file};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::{write_edn, write_log};
-use scenario::run::{self, Finished, Keep};
+use scenario::Exit;
+use scenario::internal::FinishedRun;
+use scenario::run::Keep;
 use scenario::units::counted;
-use scenario::{Exit, draw};
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -33,11 +34,11 @@ enum Format {
 /// Runs a seed and writes its history. The verdict goes to standard error.
 pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
-    let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
+    let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(Error::usage)?;
-    let mut ended = run::checked(&scenario, session.registry, &drawn).recording().run();
+    let mut ended = scenario.checked_engine(session.registry, &drawn).recording().run();
     let marks = std::mem::take(&mut ended.history);
-    let Finished { verdict, .. } = run::finished(&scenario, seed, ended);
+    let FinishedRun { verdict, .. } = scenario.finish(seed, ended);
     let mut text = Vec::new();
     let made = match args.format {
         Format::Jsonl => marks.iter().try_for_each(|mark| write_log(&mut text, mark)).map_err(EdnError::Io),
@@ -53,7 +54,7 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         Some(path) => write_file(path, &text)?,
         None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
-    let signature = verdict.signature.map_or(String::new(), |signature| format!(": {signature}"));
+    let signature = verdict.signature.as_ref().map_or(String::new(), |signature| format!(": {signature}"));
     session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "mark")));
     Ok(Exit::Passed)
 }

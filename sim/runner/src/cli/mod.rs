@@ -48,8 +48,9 @@ use omitted::Omitted;
 use output::Escaped;
 use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
-use scenario::explore::again;
-use scenario::file::{LoadError, Scenario};
+use scenario::file::LoadError;
+use scenario::internal::Model;
+use scenario::internal::ReplayToken;
 use scenario::program;
 use scenario::registry::Registry;
 use scenario::token::Token;
@@ -253,8 +254,8 @@ impl Session<'_, '_> {
     }
 
     /// Reads a scenario, and checks that no output would replace it.
-    fn load(&mut self, path: &str) -> Result<Scenario, Error> {
-        let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
+    fn load(&mut self, path: &str) -> Result<Model, Error> {
+        let scenario = Model::load(path, self.registry).map_err(|error| match error {
             LoadError::Unreadable(why) => self.unreadable(path, why),
             LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
@@ -267,7 +268,7 @@ impl Session<'_, '_> {
 
     /// The error for a scenario that does not parse, perhaps only because this build lacks its roles.
     fn invalid(&self, errors: FileErrors) -> Error {
-        self.omitted.and_then(|omitted| omitted.in_scenario(&errors)).unwrap_or(Error::Scenario(errors))
+        self.omitted.and_then(|omitted| omitted.in_scenario(&errors)).unwrap_or(Error::InvalidFile(errors))
     }
 
     /// The error for an unreadable scenario. Says how to get the shipped ones, if the program carries them.
@@ -281,10 +282,10 @@ impl Session<'_, '_> {
     }
 
     /// The scenario and the seed that the command line selects.
-    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Scenario, u64), Error> {
+    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Model, u64), Error> {
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
-            return Ok((scenario.sized(token.seed).into_owned(), token.seed));
+            return Ok((scenario.sized(token.run.seed).into_owned(), token.run.seed));
         }
         let scenario = self.load(file_or_token)?;
         let seed = seed.or(scenario.seed).unwrap_or(0);
@@ -292,19 +293,20 @@ impl Session<'_, '_> {
     }
 
     /// Parses a token and prepares its scenario, as its strategy and forks changed it. Warns if the file has changed.
-    fn named(&mut self, text: &str) -> Result<(Scenario, Token), Error> {
-        let token = Token::parse(text).map_err(Error::usage)?;
-        let scenario = self.load(&token.path)?;
-        if scenario.hash as u32 != token.hash {
-            self.console.note(format!("warning: {} has changed since the token was made", token.path));
+    fn named(&mut self, text: &str) -> Result<(Model, ReplayToken), Error> {
+        let token = ReplayToken::parse(text).map_err(Error::usage)?;
+        let scenario = self.load(&token.run.path)?;
+        if scenario.hash as u32 != token.run.hash {
+            self.console.note(format!("warning: {} has changed since the token was made", token.run.path));
         }
-        let Token { seed, strategy, ref aim, ref forks, .. } = token;
-        let planned = again(&scenario, self.registry, seed, strategy, aim.as_deref(), forks).map_err(Error::usage)?;
+        let Token { seed, strategy, ref aim, ref forks, .. } = token.run;
+        let planned =
+            scenario.explored_again(self.registry, seed, strategy, aim.as_deref(), forks).map_err(Error::usage)?;
         Ok((planned, token))
     }
 
     /// Reads files and the *.toml files of folders; prints the errors of each.
-    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Scenario>, Error> {
+    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Model>, Error> {
         let mut files = Vec::new();
         for path in paths {
             files.extend(toml_files(path)?);
@@ -344,7 +346,7 @@ impl Session<'_, '_> {
             }
             Error::Infrastructure(why) => (Exit::Infrastructure, format!("error: {why}")),
             Error::NotDeterministic(why) => (Exit::NotDeterministic, format!("error: {why}")),
-            Error::Scenario(errors) => (Exit::Usage, errors.render(self.console.colour)),
+            Error::InvalidFile(errors) => (Exit::Usage, errors.render(self.console.colour)),
             Error::Reported(exit) => return exit,
         };
         self.console.note(self.secrets.hide(text.trim_end()));

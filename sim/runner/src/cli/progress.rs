@@ -2,10 +2,9 @@
 
 use super::Pace;
 use crate::console::Console;
-use scenario::Scenario;
+use scenario::internal::{Model, RunResult};
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use search::sweep::Watcher;
+use search::sweep::Listener;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::time::Duration;
@@ -46,8 +45,8 @@ impl<'a, 'c> Progress<'a, 'c> {
     }
 }
 
-impl Watcher for Progress<'_, '_> {
-    fn finished(&mut self, scenario: &Scenario, verdict: &Verdict) -> io::Result<()> {
+impl Listener for Progress<'_, '_> {
+    fn finished(&mut self, _: usize, scenario: &Model, verdict: &RunResult) -> io::Result<()> {
         if self.first.is_empty() && verdict.failed() && !scenario.is_negative() {
             self.first = format!(", first seed {} of {}", verdict.seed, scenario.path);
         }

@@ -3,10 +3,9 @@
 use super::{Error, Outcome, Pace, Session, write_file};
 use crate::show;
 use clap::Args;
-use scenario::Scenario;
-use scenario::file::write::{Comments, write};
-use scenario::run::{self, Keep};
-use search::prove::{Claim, Progress, Proof};
+use scenario::internal::Model;
+use scenario::run::Keep;
+use search::prove::{FixClaim, Progress, Proof};
 use search::{checkout, crash_points};
 use serde_json::json;
 
@@ -40,15 +39,15 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
         return Err(Error::usage(format!("{} needs `seed` and `expect.signature`; `shrink` writes both", args.file)));
     };
     let before = checkout::commit(&args.before).map_err(Error::usage)?;
-    let own = run::run(&scenario, session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
+    let own = scenario.run(session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
     let &ProveArgs { before: ref before_name, runs, ref reviewed, ref crashes, ref cargo, .. } = args;
     let registry = session.registry;
-    let claim = Claim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, cargo };
+    let claim = FixClaim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, cargo };
     let mut proof = Proof::default();
     loop {
         let mut pace = Pace::start();
-        let check = proof.advance(&claim, &mut |progress| match progress {
+        let check = proof.check_next(&claim, &mut |progress| match progress {
             Progress::Running { what, done, of } => pace.tell(session.console, || format!("{done} of {of} {what}")),
             Progress::Building => session.console.note(format!("building {before_name}")),
         });
@@ -58,7 +57,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
             session.console.row(check.check, painted);
         }
     }
-    let sentence = proof.sentence(&claim);
+    let sentence = proof.conclusion(runs);
     let Proof { exit, checks, .. } = proof;
     if args.json {
         session.console.say(json!({ "exit": exit.code(), "sentence": sentence, "checks": checks }));
@@ -69,8 +68,8 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
 }
 
 /// The scenario for fresh seeds, in a file that tokens can name.
-fn loosened(session: &mut Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Error> {
+fn loosened(session: &mut Session<'_, '_>, scenario: &Model) -> Result<Model, Error> {
     let path = checkout::scratch().map_err(Error::infrastructure)?.join(format!("loose-{:016x}.toml", scenario.hash));
-    write_file(&path, write(&scenario.loosened(), &Comments::default()).as_bytes())?;
+    write_file(&path, scenario.loosened().text().as_bytes())?;
     session.load(&path.to_string_lossy())
 }

@@ -6,10 +6,9 @@ use crate::real::{Engine, RealJob, RealReport, RealWorld, verdict};
 use crate::show;
 use clap::Args;
 use contract::ProcessId;
+use scenario::Exit;
 use scenario::diagnostic::listed;
-use scenario::draw::{self, Drawn};
-use scenario::verdict::Verdict;
-use scenario::{Exit, Judge, Scenario};
+use scenario::internal::{Model, RunResult, RunSetup};
 use std::path::Path;
 
 /// What to run.
@@ -28,22 +27,27 @@ pub struct RealArgs {
 /// A scenario with its drawn settings and the real world to run it in.
 pub struct Ready<'a> {
     args: RealArgs,
-    pub scenario: Scenario,
-    pub drawn: Drawn,
+    pub scenario: Model,
+    pub drawn: RunSetup,
     pub real: &'a dyn RealWorld,
 }
 
 impl Ready<'_> {
-    fn job(&self) -> RealJob<'_> {
-        let path = Path::new(&self.args.file);
-        RealJob { path, scenario: &self.scenario, drawn: &self.drawn, engines: &self.args.engine }
+    /// Users implement [`RealWorld`], so its job has the released types.
+    fn with_job<T>(&self, then: impl FnOnce(&RealJob<'_>) -> T) -> T {
+        then(&RealJob {
+            path: Path::new(&self.args.file),
+            scenario: &self.scenario.clone().into(),
+            drawn: &self.drawn.to_released(&self.scenario),
+            engines: &self.args.engine,
+        })
     }
 
     /// Runs it on real processes.
-    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(Verdict, RealReport), Error> {
-        let mut judge = Judge::new(&self.scenario, &self.drawn.plan, session.registry);
+    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(RunResult, RealReport), Error> {
+        let mut judge = self.scenario.judge(&self.drawn.plan, session.registry);
         let console = &mut *session.console;
-        let outcome = self.real.run(&self.job(), &mut judge, &mut |line| console.note(line));
+        let outcome = self.with_job(|job| self.real.run(job, &mut judge, &mut |line| console.note(line)));
         let report = outcome.map_err(Error::infrastructure)?;
         Ok((verdict(&self.scenario, self.drawn.seed, &mut judge, &report).named(&self.drawn.plan), report))
     }
@@ -54,7 +58,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
     let ready = prepare(session, args)?;
     let Ready { args, scenario, drawn, .. } = &ready;
     if !json {
-        let oracles = Judge::new(scenario, &drawn.plan, session.registry).panel.names();
+        let oracles = scenario.judge(&drawn.plan, session.registry).panel.names();
         show::plan(session.console, scenario, drawn, &oracles);
     }
     let (verdict, report) = ready.run(session)?;
@@ -81,16 +85,16 @@ pub fn process(session: &mut Session<'_, '_>, args: RealArgs, process: &str) -> 
         let known = listed(processes.iter().map(|process| &*process.name));
         return Err(Error::usage(format!("no process `{process}` in this scenario; it has {known}")));
     };
-    let Err(why) = ready.real.process(&ready.job(), ProcessId(index as u32));
+    let Err(why) = ready.with_job(|job| ready.real.process(job, ProcessId(index as u32)));
     Err(Error::infrastructure(why))
 }
 
 /// Runs the whole plan without faults.
 pub fn quiet(session: &mut Session<'_, '_>, args: RealArgs) -> Outcome {
     let ready = prepare(session, args)?;
-    let mut judge = Judge::new(&ready.scenario, &ready.drawn.plan, session.registry);
+    let mut judge = ready.scenario.judge(&ready.drawn.plan, session.registry);
     let console = &mut *session.console;
-    let ended = ready.real.quiet(&ready.job(), &mut judge, &mut |line| console.note(line));
+    let ended = ready.with_job(|job| ready.real.quiet(job, &mut judge, &mut |line| console.note(line)));
     ended.map(|()| Exit::Passed).map_err(Error::infrastructure)
 }
 
@@ -108,6 +112,6 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
     }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let scenario = scenario.sized(seed).into_owned();
-    let drawn = draw::draw(&scenario, seed, 0, false).map_err(Error::usage)?;
+    let drawn = scenario.draw(seed, 0, false).map_err(Error::usage)?;
     Ok(Ready { args, scenario, drawn, real })
 }

@@ -5,11 +5,11 @@ use crate::console::Tone;
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
-use scenario::file::Scenario;
+use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
-use scenario::verdict::{Verdict, hex};
+use scenario::verdict::hex;
 use serde_json::json;
 use std::io::Read;
 use xxhash_rust::xxh3::xxh3_64;
@@ -36,11 +36,13 @@ pub struct ReplayArgs {
 
 /// The earlier run and its result.
 struct Earlier {
-    scenario: Scenario,
+    scenario: Model,
     seed: u64,
     /// The digest of its signature; `None` for a run that passed.
     signature: Option<u32>,
     fingerprint: Option<u64>,
+    /// The digests of this machine's files, if a token has them.
+    host_files: Option<String>,
 }
 
 /// Repeats a run and compares the results; for a recording, event by event.
@@ -63,8 +65,8 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
     let finished = run::one(session, scenario, seed, is_quiet, keep)?;
     let verdict = &finished.verdict;
-    let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished));
-    let changed = Token::host_files(what).map(|digests| finished.judge.host_files.changed_since(digests));
+    let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
+    let changed = earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests));
     for path in changed.unwrap_or_default() {
         session.console.note(format!("warning: {path} has changed since the token was made, or was not read then"));
     }
@@ -139,27 +141,34 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 /// The scenario of a recording, parsed from the recorded text.
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
-    let scenario = Scenario::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
+    let scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
     if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
         session.console.note(format!("{path} has changed or is missing; running the text in the recording"));
     }
     let signature = signature.as_deref().map(Token::digest);
-    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint) })
+    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint), host_files: None })
 }
 
 fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
     if !Token::is_one(what) {
         let scenario = session.load(what)?;
         let signature = scenario.expect.signature.as_deref().map(Token::digest);
-        return Ok(Earlier { seed: scenario.seed.unwrap_or(0), scenario, signature, fingerprint: None });
+        return Ok(Earlier {
+            seed: scenario.seed.unwrap_or(0),
+            scenario,
+            signature,
+            fingerprint: None,
+            host_files: None,
+        });
     }
-    let (scenario, Token { seed, signature, fingerprint, .. }) = session.named(what)?;
-    Ok(Earlier { scenario, seed, signature, fingerprint: Some(fingerprint) })
+    let (scenario, token) = session.named(what)?;
+    let Token { seed, signature, fingerprint, .. } = token.run;
+    Ok(Earlier { scenario, seed, signature, fingerprint: Some(fingerprint), host_files: token.host_files })
 }
 
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's
 /// stable interface, and a sentence.
-fn compare(earlier: &Earlier, verdict: &Verdict) -> (&'static str, String) {
+fn compare(earlier: &Earlier, verdict: &RunResult) -> (&'static str, String) {
     match (earlier.signature, verdict.signature.as_deref()) {
         (Some(digest), Some(now)) if digest == Token::digest(now) => ("same", "it still fails the same way".to_owned()),
         (Some(_), Some(now)) => ("another", format!("it fails in another way now: {now}")),

@@ -4,11 +4,11 @@ use super::{Error, Outcome, Session, real_run, record};
 use crate::show;
 use clap::Args;
 use explain::determinism;
+use scenario::Exit;
 use scenario::engine::Phase;
-use scenario::run::{self, Finished, Keep};
+use scenario::internal::{FinishedRun, Model, RunResult};
+use scenario::run::Keep;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Scenario, draw};
 use std::path::PathBuf;
 
 /// Slices of virtual time between two lines of progress.
@@ -48,7 +48,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace))?;
     let mut verdict = finished.verdict.clone();
     if args.check_determinism {
-        let difference = determinism::difference(&scenario, session.registry, seed);
+        let difference = determinism::rerun_difference(&scenario, session.registry, seed);
         if let Some(difference) = difference.map_err(Error::usage)? {
             verdict = verdict.not_deterministic(difference);
         }
@@ -76,13 +76,13 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
 /// Runs one seed. Prints its plan and its progress, unless `is_quiet`.
 pub fn one(
     session: &mut Session<'_, '_>,
-    scenario: &Scenario,
+    scenario: &Model,
     seed: u64,
     is_quiet: bool,
     keep: Keep,
-) -> Result<Finished, Error> {
-    let drawn = draw::draw(scenario, seed, keep.trace, keep.narrate).map_err(Error::usage)?;
-    let mut engine = run::checked(scenario, session.registry, &drawn);
+) -> Result<FinishedRun, Error> {
+    let drawn = scenario.draw(seed, keep.trace, keep.narrate).map_err(Error::usage)?;
+    let mut engine = scenario.checked_engine(session.registry, &drawn);
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
@@ -99,11 +99,11 @@ pub fn one(
             _ => {}
         }
     }
-    Ok(run::finished(scenario, seed, engine.run()))
+    Ok(scenario.finish(seed, engine.run()))
 }
 
 /// Prints the report of a run, as text or as JSON.
-pub fn report(session: &mut Session<'_, '_>, finished: &Finished, verdict: &Verdict, json: bool, trace: bool) {
+pub fn report(session: &mut Session<'_, '_>, finished: &FinishedRun, verdict: &RunResult, json: bool, trace: bool) {
     if json {
         session.console.say(verdict.object());
         return;

@@ -4,9 +4,10 @@ use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, wr
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
+use scenario::internal::Model;
 use scenario::units::counted;
-use scenario::{Exit, Scenario, parallel, units};
-use search::shrink::{self, Annotated, Options, Progress, Shrunk, StepCounts};
+use scenario::{Exit, parallel, units};
+use search::shrink::{self, Options, Progress, Reduction};
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -54,12 +55,12 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let result = shrink::with_step_counts(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
-    let (Annotated { shrunk, stall }, steps) = result.map_err(|refusal| {
+    let result = shrink::reduce(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let shrunk = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)
     })?;
-    if let Some(stall) = stall {
+    if let Some(stall) = &shrunk.stall {
         session.console.note(stall);
     }
     if let Some(path) = &args.out {
@@ -70,12 +71,12 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     if let Some(file) = &args.record {
         record::shrunk(session, file, &shrunk, args.out.as_deref())?;
     }
-    report(session, args, &scenario, &shrunk, steps, started.elapsed());
+    report(session, args, &scenario, &shrunk, started.elapsed());
     Ok(Exit::Passed)
 }
 
 /// Loads the run. A file that `shrink` wrote may be shrunk further in place; no other input may be overwritten.
-fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Error> {
+fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Model, u64), Error> {
     session.destinations.retain(|path| Some(path) != args.out.as_ref());
     let (scenario, seed) = session.chosen(&args.run)?;
     if scenario.saved_seed().is_none() || scenario.needs_other_files() {
@@ -100,17 +101,10 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     console.note(format!("{seconds:>7.1} s  {:>12}  {unit:<12} {before:>6} -> {after}", counted(runs, "run")));
 }
 
-fn report(
-    session: &mut Session<'_, '_>,
-    args: &ShrinkArgs,
-    origin: &Scenario,
-    shrunk: &Shrunk,
-    steps: StepCounts,
-    elapsed: Duration,
-) {
+fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shrunk: &Reduction, elapsed: Duration) {
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
-        let Shrunk { seed, signature, oracle, before, after, runs, minimal, text, .. } = shrunk;
+        let Reduction { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
         return session.console.say(json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
@@ -121,9 +115,9 @@ fn report(
     let Some(file) = file else {
         // Only the scenario goes to standard output, so that it can be piped.
         console.say(shrunk.text.trim_end());
-        return console.note(summary(shrunk, steps, elapsed).join("\n"));
+        return console.note(summary(shrunk, elapsed).join("\n"));
     };
-    console.say_all(summary(shrunk, steps, elapsed));
+    console.say_all(summary(shrunk, elapsed));
     if shrunk.minimal {
         console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
@@ -134,8 +128,9 @@ fn report(
 }
 
 /// The signature, and the sizes before and after, one per line.
-fn summary(shrunk: &Shrunk, steps: StepCounts, elapsed: Duration) -> Vec<String> {
+fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
     let mut lines = vec![shrunk.signature.clone(), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
+    let steps = shrunk.steps;
     if steps.before > 0 {
         lines.push(format!("{:<14} {:>10} {:>10}", "steps", steps.before, steps.after));
     }

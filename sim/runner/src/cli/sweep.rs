@@ -8,11 +8,11 @@ use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
 use scenario::exit::Exit;
-use scenario::file::Scenario;
+use scenario::internal::Model;
 use scenario::program;
 use scenario::units::counted;
 use search::shrink;
-use search::sweep::findings::{self, FINDINGS_MAX, Finding};
+use search::sweep::findings::{self, FINDINGS_MAX, FirstFailure};
 use search::sweep::interrupt::Interrupt;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
@@ -73,13 +73,13 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
     if let Some(files) = &options.changed {
         let mut tell = |line| session.console.note(line);
-        options.portions = changed::choose_and_tell(&mut scenarios, files, &mut tell).map_err(Error::usage)?;
+        options.portions = changed::apportion(&mut scenarios, files, &mut tell).map_err(Error::usage)?;
         say_portions(session, &options.portions);
     }
     if let Some(runs_max) = trial::runs_max() {
         return trial::sweep(session, &scenarios, &options, runs_max);
     }
-    let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
+    let header = journal::header_of(&scenarios, &options, args.out.is_some() || options.queue.is_some());
     if let Some(url) = &options.queue {
         options.posting = Some(Posting { queue: session.queue(url)?, header: header.clone() });
     }
@@ -97,10 +97,10 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     progress.json = args.json;
     progress.show_bar();
     let tallies =
-        sweep::sweep(&scenarios, session.registry, &options, past, &mut progress).map_err(Error::infrastructure)?;
+        sweep::run_all(&scenarios, session.registry, &options, past, &mut progress).map_err(Error::infrastructure)?;
     let wall = progress.end().map_err(|error| Error::infrastructure(format!("cannot write results: {error}")))?;
     let mut exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
-    let swept = Swept { findings: findings::all(&scenarios, &tallies), tallies: &tallies, wall, exit };
+    let swept = Swept { findings: findings::first_failures(&scenarios, &tallies), tallies: &tallies, wall, exit };
     // A sweep may have taken hours, so a file that cannot be written must not cost the report or the CI files.
     let saved = save(session, args, &swept, &interrupt);
     report(session, args, &swept);
@@ -119,13 +119,13 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
 /// The results of a sweep.
 struct Swept<'a> {
     tallies: &'a [Tally],
-    findings: Vec<Finding<'a>>,
+    findings: Vec<FirstFailure<'a>>,
     wall: Duration,
     exit: Exit,
 }
 
 /// Loads the scenarios, and checks that all results can be written without destroying one of them.
-fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenario>, Error> {
+fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Model>, Error> {
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
     for folder in [&args.out, &failures, &args.save_regressions] {
         check_folder(folder.as_deref())?;
@@ -167,7 +167,7 @@ fn save(
 ) -> Result<(), Error> {
     let &Swept { tallies, ref findings, wall, exit } = swept;
     if let (Some(file), Some(first)) = (&args.record, findings.iter().find(|finding| finding.repeats()))
-        && let Err(error) = record::failure(session, file, first.scenario, first.verdict)
+        && let Err(error) = record::failure(session, file, first.scenario, &first.verdict)
     {
         session.report(error);
         return Err(Error::infrastructure(format!("the first failure was not recorded in {}", file.display())));
@@ -186,14 +186,16 @@ fn save(
     if !interrupt.asked.load(Relaxed)
         && let Some(folder) = &args.out
     {
-        night::write(folder, reports::json(tallies, wall, exit), tallies, findings).map_err(Error::infrastructure)?;
+        let kept = findings.iter().filter_map(|finding| finding.kept(folder)).collect();
+        night::write_summary(folder, reports::json(tallies, wall, exit), tallies, kept)
+            .map_err(Error::infrastructure)?;
         session.console.note(format!("wrote {}", folder.join(journal::INDEX).display()));
     }
     Ok(())
 }
 
 /// Shrinks and explains a failure for `--out` and `--save-regressions`.
-fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Finding<'_>) -> Result<(), Error> {
+fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &FirstFailure<'_>) -> Result<(), Error> {
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
     let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
     if failures.is_none() && regressions.is_none() {
@@ -261,8 +263,10 @@ fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {
     if !matches!(tallies, [only] if is_brief(only)) {
         show_totals(session.console, tallies, wall, exit);
     }
-    for (_, group) in tallies.iter().flat_map(Tally::failures) {
-        session.console.say(format!("replay: {}", group.first.replay()));
+    for tally in tallies {
+        for (signature, _) in tally.failures() {
+            session.console.say(format!("replay: {}", tally.first_failure(signature).replay()));
+        }
     }
 }
 

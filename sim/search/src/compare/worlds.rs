@@ -2,14 +2,21 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
+pub use crate::compat::restrict;
+
+pub use crate::compat::reliefs;
+
+pub use crate::compat::simulate;
+
+pub use crate::compat::calibrate;
+
 use super::{Measured, percentile};
 use contract::{Duration, Time};
-use kernel::{FaultCount, FaultKind, Span, World};
-use scenario::draw::Drawn;
-use scenario::engine::Engine;
+use kernel::{FaultCount, FaultKind, Span};
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use scenario::units::{rounded, show_span};
 use scenario::verdict::Verdict;
-use scenario::{Registry, Scenario, run};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -32,46 +39,61 @@ impl Column {
 }
 
 /// Leaves the simulator only the faults that the real run attempted.
-pub fn restrict(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) {
-    for fault in &mut drawn.settings.faults {
-        let is_only_simulated = fault.action().is_some() || fault.variant().is_some();
-        if is_only_simulated || attempted.iter().all(|(kind, _)| *kind != fault.kind) {
-            fault.limit = 0;
+///
+/// Internal.
+#[doc(hidden)]
+pub fn keep_attempted(drawn: &mut RunSetup, attempted: &[(FaultKind, FaultCount)]) {
+    for slot in &mut drawn.slots {
+        // Actions and variants exist only in the simulator.
+        if slot.detail().is_some() || !attempted.iter().any(|(kind, _)| slot.injects(*kind)) {
+            slot.limit = 0;
         }
-        // Real faults do not wait for marks.
-        fault.after = None;
+        if let Some(fault) = slot.fault_mut() {
+            fault.after = None;
+            fault.operations = None;
+        }
     }
 }
 
 /// When each occurrence of a fault ends.
-pub fn reliefs(drawn: &Drawn) -> Vec<(&'static str, Time)> {
-    let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
+///
+/// Internal.
+#[doc(hidden)]
+pub fn fault_ends(drawn: &RunSetup) -> Vec<(&'static str, Time)> {
+    let world = drawn.world();
     let mut reliefs = Vec::new();
-    for (slot, fault) in drawn.settings.faults.iter().enumerate() {
+    for (slot, fault) in drawn.slots.iter().enumerate() {
         let occurrences = world.schedule(slot).take_while(|(at, ..)| *at < drawn.safety).filter(|it| !it.2.is_empty());
-        reliefs
-            .extend(occurrences.map(|(at, lasts, _)| (fault.kind.name(), Time::ZERO + drawn.safety.min(at + lasts))));
+        reliefs.extend(
+            occurrences.map(|(at, lasts, _)| (fault.released_kind().name(), Time::ZERO + drawn.safety.min(at + lasts))),
+        );
     }
     reliefs
 }
 
 /// Runs and measures one simulated column.
-pub fn simulate(
+///
+/// Internal.
+#[doc(hidden)]
+pub fn simulated_column(
     name: &'static str,
-    scenario: &Scenario,
-    drawn: &Drawn,
+    scenario: &Model,
+    drawn: &RunSetup,
     registry: &Registry,
     reliefs: &[(&str, Time)],
 ) -> Column {
     let began = Instant::now();
-    let ended = Engine::new(scenario, drawn, registry).recording().run();
+    let ended = scenario.engine(drawn, registry).recording().run();
     let (took, measured) = (began.elapsed(), Measured::of(&ended.history, reliefs));
-    Column { name, verdict: run::finished(scenario, drawn.seed, ended).verdict, measured, took }
+    Column { name, verdict: scenario.finish(drawn.seed, ended).verdict.into(), measured, took }
 }
 
 /// Gives the simulator the middle half of the measured times. Returns them as a part of a scenario file.
-pub fn calibrate(drawn: &mut Drawn, times: &BTreeMap<String, Vec<u64>>) -> String {
-    let (network, disk) = (&mut drawn.settings.network, &mut drawn.settings.disk);
+///
+/// Internal.
+#[doc(hidden)]
+pub fn apply_times(settings: &mut kernel::Settings, times: &BTreeMap<String, Vec<u64>>) -> String {
+    let (network, disk) = (&mut settings.network, &mut settings.disk);
     let spans = [
         ("latency", &mut network.latency),
         ("read", &mut disk.read),

@@ -5,11 +5,10 @@ use clap::ValueEnum;
 use contract::Time;
 use contract::plan::PlanError;
 use kernel::FaultKind;
-use scenario::draw::{self, Drawn};
 use scenario::engine::{Engine, Phase};
-use scenario::run::{self, Finished, Keep};
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario};
+use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
+use scenario::run::Keep;
+use scenario::{Exit, Registry};
 use serde::Serialize;
 
 /// Which of the scenario's faults stay enabled.
@@ -26,7 +25,10 @@ pub enum Background {
 
 impl Background {
     /// The default for a scenario. Many planted defects show up only together with another fault.
-    pub fn usual(scenario: &Scenario) -> Background {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn default_for(scenario: &Model) -> Background {
         if scenario.is_negative() { Background::Helping } else { Background::Quiet }
     }
 
@@ -44,50 +46,58 @@ impl Background {
 
 /// The run to certify.
 #[derive(Clone, Copy)]
-pub struct Subject<'a> {
-    pub scenario: &'a Scenario,
+#[non_exhaustive]
+pub struct CrashTarget<'a> {
+    pub scenario: &'a Model,
     pub registry: &'a Registry,
     pub seed: u64,
     pub background: Background,
 }
 
-/// A run without extra crashes, with its boundaries and its verdict.
-pub struct Base<'a> {
-    pub subject: Subject<'a>,
-    pub drawn: Drawn,
-    pub boundaries: Boundaries,
-    pub verdict: Verdict,
+impl<'a> CrashTarget<'a> {
+    pub fn new(scenario: &'a Model, registry: &'a Registry, seed: u64, background: Background) -> Self {
+        CrashTarget { scenario, registry, seed, background }
+    }
 }
 
-impl<'a> Base<'a> {
+/// A run without extra crashes, with its boundaries and its verdict.
+#[non_exhaustive]
+pub struct BaseRun<'a> {
+    pub subject: CrashTarget<'a>,
+    pub drawn: RunSetup,
+    pub boundaries: Boundaries,
+    pub verdict: RunResult,
+}
+
+impl<'a> BaseRun<'a> {
     /// Draws the settings of the base run and runs it.
-    pub fn new(subject: Subject<'a>, keep: Keep) -> Result<Base<'a>, PlanError> {
-        let Subject { scenario, registry, seed, background } = subject;
-        let mut drawn = draw::draw(scenario, seed, keep.trace, keep.narrate)?;
-        for spec in &mut drawn.settings.faults {
+    pub fn new(subject: CrashTarget<'a>, keep: Keep) -> Result<BaseRun<'a>, PlanError> {
+        let CrashTarget { scenario, registry, seed, background } = subject;
+        let mut drawn = scenario.draw(seed, keep.trace, keep.narrate)?;
+        for spec in &mut drawn.slots {
             // A disabled fault keeps its slot, which keys its random choices.
-            if !background.keeps(spec.kind) {
+            if !spec.fault().map_or(background == Background::Drawn, |fault| background.keeps(fault.kind)) {
                 spec.limit = 0;
             }
         }
         // Healing early would end the run before its clients are done.
         drawn.safety = scenario.limits.safety;
-        let mut engine = Engine::new(scenario, &drawn, registry);
+        let mut engine = scenario.engine(&drawn, registry);
         engine.world_mut().list_effects();
         let mut effects = Vec::new();
         while !matches!(engine.phase(), Phase::Over(_)) {
             engine.advance();
             engine.world_mut().take_effects(&mut effects);
         }
-        let Finished { verdict, world, .. } = run::finished(scenario, seed, engine.run());
+        let FinishedRun { verdict, world, .. } = scenario.finish(seed, engine.run());
         let boundaries = Boundaries::of(effects, &drawn.plan, world.now());
-        Ok(Base { subject, drawn, boundaries, verdict })
+        Ok(BaseRun { subject, drawn, boundaries, verdict })
     }
 
     /// For a base run that fails without extra crashes: the last boundary before the failure, within the handler that
     /// produced the evidence, from a narrated run. `None` if no handler can be blamed.
     pub fn seen_at(&self) -> Option<Boundary> {
-        let Base { boundaries, verdict, .. } = &Base::new(self.subject, Keep::ALL).ok()?;
+        let BaseRun { boundaries, verdict, .. } = &BaseRun::new(self.subject, Keep::ALL).ok()?;
         let culprit = match verdict.exit {
             Exit::Violated => verdict.evidence.iter().copied().max(),
             Exit::Panicked => boundaries.list.last().map(|last| last.effect.event),
@@ -102,8 +112,8 @@ impl<'a> Base<'a> {
 
     /// Repeats the run and yields a copy of it at each of these moments, which must be in time order. If a phase ends
     /// at such a moment, the copy has not processed that end yet.
-    pub fn walk(&self, moments: impl Iterator<Item = Time>) -> impl Iterator<Item = Engine> {
-        let mut engine = Engine::new(self.subject.scenario, &self.drawn, self.subject.registry);
+    pub fn walk<M: Iterator<Item = Time>>(&self, moments: M) -> impl Iterator<Item = Engine> + use<M> {
+        let mut engine = self.subject.scenario.engine(&self.drawn, self.subject.registry);
         let mut cursor = engine.clone();
         let mut until = None;
         moments.map(move |moment| {

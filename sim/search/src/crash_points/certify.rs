@@ -6,7 +6,7 @@
     reason = "a certificate may be limited by the machine's time"
 )]
 
-use super::base::Base;
+use super::base::BaseRun;
 use super::boundary::{Boundary, CrashKind, CrashPoint};
 use super::sample::{self, Pick, Recovery, Second};
 use super::tally::Tally;
@@ -76,20 +76,22 @@ struct BoundaryResult {
     failure: Option<Failure>,
 }
 
-/// Certifies a base run that has passed.
-pub fn certify(base: &Base<'_>, options: &Options, tick: Tick<'_>) -> Certificate {
-    let deadline = options.limit_time.and_then(|limit| Instant::now().checked_add(limit));
-    let run = Run { base, options, deadline };
-    let mut certificate = Certificate::default();
-    let recoveries = run.first_crashes(&mut certificate, tick);
-    if certificate.failure.is_none() && !certificate.cut_short {
-        run.second_crashes(&recoveries, &mut certificate, tick);
+impl BaseRun<'_> {
+    /// Certifies a base run that has passed.
+    pub fn certify(&self, options: &Options, tick: Tick<'_>) -> Certificate {
+        let deadline = options.limit_time.and_then(|limit| Instant::now().checked_add(limit));
+        let run = Run { base: self, options, deadline };
+        let mut certificate = Certificate::default();
+        let recoveries = run.first_crashes(&mut certificate, tick);
+        if certificate.failure.is_none() && !certificate.cut_short {
+            run.second_crashes(&recoveries, &mut certificate, tick);
+        }
+        certificate
     }
-    certificate
 }
 
 struct Run<'a> {
-    base: &'a Base<'a>,
+    base: &'a BaseRun<'a>,
     options: &'a Options,
     deadline: Option<Instant>,
 }
@@ -150,7 +152,7 @@ impl Run<'_> {
             let verdict = self.base.end(engine).verdict;
             result.runs += 1;
             if verdict.failed() {
-                result.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict });
+                result.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict: verdict.into() });
                 break;
             }
             result.recoveries.push(Recovery { boundary: index, kind, places });
@@ -208,7 +210,7 @@ impl Run<'_> {
                 result.seconds += 1;
                 if verdict.failed() {
                     let points = vec![(first.clone(), point), (second.clone(), again)];
-                    result.failure = Some(Failure { struck: points, verdict });
+                    result.failure = Some(Failure { struck: points, verdict: verdict.into() });
                     return result;
                 }
             }

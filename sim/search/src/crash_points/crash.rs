@@ -1,12 +1,13 @@
 //! One crash on a copy of a run, the recovery after it, and the rest of the run.
 
-use super::base::{Base, Subject};
+use super::base::{BaseRun, CrashTarget};
 use super::boundary::{Boundaries, Boundary, CrashKind, CrashPoint};
 use contract::Time;
 use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
 use scenario::engine::Engine;
-use scenario::run::{self, Finished, Keep};
+use scenario::internal::FinishedRun;
+use scenario::run::{self, Keep};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A recovery is over when its processes have had no effect for this long.
@@ -14,7 +15,7 @@ const QUIET: Duration = Duration::from_millis(50);
 /// A recovery is over at the latest this long after the restart. The run goes on at least until then.
 const RECOVERY: Duration = Duration::from_secs(1);
 
-impl Base<'_> {
+impl BaseRun<'_> {
     /// Injects a crash into a run that has reached its time. The victims restart after a time drawn from the seed.
     pub fn hit(&self, engine: &mut Engine, point: CrashPoint) {
         assert_eq!(engine.world().now(), point.moment, "the copy stands at the moment of the crash");
@@ -54,8 +55,8 @@ impl Base<'_> {
     }
 
     /// Runs to the end and returns the result.
-    pub fn end(&self, engine: Engine) -> Finished {
-        run::finished(self.subject.scenario, self.drawn.seed, run::memoizing(self.drawn.seed, || engine.run()))
+    pub fn end(&self, engine: Engine) -> FinishedRun {
+        self.subject.scenario.finish(self.drawn.seed, run::memoizing(self.drawn.seed, || engine.run()))
     }
 
     /// How many variants of a power loss to try: one is enough if nothing is unsynced.
@@ -79,36 +80,39 @@ impl Base<'_> {
 }
 
 /// A narrated run with crashes.
-pub struct Replayed {
-    pub finished: Finished,
+#[non_exhaustive]
+pub struct ReplayedRun {
+    pub finished: FinishedRun,
     /// The boundary of each crash; `None` if there is none at that point any more.
     pub met: Vec<Option<Boundary>>,
     /// The number of the last event before each crash.
     pub events: Vec<u64>,
 }
 
-/// Runs a scenario with these crashes, which must be in time order. For the replay command of a certificate.
-pub fn replay(subject: Subject<'_>, points: &[CrashPoint]) -> Result<Replayed, PlanError> {
-    let base = Base::new(subject, Keep::ALL)?;
-    let mut met = Vec::new();
-    let mut events = Vec::new();
-    let mut places = base.boundaries.list.clone();
-    let first = points.first().map_or(Time::ZERO, |point| point.moment);
-    // A walk yields a copy for every moment, even for one after the end of the run.
-    let mut engine = base.walk(std::iter::once(first)).next().expect("a walk has a copy for each moment");
-    for (left, &point) in (0..points.len()).rev().zip(points) {
-        let _ = engine.run_to(point.moment);
-        let is_here = |place: &&Boundary| place.moment == point.moment && place.effect.process == point.process;
-        met.push(places.iter().find(is_here).cloned());
-        events.push(engine.world().events());
-        if engine.world().now() == point.moment {
-            base.hit(&mut engine, point);
+impl CrashTarget<'_> {
+    /// Runs a scenario with these crashes, which must be in time order. For the replay command of a certificate.
+    pub fn replay(self, points: &[CrashPoint]) -> Result<ReplayedRun, PlanError> {
+        let base = BaseRun::new(self, Keep::ALL)?;
+        let mut met = Vec::new();
+        let mut events = Vec::new();
+        let mut places = base.boundaries.list.clone();
+        let first = points.first().map_or(Time::ZERO, |point| point.moment);
+        // A walk yields a copy for every moment, even for one after the end of the run.
+        let mut engine = base.walk(std::iter::once(first)).next().expect("a walk has a copy for each moment");
+        for (left, &point) in (0..points.len()).rev().zip(points) {
+            let _ = engine.run_to(point.moment);
+            let is_here = |place: &&Boundary| place.moment == point.moment && place.effect.process == point.process;
+            met.push(places.iter().find(is_here).cloned());
+            events.push(engine.world().events());
+            if engine.world().now() == point.moment {
+                base.hit(&mut engine, point);
+            }
+            let mut ahead = engine.clone();
+            places = base.recover(&mut ahead, point);
+            if left == 0 {
+                engine = ahead;
+            }
         }
-        let mut ahead = engine.clone();
-        places = base.recover(&mut ahead, point);
-        if left == 0 {
-            engine = ahead;
-        }
+        Ok(ReplayedRun { finished: base.end(engine), met, events })
     }
-    Ok(Replayed { finished: base.end(engine), met, events })
 }

@@ -8,34 +8,38 @@
 //!
 //! Samples are drawn from the seed and results are processed in order: the number of threads does not matter.
 
-mod base;
-mod boundary;
+pub(crate) mod base;
+pub(crate) mod boundary;
 mod certify;
 mod crash;
 mod sample;
 mod tally;
 
-pub use base::{Background, Base, Subject};
+pub use crate::compat::{Base, Subject, certify, command, replay};
+pub use base::Background;
 pub use boundary::{Boundary, CrashKind, CrashPoint};
-pub use certify::{Certificate, Failure, Options, certify};
-pub use crash::replay;
+pub use certify::{Certificate, Failure, Options};
+
 #[doc(hidden)]
 pub use tally::CRASH_KINDS as STRIKES;
 pub use tally::{CRASH_KINDS, Count, Group};
 
+use base::{BaseRun, CrashTarget};
 use clap::ValueEnum;
 use scenario::token::quoted_for_shell;
 
-/// The command that repeats these crashes, or the whole certificate if there are none.
-pub fn command(points: &[CrashPoint], base: &Base<'_>) -> String {
-    let Subject { scenario, seed, background, .. } = base.subject;
-    let mut command = format!("crash-points {} --seed {seed}", quoted_for_shell(&scenario.path));
-    if background != Background::usual(scenario) {
-        let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
-        command += &format!(" --faults {word}");
+impl BaseRun<'_> {
+    /// The command that repeats these crashes, or the whole certificate if there are none.
+    pub fn command(&self, points: &[CrashPoint]) -> String {
+        let CrashTarget { scenario, seed, background, .. } = self.subject;
+        let mut command = format!("crash-points {} --seed {seed}", quoted_for_shell(&scenario.path));
+        if background != Background::default_for(scenario) {
+            let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
+            command += &format!(" --faults {word}");
+        }
+        if !points.is_empty() {
+            command += &format!(" --at {}", CrashPoint::write_all(points, &self.drawn.plan));
+        }
+        command
     }
-    if !points.is_empty() {
-        command += &format!(" --at {}", CrashPoint::write_all(points, &base.drawn.plan));
-    }
-    command
 }

@@ -4,30 +4,36 @@
 
 mod helpers;
 
+pub use crate::compat::Claim;
+
 use crate::checkout::{Checkout, git};
-use crate::crash_points::{self, Background, Base, Subject};
+use crate::crash_points::{self, Background};
+use crate::internal::{BaseRun, CrashTarget};
 use contract::Time;
 use helpers::Helpers;
-use scenario::explore::lessons;
 use scenario::file::{Fork, Strategy};
-use scenario::run::{self, Keep};
+use scenario::internal::{Model, RunResult};
+use scenario::run::Keep;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario, parallel, program};
+use scenario::{Exit, Registry, parallel, program};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
-pub struct Claim<'a> {
+///
+/// Internal.
+#[doc(hidden)]
+pub struct FixClaim<'a> {
     pub registry: &'a Registry,
     /// The scenario that failed.
-    pub scenario: Scenario,
+    pub scenario: Model,
     /// The same with timing that varies, for fresh seeds.
-    pub loose: Scenario,
+    pub loose: Model,
     /// Today's result of the run that used to fail.
-    pub own: Verdict,
+    pub own: RunResult,
     /// The hash of the commit before the fix, and what the user calls it.
     pub before: String,
     pub before_name: &'a str,
@@ -72,7 +78,10 @@ type Checked = Result<(Exit, String), Box<dyn std::error::Error>>;
 
 impl Proof {
     /// Runs the next check, cheapest first; `None` once all are done or one has found a failure.
-    pub fn advance(&mut self, claim: &Claim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn check_next(&mut self, claim: &FixClaim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
         let (check, checked) = match self.checks.len() {
             _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
             0 => ("replay", Ok(claim.replay())),
@@ -91,10 +100,12 @@ impl Proof {
     }
 
     /// The conclusion.
-    pub fn sentence(&self, claim: &Claim<'_>) -> String {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn conclusion(&self, runs: u64) -> String {
         let open: Vec<&str> = self.checks.iter().filter(|it| it.verdict == self.exit).map(|it| it.check).collect();
         let failed = self.failed_before;
-        let runs = claim.runs;
         match self.exit {
             // The rule of three.
             Exit::Passed => format!(
@@ -112,7 +123,7 @@ fn failure(verdict: &Verdict, replay: &str) -> (Exit, String) {
     (verdict.exit, format!("{}; replay: {replay}", verdict.signature.as_deref().unwrap_or_default()))
 }
 
-impl Claim<'_> {
+impl FixClaim<'_> {
     fn replay(&self) -> (Exit, String) {
         match &self.own {
             own if own.failed() => failure(own, &own.replay()),
@@ -184,20 +195,20 @@ impl Claim<'_> {
     }
 
     fn seeds(&self, tell: Tell<'_>, strategy: Strategy, what: &str) -> Checked {
-        let lessons = lessons::learn(&self.loose, self.registry)?;
+        let lessons = self.loose.learn(self.registry)?;
         self.all(tell, what, |nth| {
             let seed = self.own.seed + 1 + nth;
-            (strategy.plan(&self.loose, seed, &lessons), seed)
+            (self.loose.planned(strategy, seed, &lessons), seed)
         })
     }
 
     /// Runs what `plan` makes of each number, until one fails.
-    fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Scenario>, u64) + Sync) -> Checked {
+    fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Model>, u64) + Sync) -> Checked {
         let registry = self.registry;
         let runs = self.runs;
         let one = |nth| {
             let (scenario, seed) = plan(nth);
-            (nth, run::run(&scenario, registry, seed, Keep::LITTLE).map(|finished| finished.verdict))
+            (nth, scenario.run(registry, seed, Keep::LITTLE).map(|finished| finished.verdict))
         };
         let mut end = None;
         let mut has_fired = false;
@@ -224,13 +235,13 @@ impl Claim<'_> {
     fn crashes(&self, tell: Tell<'_>) -> Checked {
         let scenario = &self.scenario;
         let registry = self.registry;
-        let subject = Subject { scenario, registry, seed: self.own.seed, background: Background::Drawn };
-        let base = Base::new(subject, Keep::LITTLE)?;
-        let replay = |points: &[_]| program::command(&crash_points::command(points, &base));
+        let subject = CrashTarget { scenario, registry, seed: self.own.seed, background: Background::Drawn };
+        let base = BaseRun::new(subject, Keep::LITTLE)?;
+        let replay = |points: &[_]| program::command(&base.command(points));
         if base.verdict.failed() {
             return Ok(failure(&base.verdict, &replay(&[])));
         }
-        let certificate = crash_points::certify(&base, self.crashes, &mut |what, done, of| {
+        let certificate = base.certify(self.crashes, &mut |what, done, of| {
             tell(Progress::Running { what, done, of });
         });
         let first = counted(certificate.struck, "crash point");
@@ -250,7 +261,7 @@ impl Claim<'_> {
         let seed = self.own.seed;
         let runs = self.runs;
         tell(Progress::Building);
-        let checkout = Checkout::open(&self.loose, self.cargo)?;
+        let checkout = Checkout::for_scenario(&self.loose, self.cargo)?;
         checkout.switch(&self.before)?;
         let built = checkout.build().map_err(|why| format!("{name} does not build: {why}"))?;
         let signature = self.scenario.expect.signature.as_deref().unwrap_or_default();

@@ -1,33 +1,24 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
 use super::failure::STALL_FACTOR;
-use super::{Shrunk, StepCounts, step_list};
+use super::{Reduction, step_list};
 use contract::time::nanos;
 use kernel::{Decision, FaultKind, Step, What, World};
-use scenario::Scenario;
 use scenario::file::procedure::Procedure;
-use scenario::file::write::{Comments, write_with_steps};
-use scenario::run::Finished;
+use scenario::file::write::Comments;
+use scenario::internal::{FinishedRun, Model};
 use scenario::units::counted;
 
 /// Comments are wrapped at this width.
 const WIDTH: usize = 116;
 
-/// What the comments say besides the result.
-pub(super) struct Notes<'a> {
-    pub stall: Option<&'a str>,
-    pub steps: StepCounts,
-    /// The steps of the shrunk run.
-    pub taken: &'a [Step],
-}
-
 /// The file with its comments; `last` is the run of the shrunk scenario.
-pub(super) fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> String {
+pub(super) fn text(origin: &Model, shrunk: &Reduction, last: &FinishedRun, taken: &[Step]) -> String {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
-    let comments = Comments { head: head(origin, shrunk, last, notes), faults };
+    let comments = Comments { head: head(origin, shrunk, last), faults };
     let listed = shrunk.scenario.steps().unwrap_or_default();
-    let steps: Vec<Vec<String>> = listed.iter().map(|listed| step(listed, notes.taken)).collect();
-    write_with_steps(&shrunk.scenario, &comments, &steps)
+    let steps: Vec<Vec<String>> = listed.iter().map(|listed| step(listed, taken)).collect();
+    shrunk.scenario.commented_text(&comments, &steps)
 }
 
 fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
@@ -40,7 +31,7 @@ fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
 }
 
 /// Says whether a stall outlasts the longer limit.
-pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
+pub fn stall(origin: &Model, is_stuck: bool) -> String {
     let longer = seconds(nanos(origin.limits.liveness).saturating_mul(STALL_FACTOR.into()));
     if is_stuck {
         format!("Stuck, not slow: it also fails with {longer} to converge.")
@@ -51,13 +42,13 @@ pub fn stall(origin: &Scenario, is_stuck: bool) -> String {
     }
 }
 
-fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) -> Vec<String> {
+fn head(origin: &Model, shrunk: &Reduction, last: &FinishedRun) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
-    lines.extend(notes.stall.into_iter().flat_map(wrapped));
+    lines.extend(shrunk.stall.as_deref().into_iter().flat_map(wrapped));
     let mut sizes = Vec::new();
-    if notes.steps.before > 0 {
-        sizes.push(format!("steps {} -> {}", notes.steps.before, notes.steps.after));
+    if shrunk.steps.before > 0 {
+        sizes.push(format!("steps {} -> {}", shrunk.steps.before, shrunk.steps.after));
     }
     for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
         match before {
@@ -80,7 +71,7 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished, notes: &Notes<'_>) 
     lines
 }
 
-fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
+fn fault(scenario: &Model, last: &FinishedRun, slot: u32) -> Vec<String> {
     if scenario.faults[slot as usize].is_disabled() {
         return wrapped("Never occurs. It only keeps the times of the liveness checks unchanged.");
     }
@@ -92,7 +83,7 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
         return mine.iter().map(line).collect();
     }
     let fired = world.slot_counts()[slot as usize].fired;
-    let kind = scenario.faults[slot as usize].kind;
+    let Some(kind) = scenario.faults[slot as usize].fault_kind() else { return Vec::new() };
     let mut lines = Vec::new();
     for decision in &mine {
         let at = seconds(decision.at);

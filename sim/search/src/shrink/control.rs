@@ -8,8 +8,9 @@
 
 use super::dimension::STEPS;
 use contract::time::Duration;
-use scenario::engine::{End, Engine};
-use scenario::{Registry, Scenario, draw};
+use scenario::Registry;
+use scenario::engine::End;
+use scenario::internal::Model;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -25,7 +26,7 @@ struct Work {
     safety: Duration,
 }
 
-fn requests(scenario: &Scenario) -> u64 {
+fn requests(scenario: &Model) -> u64 {
     scenario.limits.requests.max((STEPS.count)(scenario) as u64)
 }
 
@@ -33,7 +34,7 @@ fn requests(scenario: &Scenario) -> u64 {
 pub struct Controls<'a> {
     registry: &'a Registry,
     /// The failing run without its faults.
-    fault_free: Scenario,
+    fault_free: Model,
     /// The earliest time at which the original scenario heals a run or a copy of it.
     healed_from: Duration,
     passed: Mutex<BTreeMap<Work, bool>>,
@@ -41,8 +42,8 @@ pub struct Controls<'a> {
 
 impl<'a> Controls<'a> {
     /// Controls for a run of `origin` whose draws are written out in `start`.
-    pub fn new(origin: &Scenario, start: &Scenario, registry: &'a Registry) -> Self {
-        let mut fault_free = Scenario { faults: Vec::new(), forks: Vec::new(), ..start.clone() };
+    pub fn new(origin: &Model, start: &Model, registry: &'a Registry) -> Self {
+        let mut fault_free = start.fault_free();
         fault_free.swarm.liveness = false;
         // A control has as many requests as its candidate has steps.
         fault_free.limits.requests = requests(start);
@@ -54,7 +55,7 @@ impl<'a> Controls<'a> {
     }
 
     /// Whether there is evidence that the candidate's work can be finished.
-    pub fn vouch_for(&self, candidate: &Scenario) -> bool {
+    pub fn vouch_for(&self, candidate: &Model) -> bool {
         let work = self.work(candidate);
         let original = self.work(&self.fault_free);
         if work == original {
@@ -68,7 +69,7 @@ impl<'a> Controls<'a> {
         self.passes(&work) || (work == unhurried && !self.passes(&original))
     }
 
-    fn work(&self, scenario: &Scenario) -> Work {
+    fn work(&self, scenario: &Model) -> Work {
         let is_hurried = scenario.limits.safety < self.healed_from;
         Work {
             requests: requests(scenario),
@@ -96,7 +97,7 @@ impl<'a> Controls<'a> {
             group.count = *count;
         }
         let mut ends = (0..SEEDS).filter_map(|seed| {
-            let mut engine = Engine::new(&control, &draw::draw(&control, seed, 1, false).ok()?, self.registry);
+            let mut engine = control.engine(&control.draw(seed, 1, false).ok()?, self.registry);
             engine.explains = false;
             Some(engine.run().end)
         });

@@ -5,9 +5,9 @@ use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::file::action::Action;
-use scenario::file::reserved::is_knob;
-use scenario::file::{FaultAsk, Group, Hardware, Scenario};
+use scenario::file::Hardware;
+use scenario::file::procedure::Procedure;
+use scenario::internal::{FaultEntry, Model, NodeGroup};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -16,20 +16,20 @@ const SAFETY_STEP: u64 = 100_000_000;
 
 /// One kind of item that can be removed from a scenario.
 #[derive(Clone, Copy)]
-pub struct Dimension {
+pub struct Axis {
     /// The name used in reports.
     pub name: &'static str,
     /// Whether its items are distinct or only counted.
     pub shape: Shape,
     /// How many items of a scenario could be removed.
-    pub count: fn(&Scenario) -> usize,
+    pub count: fn(&Model) -> usize,
     /// Removes a range of items.
-    remove: fn(&mut Scenario, &Range<usize>),
+    remove: fn(&mut Model, &Range<usize>),
 }
 
-impl Dimension {
+impl Axis {
     /// The scenario without a range of items.
-    pub fn without(&self, scenario: &Scenario, gone: &Range<usize>) -> Scenario {
+    pub fn without(&self, scenario: &Model, gone: &Range<usize>) -> Model {
         let mut smaller = scenario.clone();
         (self.remove)(&mut smaller, gone);
         smaller
@@ -46,43 +46,38 @@ pub enum Shape {
 }
 
 /// The dimensions that every scenario has, coarsest first.
-pub const DIMENSIONS: [Dimension; 9] =
-    [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, SAFETY_PHASE, OCCURRENCES, MESSAGES];
+pub const AXES: [Axis; 9] = [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, SAFETY_PHASE, OCCURRENCES, MESSAGES];
 
-const fn list(
-    name: &'static str,
-    count: fn(&Scenario) -> usize,
-    remove: fn(&mut Scenario, &Range<usize>),
-) -> Dimension {
-    Dimension { name, shape: Shape::List, count, remove }
+const fn list(name: &'static str, count: fn(&Model) -> usize, remove: fn(&mut Model, &Range<usize>)) -> Axis {
+    Axis { name, shape: Shape::List, count, remove }
 }
 
 /// Forks of the run.
-pub const FORKS: Dimension =
+pub const FORKS: Axis =
     list("forks", |scenario| scenario.forks.len(), |scenario, gone| drop(scenario.forks.drain(gone.clone())));
 
 /// Whole faults.
-pub const FAULTS: Dimension =
+pub const FAULTS: Axis =
     list("faults", |scenario| scenario.faults.len(), |scenario, gone| drop(scenario.faults.drain(gone.clone())));
 
 /// Knobs that the operator may change. An action that has none left is removed.
-pub const SETTINGS: Dimension = list(
+pub const SETTINGS: Axis = list(
     "settings",
     |scenario| named(scenario, |fault| fault.settings().len()),
     |scenario, gone| {
         let mut index = 0..;
         scenario.faults.retain_mut(|fault| {
-            let Some(action @ Action::Reconfigure) = fault.action() else { return true };
-            let mut settings = fault.settings();
-            settings.retain(|_| index.next().is_some_and(|index| !gone.contains(&index)));
-            fault.set_action(action, &settings);
-            !settings.is_empty()
+            let Some(action) = fault.action_mut().filter(|it| it.procedure == Procedure::Reconfigure) else {
+                return true;
+            };
+            action.settings.retain(|_| index.next().is_some_and(|index| !gone.contains(&index)));
+            !action.settings.is_empty()
         });
     },
 );
 
 /// Listed steps of the workloads.
-pub const STEPS: Dimension = list(
+pub const STEPS: Axis = list(
     "steps",
     |scenario| scenario.steps().map_or(0, |steps| steps.len()),
     |scenario, gone| {
@@ -93,7 +88,7 @@ pub const STEPS: Dimension = list(
 );
 
 /// Those of `swarm.quirks`, `swarm.overlap` and `swarm.preempt` that are on.
-pub(super) const CONDITIONS: Dimension = list(
+pub(super) const CONDITIONS: Axis = list(
     "conditions",
     |scenario| switch_offs(scenario.conditions()).len(),
     |scenario, gone| {
@@ -106,7 +101,7 @@ pub(super) const CONDITIONS: Dimension = list(
 );
 
 /// The numbers that `swarm.preempt` lists.
-pub(super) const PREEMPTIONS: Dimension = list(
+pub(super) const PREEMPTIONS: Axis = list(
     "preemptions",
     |scenario| scenario.conditions().preemptions.count_ones() as usize,
     |scenario, gone| {
@@ -120,10 +115,10 @@ pub(super) const PREEMPTIONS: Dimension = list(
 );
 
 /// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
-pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
+pub const NODES: Axis = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 
 /// Workload operations beyond the first.
-pub const REQUESTS: Dimension = Dimension {
+pub const REQUESTS: Axis = Axis {
     name: "requests",
     shape: Shape::Number,
     count: |scenario| scenario.limits.requests.saturating_sub(1) as usize,
@@ -131,19 +126,19 @@ pub const REQUESTS: Dimension = Dimension {
 };
 
 /// Knobs that the file sets; removing one restores its default.
-pub const KNOBS: Dimension = list(
+pub const KNOBS: Axis = list(
     "knobs",
-    |scenario| scenario.groups.iter().flat_map(|group| group.set.keys()).filter(|name| is_knob(name)).count(),
+    |scenario| scenario.groups.iter().map(|group| group.set.len()).sum(),
     |scenario, gone| {
         let mut index = 0..;
         for group in &mut scenario.groups {
-            group.set.retain(|name, _| !is_knob(name) || index.next().is_some_and(|index| !gone.contains(&index)));
+            group.set.retain(|_, _| index.next().is_some_and(|index| !gone.contains(&index)));
         }
     },
 );
 
 /// Time spans with a width, and other departures from an even schedule.
-pub const TIMING: Dimension = list(
+pub const TIMING: Axis = list(
     "timing",
     |scenario| resets(scenario).len(),
     |scenario, gone| {
@@ -154,7 +149,7 @@ pub const TIMING: Dimension = list(
 );
 
 /// The length of the safety phase, in steps.
-pub const SAFETY_PHASE: Dimension = Dimension {
+pub const SAFETY_PHASE: Axis = Axis {
     name: "storm",
     shape: Shape::Number,
     count: |scenario| (nanos(scenario.limits.safety).saturating_sub(1) / SAFETY_STEP) as usize,
@@ -165,14 +160,14 @@ pub const SAFETY_PHASE: Dimension = Dimension {
 };
 
 /// Occurrences that a fault lists explicitly.
-pub const OCCURRENCES: Dimension = list(
+pub const OCCURRENCES: Axis = list(
     "occurrences",
     |scenario| named(scenario, |fault| fault.occurrences.as_ref().map_or(0, BTreeSet::len)),
     |scenario, gone| remove_named(scenario, gone, |fault| fault.occurrences.as_mut()),
 );
 
 /// Messages that a fault lists explicitly.
-pub const MESSAGES: Dimension = list(
+pub const MESSAGES: Axis = list(
     "messages",
     |scenario| named(scenario, |fault| fault.messages.as_ref().map_or(0, BTreeSet::len)),
     |scenario, gone| remove_named(scenario, gone, |fault| fault.messages.as_mut()),
@@ -190,15 +185,15 @@ fn switch_offs(conditions: Conditions) -> Vec<fn(&mut Conditions)> {
     all.into_iter().filter(has_effect).collect()
 }
 
-fn named(scenario: &Scenario, count: impl Fn(&FaultAsk) -> usize) -> usize {
+fn named(scenario: &Model, count: impl Fn(&FaultEntry) -> usize) -> usize {
     scenario.faults.iter().map(count).sum()
 }
 
 /// Removes items from the lists of the faults; a fault whose list becomes empty is removed too.
 fn remove_named<T: Ord>(
-    scenario: &mut Scenario,
+    scenario: &mut Model,
     gone: &Range<usize>,
-    list: impl Fn(&mut FaultAsk) -> Option<&mut BTreeSet<T>>,
+    list: impl Fn(&mut FaultEntry) -> Option<&mut BTreeSet<T>>,
 ) {
     let mut index = 0..;
     scenario.faults.retain_mut(|fault| {
@@ -209,11 +204,11 @@ fn remove_named<T: Ord>(
 }
 
 /// The number of nodes that a group can lose.
-fn spare(group: &Group) -> usize {
+fn spare(group: &NodeGroup) -> usize {
     if group.role.kind == RoleKind::Workload && !group.is_command() { group.count.saturating_sub(1) } else { 0 }
 }
 
-fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
+fn remove_nodes(scenario: &mut Model, gone: &Range<usize>) {
     let before = scenario.clone();
     let mut first = 0;
     for group in &mut scenario.groups {
@@ -225,7 +220,7 @@ fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
 }
 
 /// Renumbers the nodes after groups have shrunk, and removes faults that refer only to nodes that are gone.
-fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
+fn renumber_nodes(before: &Model, after: &mut Model) {
     let old = before.node_names();
     let new = after.node_names();
     let moved = |node: &NodeId| {
@@ -233,13 +228,9 @@ fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
         new.iter().position(|other| other == name).map(|index| NodeId(index as u32))
     };
     after.faults.retain_mut(|fault| {
-        let is_action = fault.procedure().is_some();
-        let had_peers = !fault.peers.is_empty();
-        fault.targets = fault.targets.iter().filter_map(moved).collect();
-        fault.peers = fault.peers.iter().filter_map(moved).collect();
-        // The parser drops a target whose only peer is itself.
-        fault.targets.retain(|target| is_action || fault.peers != [*target]);
-        !fault.targets.is_empty() && fault.peers.is_empty() != had_peers
+        let had_others = !fault.others().is_empty();
+        fault.renumber(moved);
+        !fault.targets.is_empty() && fault.others().is_empty() != had_others
     });
     for (group, damage) in after.groups.iter().zip(&mut after.budget.damage) {
         *damage = group.count.min(*damage);
@@ -248,7 +239,7 @@ fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
 
 /// Each entry resets one setting that makes a run uneven even without faults. Spans shrink to their minimum; other
 /// settings return to their defaults.
-const RESETS: [fn(&mut Scenario); 16] = [
+const RESETS: [fn(&mut Model); 16] = [
     |it| narrow(&mut it.hardware.network.latency),
     |it| narrow(&mut it.hardware.network.local),
     |it| narrow(&mut it.hardware.disk.read),
@@ -268,11 +259,9 @@ const RESETS: [fn(&mut Scenario); 16] = [
 ];
 
 /// `swarm.steps` and `swarm.threads` are simplest when they are set, and [`CONDITIONS`] has the other keys of programs.
-fn reset_switches(scenario: &mut Scenario) {
-    let mut switches = scenario.switches();
-    switches.tempo = None;
-    switches.limits = None;
-    scenario.set_switches(switches);
+fn reset_switches(scenario: &mut Model) {
+    scenario.options.swarm.tempo = None;
+    scenario.options.swarm.limits = None;
 }
 
 fn narrow(span: &mut Span) {
@@ -280,14 +269,15 @@ fn narrow(span: &mut Span) {
 }
 
 /// The resets that would change this scenario.
-fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
-    let has_effect = |reset: &fn(&mut Scenario)| {
-        let mut even = scenario.settings();
-        // The first group holds the switches.
-        even.groups.extend(scenario.groups.first().cloned());
+fn resets(scenario: &Model) -> Vec<fn(&mut Model)> {
+    let has_effect = |reset: &fn(&mut Model)| {
+        // Only the settings are copied, because this runs for every candidate.
+        let mut even = Model::default();
+        even.hardware.clone_from(&scenario.hardware);
+        (even.limits, even.swarm, even.options) = (scenario.limits, scenario.swarm, scenario.options.clone());
         reset(&mut even);
         (&even.hardware, even.limits, even.swarm) != (&scenario.hardware, scenario.limits, scenario.swarm)
-            || even.switches() != scenario.switches()
+            || even.options != scenario.options
     };
     RESETS.into_iter().filter(has_effect).collect()
 }

@@ -10,15 +10,15 @@ use contract::knobs::Knob;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::draw::{self, Drawn};
+use scenario::draw::{self};
+use scenario::file::Hardware;
 use scenario::file::knob::reach;
-use scenario::file::{FaultAsk, Group, Hardware, Scenario};
-use scenario::liveness;
+use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
 use scenario::units::Bounds;
 
 /// The original scenario, as a limit for candidates.
 #[derive(Clone, Copy)]
-pub struct Envelope<'a>(pub &'a Scenario);
+pub struct Envelope<'a>(pub &'a Model);
 
 /// The times at which a fault of the original scenario may occur.
 struct Timing {
@@ -32,7 +32,7 @@ struct Timing {
 impl Envelope<'_> {
     /// Whether the candidate's nodes, knobs, hardware and faults are allowed. What only its run can show is checked by
     /// [`Envelope::allows_checks`] and [`Envelope::allows_injections`].
-    pub fn allows(self, candidate: &Scenario) -> bool {
+    pub fn allows(self, candidate: &Model) -> bool {
         let origin = self.0;
         candidate.limits.liveness == origin.limits.liveness
             && candidate.groups.len() == origin.groups.len()
@@ -42,14 +42,14 @@ impl Envelope<'_> {
     }
 
     /// Whether no copy of the run is healed, with nodes left broken, before the original faults may begin.
-    pub fn allows_checks(self, candidate: &Scenario, drawn: &Drawn) -> bool {
-        let checks = liveness::draw(candidate, drawn);
+    pub fn allows_checks(self, candidate: &Model, drawn: &RunSetup) -> bool {
+        let checks = candidate.draw_checks(drawn);
         checks.iter().all(|check| check.at.0.min(nanos(drawn.safety)) >= nanos(self.0.quiet()))
     }
 
     /// Whether each fault of the candidate can be attributed to an original one, so that the occurrences of each
     /// original fault keep their distance and their limit. One crash at a time must not become two at once.
-    pub fn allows_injections(self, candidate: &Scenario, injections: &[Injection]) -> bool {
+    pub fn allows_injections(self, candidate: &Model, injections: &[Injection]) -> bool {
         let mut claims = Vec::new();
         for (slot, fault) in candidate.faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled()) {
             let sources = self.sources(candidate, fault);
@@ -80,14 +80,14 @@ impl Envelope<'_> {
     }
 
     /// The earliest allowed start and the shortest allowed duration of a candidate's fault.
-    pub fn floor(self, candidate: &Scenario, fault: &FaultAsk) -> Floor {
+    pub fn floor(self, candidate: &Model, fault: &FaultEntry) -> Floor {
         let timings = self.sources(candidate, fault).into_iter().map(|source| self.timing(&self.0.faults[source]));
         let floors = timings.map(|it| Floor { first: it.first.least, gap: it.gap, lasts: it.lasts.least });
         floors.min_by_key(|floor| floor.first).unwrap_or_default()
     }
 
     /// A system keeps its nodes: with fewer replicas, or without a role, it need not survive the same faults.
-    fn allows_group(self, index: usize, group: &Group) -> bool {
+    fn allows_group(self, index: usize, group: &NodeGroup) -> bool {
         let is_allowed = |knob: &Knob| {
             let value = group.set.get(knob.name).copied().unwrap_or(Bounds::exactly(knob.default));
             let is_extreme = value.least == value.most && [knob.least, knob.most].contains(&value.least);
@@ -118,23 +118,24 @@ impl Envelope<'_> {
     }
 
     /// The slots of the original faults that allow this one. The one with the same key comes first: it is the likeliest.
-    fn sources(self, candidate: &Scenario, fault: &FaultAsk) -> Vec<usize> {
+    fn sources(self, candidate: &Model, fault: &FaultEntry) -> Vec<usize> {
         let among = |mine: &[NodeId], theirs: &[NodeId]| {
             mine.iter().all(|node| self.original_id(candidate, *node).is_some_and(|node| theirs.contains(&node)))
         };
-        let has_settings_of = |source: &FaultAsk| {
+        let has_settings_of = |source: &FaultEntry| {
             let allowed = source.settings();
             fault.settings().iter().all(|setting| allowed.contains(setting))
         };
-        let has_peers_of = |source: &FaultAsk| {
-            let is_kept = among(&fault.peers, &source.peers) && fault.peers.is_empty() == source.peers.is_empty();
-            is_kept || (self.0.draws_tempo() && draw::has_open_peers(source))
+        let has_peers_of = |source: &FaultEntry| {
+            let is_kept =
+                among(fault.others(), source.others()) && fault.others().is_empty() == source.others().is_empty();
+            is_kept || (self.0.draws_tempo() && source.has_open_peers())
         };
-        let allows = |source: &FaultAsk| {
+        let allows = |source: &FaultEntry| {
             (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
                 && has_settings_of(source)
                 && source.variant() == fault.variant()
-                && source.options() == fault.options()
+                && source.action().map(|it| &it.options) == fault.action().map(|it| &it.options)
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)
                 && has_peers_of(source)
@@ -149,7 +150,7 @@ impl Envelope<'_> {
     }
 
     /// The ID that a node had before clients were removed.
-    fn original_id(self, candidate: &Scenario, node: NodeId) -> Option<NodeId> {
+    fn original_id(self, candidate: &Model, node: NodeId) -> Option<NodeId> {
         let mut index = node.0 as usize;
         let mut first = 0;
         for (mine, theirs) in candidate.groups.iter().zip(&self.0.groups) {
@@ -164,12 +165,12 @@ impl Envelope<'_> {
 
     /// A time that the file leaves open may be as early or as short as it likes, but occurrences come no closer and
     /// last no longer than a seed could draw.
-    fn timing(self, source: &FaultAsk) -> Timing {
-        let usual = source.kind.usual(Vec::new());
+    fn timing(self, source: &FaultEntry) -> Timing {
+        let usual = source.usual_slot(0);
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
         // A fault that keeps pace with the operations may follow its last occurrence at once.
         let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();
-        let keeps_pace = has_tempo || source.operations().is_some();
+        let keeps_pace = has_tempo || source.operations.is_some();
         let earliest = source.every.filter(|_| !keeps_pace).map_or(Duration::ZERO, |every| every.least);
         Timing {
             first: source.every.filter(|_| source.scripted).unwrap_or(Span { least: earliest, most: Duration::MAX }),
@@ -194,7 +195,7 @@ impl Envelope<'_> {
         false
     }
 
-    fn is_spaced(self, source: &FaultAsk, injections: &[Injection]) -> bool {
+    fn is_spaced(self, source: &FaultEntry, injections: &[Injection]) -> bool {
         let gap = nanos(self.timing(source).gap);
         let mut injections = injections.to_vec();
         injections.sort_by_key(|injection| injection.decision.at);
@@ -225,7 +226,7 @@ pub struct Floor {
 }
 
 impl Timing {
-    fn allows(&self, fault: &FaultAsk) -> bool {
+    fn allows(&self, fault: &FaultEntry) -> bool {
         let (Some(every), Some(lasts)) = (fault.every, fault.lasts) else { return false };
         covers(self.first, every) && covers(self.lasts, lasts) && (fault.limit == Some(1) || every.least >= self.gap)
     }

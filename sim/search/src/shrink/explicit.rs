@@ -2,12 +2,12 @@
 
 use contract::time::Duration;
 use kernel::Span;
-use scenario::draw::{self, Drawn};
-use scenario::file::{FaultAsk, Group, Hardware, Scenario, Strategy, Swarm, Switches, reserved};
+use scenario::file::{Hardware, Strategy, Swarm};
+use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
 use scenario::units::Bounds;
 
 /// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
-pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
+pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     let scenario = &*scenario.sized(drawn.seed);
     let mut explicit = scenario.clone();
     explicit.seed = Some(drawn.seed);
@@ -20,56 +20,47 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     explicit.limits.safety = drawn.safety;
     // Three things still depend on the seed: the choices, the lowered limits, and the cores that copies heal.
     let choices = drawn.settings.choices;
-    let liveness = draw::makes_copies(scenario, drawn.seed);
+    let liveness = scenario.makes_copies(drawn.seed);
     explicit.swarm = Swarm { faults: false, knobs: false, capacities: false, choices, safety: false, liveness };
-    let drawn_knobs = scenario.groups.iter().zip(&drawn.knobs);
-    explicit.groups =
-        drawn_knobs.map(|(group, knobs)| Group { set: knobs_off_default(group, knobs), ..group.clone() }).collect();
-    let mut switches = Switches::default();
-    switches.limits = draw::lowers_limits(scenario, drawn.seed).then_some(true);
+    for (group, knobs) in explicit.groups.iter_mut().zip(&drawn.knobs) {
+        group.set = knobs_off_default(group, knobs);
+    }
     let has_programs = drawn.plan.processes.iter().any(explain::model::is_program);
+    let switches = &mut explicit.options.swarm;
+    *switches = Default::default();
+    switches.limits = scenario.lowers_limits(drawn.seed).then_some(true);
     switches.steps = (has_programs && scenario.reseeds_steps()).then_some(true);
-    switches.threads = scenario.switches().threads;
-    explicit.set_switches(switches);
+    switches.threads = scenario.options.swarm.threads;
     if has_programs {
         explicit.set_conditions(scenario.conditions());
     }
-    explicit.update_host(draw::host(scenario, drawn.seed));
+    explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
-    for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
-        *fault = if drawn.present[slot] {
-            FaultAsk { key: Some(drawn.settings.fault_key(slot)), ..fault.drawn(spec) }
+    for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.slots).enumerate() {
+        if drawn.present[slot] {
+            *fault = fault.drawn(spec);
+            fault.key = Some(spec.key);
         } else {
-            disabled(fault, scenario.quiet())
-        };
+            *fault = disabled(fault, scenario.quiet());
+        }
     }
     // No copy is healed before the earliest `every` of a file, and writing the drawn ones out must not move that moment.
-    if liveness && !explicit.faults.iter().any(FaultAsk::is_disabled) {
+    if liveness && !explicit.faults.iter().any(FaultEntry::is_disabled) {
         explicit.faults.extend(scenario.faults.first().map(|fault| disabled(fault, scenario.quiet())));
     }
     explicit
 }
 
-/// A fault that never occurs, but keeps [`Scenario::quiet`] at `quiet`.
-fn disabled(fault: &FaultAsk, quiet: Duration) -> FaultAsk {
-    FaultAsk {
-        limit: Some(0),
-        every: (!quiet.is_zero()).then(|| Span::exactly(quiet)),
-        scripted: false,
-        lasts: None,
-        chance_ppm: None,
-        amount: None,
-        key: None,
-        occurrences: None,
-        messages: None,
-        ..fault.without_awaited()
-    }
+/// A fault that never occurs, but keeps [`Model::quiet`] at `quiet`.
+fn disabled(fault: &FaultEntry, quiet: Duration) -> FaultEntry {
+    let mut disabled = fault.disabled();
+    disabled.every = (!quiet.is_zero()).then(|| Span::exactly(quiet));
+    disabled
 }
 
 /// The knobs that are not at their default.
-fn knobs_off_default(group: &Group, knobs: &contract::knobs::Knobs) -> scenario::file::knob::Set {
+fn knobs_off_default(group: &NodeGroup, knobs: &contract::knobs::Knobs) -> scenario::file::knob::Set {
     let value = |knob: &contract::knobs::Knob| (knob.name, Bounds::exactly(knobs.get(knob.name)));
     let off_default = group.role.knobs.iter().filter(|knob| knobs.get(knob.name) != knob.default);
-    let reserved = group.set.clone().into_iter().filter(|(name, _)| !reserved::is_knob(name));
-    off_default.map(value).chain(reserved).collect()
+    off_default.map(value).collect()
 }

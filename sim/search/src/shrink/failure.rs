@@ -5,11 +5,10 @@ use super::envelope::Envelope;
 use super::stall::Stall;
 use super::trial::{Failing, Injection};
 use contract::NodeId;
-use scenario::draw::{self, Drawn};
 use scenario::engine::{Alarm, End, Phase};
-use scenario::run::{self, Finished, Keep};
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario};
+use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
+use scenario::run::{self, Keep};
+use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.
@@ -20,7 +19,7 @@ pub struct Failure<'a> {
     pub envelope: Envelope<'a>,
     registry: &'a Registry,
     controls: Controls<'a>,
-    verdict: &'a Verdict,
+    verdict: &'a RunResult,
     stall: Option<Stall>,
     /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
     pub is_stuck: bool,
@@ -43,7 +42,7 @@ pub struct Outcome {
 
 /// A finished run, with details that its verdict lacks.
 struct Observed {
-    finished: Finished,
+    finished: FinishedRun,
     failing: Failing,
     /// The healed nodes, if the run is a stall.
     stalled: Option<BTreeSet<NodeId>>,
@@ -53,10 +52,10 @@ struct Observed {
 impl<'a> Failure<'a> {
     /// The failure of a run of `origin` that is written out in `start`, and that run; `None` if it does not repeat.
     pub fn new(
-        origin: &'a Scenario,
-        start: &Scenario,
+        origin: &'a Model,
+        start: &Model,
         registry: &'a Registry,
-        verdict: &'a Verdict,
+        verdict: &'a RunResult,
     ) -> Option<(Self, Failing)> {
         let drawn = drawn(start)?;
         let Observed { finished, failing, stalled, .. } = observe(start, registry, &drawn, None);
@@ -90,7 +89,7 @@ impl<'a> Failure<'a> {
     }
 
     /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
-    pub fn test(&self, candidate: &Scenario, events_max: u64, alarm: Alarm) -> Outcome {
+    pub fn test(&self, candidate: &Model, events_max: u64, alarm: Alarm) -> Outcome {
         let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
             return Outcome::default();
         };
@@ -112,12 +111,12 @@ impl<'a> Failure<'a> {
     }
 
     /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
-    pub fn confirms(&self, candidate: &Scenario) -> bool {
+    pub fn confirms(&self, candidate: &Model) -> bool {
         !self.is_stuck || self.outlasts(candidate)
     }
 
     /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge.
-    fn outlasts(&self, stalled: &Scenario) -> bool {
+    fn outlasts(&self, stalled: &Model) -> bool {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
         drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn, None).finished.verdict.failed())
@@ -129,12 +128,12 @@ fn with_slack(events: u64) -> u64 {
     events.saturating_mul(2).saturating_add(2_000)
 }
 
-fn drawn(scenario: &Scenario) -> Option<Drawn> {
-    draw::draw(scenario, scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
+fn drawn(scenario: &Model) -> Option<RunSetup> {
+    scenario.draw(scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
 }
 
-fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Option<Alarm>) -> Observed {
-    let mut engine = run::checked(scenario, registry, drawn);
+fn observe(scenario: &Model, registry: &Registry, drawn: &RunSetup, alarm: Option<Alarm>) -> Observed {
+    let mut engine = scenario.checked_engine(registry, drawn);
     engine.explains = false;
     engine.alarm = alarm;
     engine.world_mut().record_steps();
@@ -148,5 +147,5 @@ fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Optio
         copied_at: engine.check.as_ref().map(|check| check.at),
         steps: world.taken_steps().into(),
     };
-    Observed { finished: run::finished(scenario, drawn.seed, engine.run()), failing, stalled, is_late }
+    Observed { finished: scenario.finish(drawn.seed, engine.run()), failing, stalled, is_late }
 }

@@ -8,7 +8,7 @@ use super::search::Search;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
-use scenario::file::FaultAsk;
+use scenario::internal::FaultEntry;
 use scenario::units::Bounds;
 
 /// How many events one fault, operation, node, knob or departure of timing is worth.
@@ -61,7 +61,7 @@ pub(super) fn is_few(knob: &Knob) -> bool {
 }
 
 /// Makes a scripted fault earlier and shorter.
-fn sooner(fault: &FaultAsk, floor: Floor, scale: u32) -> FaultAsk {
+fn sooner(fault: &FaultEntry, floor: Floor, scale: u32) -> FaultEntry {
     let scaled =
         |span: Span, least: Duration| Span::exactly((span.least / scale).max(least).max(Duration::from_nanos(1)));
     let mut fault = fault.clone();

@@ -1,6 +1,6 @@
 //! Reduces a failing run to the smallest scenario that fails the same way.
 //!
-//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`with_step_counts`],
+//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`reduce`],
 //! then `Search::run`.
 //!
 //! | step | module | result |
@@ -21,9 +21,9 @@
 
 mod comment;
 mod control;
-mod dimension;
+pub(crate) mod dimension;
 mod envelope;
-mod explicit;
+pub(crate) mod explicit;
 mod failure;
 mod knobs;
 mod reached;
@@ -38,17 +38,18 @@ mod steps;
 mod timeline;
 mod trial;
 
-pub use dimension::{DIMENSIONS, Dimension, Shape};
-pub use explicit::explicit;
+pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, measure, shrink, until, with_step_counts};
+pub use dimension::Shape;
 pub use size::Size;
 
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::Failure;
-use scenario::run::{self, Keep};
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario, draw};
+use scenario::internal::FinishedRun;
+use scenario::internal::Model;
+use scenario::run::Keep;
+use scenario::{Exit, Registry};
 use search::Search;
 use std::sync::atomic::AtomicBool;
 use trial::Trials;
@@ -86,9 +87,13 @@ pub struct Progress {
 
 /// The smallest scenario found.
 #[derive(Clone)]
-pub struct Shrunk {
+#[non_exhaustive]
+///
+/// Internal.
+#[doc(hidden)]
+pub struct Reduction {
     /// The scenario.
-    pub scenario: Scenario,
+    pub scenario: Model,
     /// Its text as a file.
     pub text: String,
     /// The signature of the failure.
@@ -105,6 +110,9 @@ pub struct Shrunk {
     pub runs: u64,
     /// Whether every allowed single removal was tried on the result and none still fails the same way.
     pub minimal: bool,
+    /// What the file says about a stall.
+    pub stall: Option<String>,
+    pub steps: StepCounts,
 }
 
 /// Why there is nothing to shrink.
@@ -116,24 +124,6 @@ pub struct Refusal {
     pub why: String,
 }
 
-/// Shrinks the failing run of `seed` and calls `on_progress` after each dimension that made progress.
-pub fn shrink(
-    scenario: &Scenario,
-    registry: &Registry,
-    seed: u64,
-    options: &Options,
-    on_progress: &mut dyn FnMut(Progress),
-) -> Result<Shrunk, Refusal> {
-    until(&AtomicBool::new(false), scenario, registry, seed, options, on_progress).map(|result| result.shrunk)
-}
-
-/// A result, with what its file says about a stall.
-#[doc(hidden)]
-pub struct Annotated {
-    pub shrunk: Shrunk,
-    pub stall: Option<String>,
-}
-
 /// How many steps the workloads took; 0 if they take none from the simulator.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
@@ -143,39 +133,29 @@ pub struct StepCounts {
     pub after: u64,
 }
 
-/// Like [`shrink`], but ends with the smallest scenario so far when `stop` is set.
+/// Shrinks the failing run of `seed`, and calls `on_progress` after each step that made progress. Ends with the smallest
+/// scenario so far when `stop` is set.
+///
+/// Internal.
 #[doc(hidden)]
-pub fn until(
+pub fn reduce(
     stop: &AtomicBool,
-    scenario: &Scenario,
+    scenario: &Model,
     registry: &Registry,
     seed: u64,
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
-) -> Result<Annotated, Refusal> {
-    with_step_counts(stop, scenario, registry, seed, options, on_progress).map(|(result, _)| result)
-}
-
-/// Like [`until`], and also counts the steps.
-#[doc(hidden)]
-pub fn with_step_counts(
-    stop: &AtomicBool,
-    scenario: &Scenario,
-    registry: &Registry,
-    seed: u64,
-    options: &Options,
-    on_progress: &mut dyn FnMut(Progress),
-) -> Result<(Annotated, StepCounts), Refusal> {
+) -> Result<Reduction, Refusal> {
     let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
-    let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
+    let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
-    let first = run::run_drawn(scenario, registry, &drawn);
+    let first = scenario.run_drawn(registry, &drawn);
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
-    let size = Size::of(scenario, &drawn, &first);
-    let mut start = explicit(scenario, &drawn);
+    let size = Size::of_run(scenario, &drawn, &first.world, &first.verdict);
+    let mut start = explicit::explicit(scenario, &drawn);
     // A smaller run need not reach all marks that the original file demands.
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
@@ -197,7 +177,7 @@ pub fn with_step_counts(
     let minimal = search.run();
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
-    let found = Shrunk {
+    let found = Reduction {
         scenario: search.current,
         text: String::new(),
         signature,
@@ -207,25 +187,19 @@ pub fn with_step_counts(
         after: Size { events: search.failing.events, ..before },
         runs: search.trials.runs,
         minimal,
+        stall,
+        steps,
     };
-    let notes = comment::Notes { stall: stall.as_deref(), steps, taken: &taken };
-    Ok((Annotated { shrunk: finish(scenario, registry, found, &notes)?, stall }, steps))
-}
-
-/// The size of a run and its verdict. Fails only if the plan cannot be built.
-pub fn measure(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<(Size, Verdict), PlanError> {
-    let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
-    let finished = run::run_drawn(scenario, registry, &drawn);
-    Ok((Size::of(&scenario.sized(seed), &drawn, &finished), finished.verdict))
+    finish(scenario, registry, found, &taken)
 }
 
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
 fn finish(
-    origin: &Scenario,
+    origin: &Model,
     registry: &Registry,
-    mut shrunk: Shrunk,
-    notes: &comment::Notes<'_>,
-) -> Result<Shrunk, Refusal> {
+    mut shrunk: Reduction,
+    taken: &[kernel::Step],
+) -> Result<Reduction, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not reproduce the failure: {why}");
         Refusal { exit: Exit::NotDeterministic, why }
@@ -234,15 +208,15 @@ fn finish(
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
     shrunk.scenario.expect.reached = reached::choose(origin, &shrunk.scenario, registry, seed);
     // The comments say when each crash came, so they need the events.
-    let drawn = draw::draw(&shrunk.scenario, seed, Keep::ALL.trace, false).map_err(unbuilt)?;
-    let mut last = run::run_with_details(&shrunk.scenario, registry, &drawn);
-    let size = Size::of(&shrunk.scenario, &drawn, &last);
-    shrunk.after = Size { events: if notes.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
-    shrunk.text = comment::text(origin, &shrunk, &last, notes);
-    let read = Scenario::parse(&origin.path, &shrunk.text, registry);
+    let drawn = shrunk.scenario.draw(seed, Keep::ALL.trace, false).map_err(unbuilt)?;
+    let mut last = shrunk.scenario.run_with_details(registry, &drawn);
+    let size = Size::of_run(&shrunk.scenario, &drawn, &last.world, &last.verdict);
+    shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
+    shrunk.text = comment::text(origin, &shrunk, &last, taken);
+    let read = Model::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
-    let drawn = draw::draw(&shrunk.scenario, seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
-    let run::Finished { verdict: again, mut world, .. } = run::run_with_details(&shrunk.scenario, registry, &drawn);
+    let drawn = shrunk.scenario.draw(seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
+    let FinishedRun { verdict: again, mut world, .. } = shrunk.scenario.run_with_details(registry, &drawn);
     if again.signature.as_ref() != Some(&shrunk.signature) || again.fingerprint != last.verdict.fingerprint {
         return Err(lost(format!("it ends with {:?}", again.signature)));
     }

@@ -5,10 +5,10 @@
 
 use contract::Observed;
 use contract::mark::Name;
+use scenario::Registry;
 use scenario::engine::End;
-use scenario::run::{self, Keep};
-use scenario::verdict::Verdict;
-use scenario::{Registry, Scenario, draw};
+use scenario::internal::{Model, RunResult};
+use scenario::run::Keep;
 use std::cmp::Reverse;
 
 /// The most marks that are demanded. Each one is a chance for a false alarm.
@@ -19,7 +19,7 @@ const SEEDS: u64 = 16;
 const PASSING_MAX: usize = 4;
 
 /// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
-pub fn choose(origin: &Scenario, shrunk: &Scenario, registry: &Registry, seed: u64) -> Vec<String> {
+pub fn choose(origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) -> Vec<String> {
     let mut kinds = lead_up(shrunk, registry, seed);
     if kinds.is_empty() {
         return Vec::new();
@@ -34,8 +34,8 @@ pub fn choose(origin: &Scenario, shrunk: &Scenario, registry: &Registry, seed: u
     }
     kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
 
-    let fault_free = Scenario { faults: Vec::new(), forks: Vec::new(), ..shrunk.clone() };
-    let ordinary = verdict(&fault_free, registry, seed).map(|run| run.coverage).unwrap_or_default();
+    let fault_free = shrunk.fault_free();
+    let ordinary = verdict(&fault_free, registry, seed).map(|run| run.coverage.clone()).unwrap_or_default();
     // Marks that only faults bring about say most about the situation, and then those nearest to the failure.
     let mut ranked: Vec<usize> = (0..kinds.len()).collect();
     ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
@@ -45,9 +45,9 @@ pub fn choose(origin: &Scenario, shrunk: &Scenario, registry: &Registry, seed: u
 }
 
 /// The kinds of marks that the run reaches before it goes wrong, in the order of their first appearance.
-fn lead_up(shrunk: &Scenario, registry: &Registry, seed: u64) -> Vec<Name> {
-    let Ok(drawn) = draw::draw(shrunk, seed, Keep::LITTLE.trace, false) else { return Vec::new() };
-    let mut engine = run::checked(shrunk, registry, &drawn).recording();
+fn lead_up(shrunk: &Model, registry: &Registry, seed: u64) -> Vec<Name> {
+    let Ok(drawn) = shrunk.draw(seed, Keep::LITTLE.trace, false) else { return Vec::new() };
+    let mut engine = shrunk.checked_engine(registry, &drawn).recording();
     engine.explains = false;
     let ended = engine.run();
     // A run goes on for a while after a violation, but its judge counts no more marks.
@@ -84,15 +84,16 @@ fn is_general(kind: &str) -> bool {
 }
 
 /// Runs with the seeds after `seed` that do not fail. A run in which no fault took effect has avoided the situation.
-fn passing_runs(scenario: &Scenario, registry: &Registry, seed: u64) -> Vec<Verdict> {
+fn passing_runs(scenario: &Model, registry: &Registry, seed: u64) -> Vec<RunResult> {
     let runs = (1..=SEEDS).filter_map(|nth| verdict(scenario, registry, seed.wrapping_add(nth)));
-    let had_faults = |run: &Verdict| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
+    let had_faults =
+        |run: &RunResult| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
     runs.filter(|run| !run.failed() && had_faults(run)).take(PASSING_MAX).collect()
 }
 
-fn verdict(scenario: &Scenario, registry: &Registry, seed: u64) -> Option<Verdict> {
-    let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, false).ok()?;
-    let mut engine = run::checked(scenario, registry, &drawn);
+fn verdict(scenario: &Model, registry: &Registry, seed: u64) -> Option<RunResult> {
+    let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;
+    let mut engine = scenario.checked_engine(registry, &drawn);
     engine.explains = false;
-    Some(run::finished(scenario, seed, engine.run()).verdict)
+    Some(scenario.finish(seed, engine.run()).verdict)
 }

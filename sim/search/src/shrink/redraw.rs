@@ -3,13 +3,12 @@
 //! Removing requests one by one keeps the first ones. A failure that needs the fortieth request of a long run often
 //! needs just one request and an earlier fault. Such a schedule has to be drawn; it cannot be derived from the old one.
 
-use super::dimension::{Dimension, KNOBS, NODES, TIMING};
+use super::dimension::{Axis, KNOBS, NODES, TIMING};
 use super::envelope::{Envelope, Floor};
 use super::search::Search;
 use contract::time::Duration;
 use kernel::Span;
-use scenario::file::write::{Comments, write};
-use scenario::file::{FaultAsk, Scenario};
+use scenario::internal::{FaultEntry, Model};
 
 /// Schedules tried for each amount of work.
 const DRAWS: u32 = 160;
@@ -32,8 +31,8 @@ pub fn redraw(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario and simpler variants, simplest first: one client of each workload, knobs at their defaults, even timing.
-pub(super) fn variants(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scenario> {
-    let without_all = |from: &Scenario, dimension: Dimension| {
+pub(super) fn variants(envelope: Envelope<'_>, scenario: &Model) -> Vec<Model> {
+    let without_all = |from: &Model, dimension: Axis| {
         let mut variant = from.clone();
         for item in (0..(dimension.count)(from)).rev() {
             let smaller = dimension.without(&variant, &(item..item + 1));
@@ -48,7 +47,7 @@ pub(super) fn variants(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scena
     let mut variants = Vec::new();
     for variant in [without_all(&plain, NODES), without_all(&even, NODES), plain, even, scenario.clone()] {
         // Variants are equal if there is nothing to simplify. Each is tried once.
-        let is_new = |other: &Scenario| write(other, &Comments::default()) != write(&variant, &Comments::default());
+        let is_new = |other: &Model| other.text() != variant.text();
         if variants.iter().all(is_new) {
             variants.push(variant);
         }
@@ -57,7 +56,7 @@ pub(super) fn variants(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scena
 }
 
 /// Variants of the scenario with less work and newly drawn schedules.
-fn schedules(envelope: Envelope<'_>, variant: &Scenario, requests: u64) -> impl Iterator<Item = Scenario> + Send {
+fn schedules(envelope: Envelope<'_>, variant: &Model, requests: u64) -> impl Iterator<Item = Model> + Send {
     // A fault's key selects its random stream. Steps of this size keep the keys of all faults apart.
     let key_step = variant.faults.iter().filter_map(|fault| fault.key).max().unwrap_or(0).wrapping_add(1);
     (0..DRAWS).map(move |draw| {
@@ -75,7 +74,7 @@ fn schedules(envelope: Envelope<'_>, variant: &Scenario, requests: u64) -> impl 
 }
 
 /// Makes a fault occur sooner, by this factor at most. If its occurrences would come too close, only the first stays.
-pub(super) fn hasten(fault: &mut FaultAsk, floor: Floor, times: u32) {
+pub(super) fn hasten(fault: &mut FaultEntry, floor: Floor, times: u32) {
     let Some(every) = &mut fault.every else { return };
     let cut = |time: Duration| floor.first + time.saturating_sub(floor.first) / times;
     *every = Span { least: cut(every.least), most: cut(every.most).max(Duration::from_millis(1)) };

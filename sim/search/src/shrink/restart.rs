@@ -12,7 +12,7 @@ use contract::time::{Duration, nanos};
 use kernel::{Scope, Span};
 use rand_chacha::ChaCha8Rng;
 use scenario::draw::{Draws, below};
-use scenario::file::{FaultAsk, Scenario};
+use scenario::internal::{FaultEntry, Model};
 use scenario::units::Bounds;
 
 /// Runs tried in one restart ...
@@ -26,7 +26,7 @@ const FAULTS_MAX: u64 = 4;
 
 /// Adopts the shortest of many failing runs that resemble the current scenario or the original one. Each further call
 /// tries other seeds. Returns `false` if none is shorter.
-pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
+pub fn restart(search: &mut Search<'_>, start: &Model) -> bool {
     let envelope = search.envelope();
     let variants = [variants(envelope, start), variants(envelope, &search.current)].concat();
     let seeds_end = search.seeds + search.scaled(RUNS);
@@ -52,7 +52,7 @@ pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
 
 /// The variant at another seed, with a random part of its requests, processes and faults, and the faults at other times.
 /// Most steady knobs are set to their maximum: they enable the shortcuts of a component.
-fn random_candidate(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
+fn random_candidate(envelope: Envelope<'_>, variant: &Model, seed: u64) -> Model {
     let mut candidate = variant.clone();
     candidate.seed = Some(seed);
     candidate.widen_preemptions(envelope.0.conditions().preemptions);
@@ -96,7 +96,7 @@ fn random_candidate(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Sc
 }
 
 /// A node of the same role as the fault's target.
-fn neighbour(variant: &Scenario, fault: &FaultAsk, rng: &mut ChaCha8Rng) -> NodeId {
+fn neighbour(variant: &Model, fault: &FaultEntry, rng: &mut ChaCha8Rng) -> NodeId {
     let target = fault.targets[0];
     let alike = variant.members().map(|(_, nodes)| nodes).find(|nodes| nodes.contains(&target));
     alike.map_or(target, |nodes| nodes[below(rng, nodes.len() as u64) as usize])

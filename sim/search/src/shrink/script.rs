@@ -4,7 +4,7 @@ use super::search::Search;
 use super::trial::Injection;
 use contract::time::{Duration, nanos};
 use kernel::{Decision, Scope, Span};
-use scenario::file::{FaultAsk, Scenario};
+use scenario::internal::{FaultEntry, Model};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;
@@ -36,21 +36,21 @@ pub fn script(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario with one occurrence moved out of its fault into a fault of its own.
-fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32) -> Scenario {
+fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32) -> Model {
     let mut scenario = base.clone();
     let slot = decision.slot as usize;
     let old = &mut scenario.faults[slot];
-    let mut moved = FaultAsk {
-        targets: if old.scope == Scope::Node { vec![decision.node] } else { old.targets.clone() },
-        every: Some(Span::exactly(Duration::from_nanos(decision.at))),
-        lasts: Some(Span::exactly(lasts)),
-        limit: Some(1),
-        scripted: true,
-        key: Some(key),
-        occurrences: None,
-        ..old.clone()
-    };
-    moved.set_operations(None);
+    let mut moved = old.clone();
+    if old.scope == Scope::Node {
+        moved.targets = vec![decision.node];
+    }
+    moved.every = Some(Span::exactly(Duration::from_nanos(decision.at)));
+    moved.lasts = Some(Span::exactly(lasts));
+    moved.limit = Some(1);
+    moved.scripted = true;
+    moved.key = Some(key);
+    moved.occurrences = None;
+    moved.operations = None;
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
     }
@@ -115,7 +115,7 @@ enum Part {
 }
 
 impl Part {
-    fn of(self, fault: &mut FaultAsk) -> &mut Option<Span> {
+    fn of(self, fault: &mut FaultEntry) -> &mut Option<Span> {
         match self {
             Part::Moment => &mut fault.every,
             Part::Length => &mut fault.lasts,

@@ -4,14 +4,14 @@
 //! starts with time intervals, so that steps go together with their faults. Among the results of several starts the
 //! lowest cost wins: one for each event, and four for each occurrence, message, step, request, client and setting.
 
-use super::dimension::{self, DIMENSIONS, Dimension, Shape};
+use super::dimension::{self, AXES, Axis, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
 use super::{Progress, knobs, redraw, restart, script, step_list};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
-use scenario::file::{FaultAsk, Scenario};
+use scenario::internal::{FaultEntry, Model};
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ const SHORT_ENOUGH: u64 = 12;
 struct Snapshot {
     cost: u64,
     minimal: bool,
-    scenario: Scenario,
+    scenario: Model,
     failing: Failing,
 }
 
@@ -61,7 +61,7 @@ impl Snapshot {
 /// A search in progress, with the smallest failing scenario so far.
 pub struct Search<'a> {
     pub(super) trials: Trials<'a>,
-    pub(super) current: Scenario,
+    pub(super) current: Model,
     pub(super) failing: Failing,
     /// Redrawn schedules already tried on this route.
     pub(super) schedules: usize,
@@ -82,7 +82,7 @@ impl<'a> Search<'a> {
     /// Starts from a scenario and its failing run.
     pub fn new(
         trials: Trials<'a>,
-        current: Scenario,
+        current: Model,
         failing: Failing,
         effort: u32,
         on_progress: &'a mut dyn FnMut(Progress),
@@ -195,7 +195,7 @@ impl<'a> Search<'a> {
     }
 
     /// Takes the first steps of a route. Returns `false` if no further schedule fails.
-    fn begin_route(&mut self, route: Route, start: &Scenario) -> bool {
+    fn begin_route(&mut self, route: Route, start: &Model) -> bool {
         if route == Route::OtherSeeds {
             return self.reported_step("elsewhere", events, |search| restart::restart(search, start));
         }
@@ -207,9 +207,9 @@ impl<'a> Search<'a> {
 
     /// The cost of the current scenario: what a reader has to understand, and how long its run is.
     fn cost(&self) -> u64 {
-        let counts = |it: &&Injection| !it.decision.message || meets_messages(self.current.faults[it.slot()].kind);
+        let counts = |it: &&Injection| !it.decision.message || self.current.faults[it.slot()].is(meets_messages);
         let injections = self.failing.injections.iter().filter(counts);
-        let count = |dimensions: &[Dimension]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
+        let count = |dimensions: &[Axis]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
         // A workload need not take its number of steps from the requests.
         let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
         let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING, dimension::CONDITIONS]);
@@ -226,7 +226,7 @@ impl<'a> Search<'a> {
         self.reported_step("timeline", Search::timeline_len, Search::reduce_timeline);
         self.reduce_all();
         // Single occurrences and messages can only be removed once their faults list them.
-        self.restrict(|fault| !fault.scripted, |fault| meets_messages(fault.kind));
+        self.restrict(|fault| !fault.scripted, |fault| fault.is(meets_messages));
         self.reduce_all();
         // Scripting costs runs for each occurrence, so it waits until few are left.
         self.reported_step("script", unscripted, script::script);
@@ -252,11 +252,10 @@ impl<'a> Search<'a> {
 
     /// Lets each thread of a program run until it waits, if the failure needs no other schedule.
     fn simplify_threads(&mut self) {
-        let mut switches = self.current.switches();
-        if self.trials.failure.has_programs && switches.threads.replace(false) != Some(false) {
-            switches.preempt = None;
+        if self.trials.failure.has_programs && self.current.options.swarm.threads != Some(false) {
             let mut simple = self.current.clone();
-            simple.set_switches(switches);
+            simple.options.swarm.threads = Some(false);
+            simple.options.swarm.preempt = None;
             self.adopt_first(self.failing.events, [simple]);
         }
     }
@@ -267,7 +266,7 @@ impl<'a> Search<'a> {
         let mut progressed = true;
         while progressed && !self.trials.is_stopped {
             progressed = false;
-            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain(last) {
+            for dimension in [&dimension::STEPS].into_iter().chain(&AXES).chain(last) {
                 progressed |= self.reduce(dimension);
             }
         }
@@ -275,7 +274,7 @@ impl<'a> Search<'a> {
 
     /// Delta debugging along one dimension: tries to remove all items, then halves, quarters and so on down to single
     /// ones. Returns whether it removed anything.
-    fn reduce(&mut self, dimension: &Dimension) -> bool {
+    fn reduce(&mut self, dimension: &Axis) -> bool {
         let before = (dimension.count)(&self.current);
         let mut progressed = false;
         let mut chunk = before;
@@ -296,7 +295,7 @@ impl<'a> Search<'a> {
     }
 
     /// The first chunk of items at or after `from` that can be removed while the failure remains.
-    fn attempt(&mut self, dimension: &Dimension, from: usize, chunk: usize) -> Option<Found> {
+    fn attempt(&mut self, dimension: &Axis, from: usize, chunk: usize) -> Option<Found> {
         let current = &self.current;
         let count = (dimension.count)(current);
         let starts = match dimension.shape {
@@ -334,7 +333,7 @@ impl<'a> Search<'a> {
     pub(super) fn adopt_first(
         &mut self,
         events_max: u64,
-        candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
+        candidates: impl IntoIterator<Item = Model, IntoIter: Send>,
     ) -> bool {
         let Some(found) = self.trials.first_within(events_max, candidates) else { return false };
         self.adopt(found);
@@ -354,7 +353,7 @@ impl<'a> Search<'a> {
 
     /// Makes the selected faults list exactly the occurrences and messages that they had in the failing run. A fault
     /// that had none is removed.
-    fn restrict(&mut self, lists_occurrences: fn(&FaultAsk) -> bool, lists_messages: fn(&FaultAsk) -> bool) {
+    fn restrict(&mut self, lists_occurrences: fn(&FaultEntry) -> bool, lists_messages: fn(&FaultEntry) -> bool) {
         let mut faults = Vec::new();
         for (slot, mut fault) in self.current.faults.iter().cloned().enumerate() {
             if !fault.is_disabled() {
@@ -377,7 +376,8 @@ impl<'a> Search<'a> {
             return;
         }
         // The run should be the same, but only running it proves that.
-        let restricted = Scenario { faults, ..self.current.clone() };
+        let mut restricted = self.current.clone();
+        restricted.faults = faults;
         if let Some(found) = self.trials.first_within(self.failing.events, [restricted]) {
             self.current = found.scenario;
             self.failing = found.failing;

@@ -1,9 +1,9 @@
 //! Measures the size of a failing run.
 
-use scenario::Scenario;
-use scenario::draw::Drawn;
+use kernel::World;
 use scenario::file::parse_fault::meets_messages;
-use scenario::run::Finished;
+use scenario::internal::{Model, RunSetup};
+use scenario::verdict::Verdict;
 use scenario::verdict::seconds;
 use serde::Serialize;
 
@@ -33,23 +33,23 @@ pub struct Size {
 
 impl Size {
     /// The size of a finished run.
-    pub fn of(scenario: &Scenario, drawn: &Drawn, finished: &Finished) -> Size {
-        let decisions = finished.world.decisions();
-        let kind = |slot: u32| scenario.faults[slot as usize].kind;
+    pub(crate) fn of_run(scenario: &Model, drawn: &RunSetup, world: &World, verdict: &Verdict) -> Size {
+        let decisions = world.decisions();
+        let is_single = |slot: u32| scenario.faults[slot as usize].is(meets_messages);
         let off_default = scenario.groups.iter().zip(&drawn.knobs).map(|(group, knobs)| {
             group.role.knobs.iter().filter(|knob| knobs.get(knob.name) != knob.default).count() as u64
         });
-        let coverage = &finished.verdict.coverage;
+        let coverage = &verdict.coverage;
         Size {
-            faults: drawn.settings.faults.iter().filter(|spec| spec.limit > 0).count() as u64,
+            faults: drawn.slots.iter().filter(|spec| spec.limit > 0).count() as u64,
             occurrences: decisions.iter().filter(|decision| !decision.message).count() as u64,
-            messages: decisions.iter().filter(|it| it.message && meets_messages(kind(it.slot))).count() as u64,
+            messages: decisions.iter().filter(|it| it.message && is_single(it.slot)).count() as u64,
             requests: scenario.limits.requests.max((super::dimension::STEPS.count)(scenario) as u64),
             operations: coverage.get(contract::history::INVOKE).copied().unwrap_or(0),
             nodes: scenario.groups.iter().map(|group| group.count as u64).sum(),
             knobs: off_default.sum(),
-            events: finished.verdict.events,
-            virtual_time: finished.verdict.virtual_time,
+            events: verdict.events,
+            virtual_time: verdict.virtual_time,
         }
     }
 

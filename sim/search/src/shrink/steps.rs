@@ -9,7 +9,7 @@ use super::step_list::{LISTED_MAX, is_same, is_same_process, time};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{Span, Step};
-use scenario::Scenario;
+use scenario::internal::Model;
 
 /// Draws and times are simplified only if at most so many steps remain. Each costs several runs.
 const SIMPLIFIED_MAX: usize = 24;
@@ -45,7 +45,7 @@ impl Search<'_> {
     }
 }
 
-fn with_steps(base: &Scenario, steps: &[Step]) -> Scenario {
+fn with_steps(base: &Model, steps: &[Step]) -> Model {
     let mut scenario = base.clone();
     scenario.set_steps(Some(steps));
     scenario

@@ -4,7 +4,7 @@
 
 use super::search::Search;
 use super::step_list::time;
-use scenario::Scenario;
+use scenario::internal::Model;
 
 #[derive(Clone, Copy)]
 struct Moment {
@@ -67,7 +67,7 @@ fn moments(search: &Search<'_>) -> Vec<Moment> {
     moments
 }
 
-fn without(base: &Scenario, gone: &[Moment]) -> Scenario {
+fn without(base: &Model, gone: &[Moment]) -> Model {
     let mut scenario = base.clone();
     let mut steps: Vec<_> = base.steps().unwrap_or_default().into_iter().map(Some).collect();
     for moment in gone {

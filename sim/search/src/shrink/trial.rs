@@ -12,8 +12,8 @@ use contract::Time;
 use contract::time::Duration;
 use kernel::{Decision, Step};
 use scenario::engine::Alarm;
-use scenario::file::write::{Comments, write};
-use scenario::{Scenario, parallel};
+use scenario::internal::Model;
+use scenario::parallel;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,7 +72,7 @@ impl Injection {
 pub struct Found {
     /// Its place in the list.
     pub index: usize,
-    pub scenario: Scenario,
+    pub scenario: Model,
     /// Its run.
     pub failing: Failing,
 }
@@ -112,7 +112,7 @@ impl<'a> Trials<'a> {
     }
 
     /// The first candidate, in the order of the list, that fails the same way.
-    pub fn first(&mut self, candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>) -> Option<Found> {
+    pub fn first(&mut self, candidates: impl IntoIterator<Item = Model, IntoIter: Send>) -> Option<Found> {
         self.first_within(u64::MAX, candidates)
     }
 
@@ -120,10 +120,10 @@ impl<'a> Trials<'a> {
     pub fn first_within(
         &mut self,
         events_max: u64,
-        candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
+        candidates: impl IntoIterator<Item = Model, IntoIter: Send>,
     ) -> Option<Found> {
         // The limit is part of the hash, because a run that was cut short may fail with more events.
-        let text = |candidate: &Scenario| format!("{events_max}\n{}", write(candidate, &Comments::default()));
+        let text = |candidate: &Model| format!("{events_max}\n{}", candidate.text());
         // Programs with one seed need the same addresses, so their runs would only wait for each other.
         let jobs = if self.failure.has_programs { 1 } else { self.jobs };
         self.search(jobs, events_max, &mut candidates.into_iter(), &|candidate| {
@@ -135,7 +135,7 @@ impl<'a> Trials<'a> {
     pub fn first_of_new(
         &mut self,
         events_max: u64,
-        mut candidates: impl Iterator<Item = Scenario> + Send,
+        mut candidates: impl Iterator<Item = Model> + Send,
     ) -> Option<Found> {
         self.search(self.jobs, events_max, &mut candidates, &|_| None)
     }
@@ -144,8 +144,8 @@ impl<'a> Trials<'a> {
         &mut self,
         jobs: usize,
         events_max: u64,
-        candidates: &mut (dyn Iterator<Item = Scenario> + Send),
-        hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
+        candidates: &mut (dyn Iterator<Item = Model> + Send),
+        hash: &(dyn Fn(&Model) -> Option<u64> + Sync),
     ) -> Option<Found> {
         let mut attempts = Vec::new();
         parallel::in_order(
@@ -179,7 +179,7 @@ impl<'a> Trials<'a> {
         None
     }
 
-    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Attempt {
+    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Model, events_max: u64) -> Attempt {
         let is_due = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         if self.is_stopped || is_due || self.stop.load(Ordering::Relaxed) {
             return Attempt::Stopped;

@@ -2,13 +2,14 @@
 
 use super::Options;
 use contract::mark::Name;
+use scenario::Exit;
+use scenario::internal::Model;
 use scenario::units::counted;
-use scenario::{Exit, Scenario};
 use std::collections::BTreeMap;
 
 /// The marks that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its marks,
 /// so it demands them only of a regression, whose own seed must reach them.
-pub(super) fn of(scenario: &Scenario, options: &Options) -> Vec<String> {
+pub(super) fn of(scenario: &Model, options: &Options) -> Vec<String> {
     if options.changed.is_none() || options.runs_once(scenario) { scenario.expect.reached.clone() } else { Vec::new() }
 }
 

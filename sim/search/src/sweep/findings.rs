@@ -3,16 +3,19 @@
 
 #![allow(clippy::disallowed_methods, reason = "the folders belong to whoever starts the sweep")]
 
+pub use crate::compat::{Finding, all};
+
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Story, Tracee, locate, page, story};
+use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario, draw, explore};
+use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -31,37 +34,45 @@ pub(super) const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
-#[derive(Clone, Copy)]
-pub struct Finding<'a> {
+///
+/// Internal.
+#[doc(hidden)]
+pub struct FirstFailure<'a> {
     /// Its scenario.
-    pub scenario: &'a Scenario,
+    pub scenario: &'a Model,
     /// The verdict of its run.
-    pub verdict: &'a Verdict,
-    signature: &'a str,
+    pub verdict: RunResult,
+    pub(crate) signature: &'a str,
 }
 
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
 /// that they hide no real one.
-pub fn all<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
-    let mut seen = BTreeSet::new();
-    let mut findings = Vec::new();
-    let mut swept: Vec<_> = scenarios.iter().zip(tallies).collect();
-    swept.sort_by_key(|(scenario, _)| scenario.is_negative());
-    for (scenario, tally) in swept {
-        for (signature, group) in tally.failures() {
-            if seen.insert(signature) {
-                findings.push(Finding { scenario, verdict: &group.first, signature });
-            }
-        }
-    }
-    findings
+///
+/// Internal.
+#[doc(hidden)]
+pub fn first_failures<'a>(scenarios: &'a [Model], tallies: &'a [Tally]) -> Vec<FirstFailure<'a>> {
+    let failure = |(at, signature): (usize, &'a str)| FirstFailure {
+        scenario: &scenarios[at],
+        verdict: tallies[at].first_failure(signature),
+        signature,
+    };
+    firsts(scenarios, tallies).into_iter().map(failure).collect()
 }
 
-impl Finding<'_> {
+/// Each signature in that order, with the index of its scenario.
+pub(crate) fn firsts<'a>(scenarios: &[Model], tallies: &'a [Tally]) -> Vec<(usize, &'a str)> {
+    let mut order: Vec<usize> = (0..scenarios.len().min(tallies.len())).collect();
+    order.sort_by_key(|at| scenarios[*at].is_negative());
+    let all = order.into_iter().flat_map(|at| tallies[at].failures().into_iter().map(move |(name, _)| (at, name)));
+    let mut seen = BTreeSet::new();
+    all.filter(|(_, signature)| seen.insert(*signature)).collect()
+}
+
+impl FirstFailure<'_> {
     /// The scenario of the run, with the changes of its strategy and its forks.
-    fn planned(&self, registry: &Registry) -> Result<Scenario, PlanError> {
-        let Verdict { seed, strategy, aim, forks, .. } = self.verdict;
-        explore::again(self.scenario, registry, *seed, *strategy, aim.as_deref(), forks)
+    fn planned(&self, registry: &Registry) -> Result<Model, PlanError> {
+        let Verdict { seed, strategy, aim, forks, .. } = &*self.verdict;
+        self.scenario.explored_again(registry, *seed, *strategy, aim.as_deref(), forks)
     }
 
     /// A short name for the signature, with its digest: signatures with the same short name get separate folders.
@@ -94,7 +105,7 @@ impl Finding<'_> {
             return Err("not shrunk: --shrink-time is 0".to_owned());
         }
         let planned = self.planned(registry).map_err(|error| error.to_string())?;
-        let shrunk = shrink::shrink(&planned, registry, self.verdict.seed, options, &mut |_| {});
+        let shrunk = shrink::reduce(&false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
         shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
 
@@ -117,7 +128,7 @@ impl Finding<'_> {
                 std::fs::remove_dir_all(&temporary)?;
             }
             std::fs::create_dir_all(&temporary)?;
-            std::fs::write(temporary.join(TOKEN), format!("{}\n", self.verdict.token_text()))?;
+            std::fs::write(temporary.join(TOKEN), format!("{}\n", self.verdict.token()))?;
             if let Ok(text) = minimal {
                 std::fs::write(temporary.join(MINIMAL), text)?;
             }
@@ -148,7 +159,7 @@ impl Finding<'_> {
     }
 
     fn facts(&self, not_shrunk: Option<&String>, report: Option<&(Report, Story)>) -> Vec<String> {
-        let Verdict { seed, facts, .. } = self.verdict;
+        let Verdict { seed, facts, .. } = &*self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
         lines.extend(not_shrunk.cloned());
@@ -176,21 +187,21 @@ impl Finding<'_> {
             return None;
         }
         let file = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
-        let read = minimal.and_then(|text| Scenario::parse(&file, text, registry).ok());
+        let read = minimal.and_then(|text| Model::parse(&file, text, registry).ok());
         let planned = self.planned(registry).ok()?;
         let planned = planned.sized(self.verdict.seed);
         let scenario = read.as_ref().unwrap_or(&planned);
         let seed = read.as_ref().and_then(|read| read.seed).unwrap_or(self.verdict.seed);
-        let drawn = draw::draw(scenario, seed, Keep::ALL.trace, true).ok()?;
+        let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
         let subject = match read {
             Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
-            None => self.verdict.token().to_string(),
+            None => self.verdict.token().run.to_string(),
         };
-        let mut report = Report::new(scenario, registry, &drawn, |_| {});
+        let mut report = Report::of_run(scenario, registry, &drawn, |_| {});
         if guesses() {
-            report = report.with_curve(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
+            report = report.with_deciding_event(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
         }
-        let story = Story::new(&report, scenario, registry, &drawn);
+        let story = Story::of_run(&report, scenario, registry, &drawn);
         Some((report, story))
     }
 
@@ -210,7 +221,7 @@ impl Finding<'_> {
                     return Ok(Some(path));
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                    let there = Scenario::load(&path.to_string_lossy(), registry);
+                    let there = Model::load(&path.to_string_lossy(), registry);
                     if there.is_ok_and(|there| there.expect.signature.as_deref() == Some(self.signature)) {
                         return Ok(None);
                     }

@@ -10,11 +10,13 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
+pub use crate::compat::header;
+
 use super::Options;
 use super::error::Error;
 use contract::time::nanos;
-use scenario::file::Scenario;
-use scenario::verdict::{Verdict, hex};
+use scenario::internal::{Model, RunResult};
+use scenario::verdict::hex;
 use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
@@ -33,7 +35,10 @@ pub const FAILURES: &str = "failures";
 
 /// The options that decide which runs a sweep does and in which order. All other options may change when it is resumed.
 /// Reading the whole program takes a while, so its hash is left out unless the header `is_kept`.
-pub fn header(scenarios: &[Scenario], options: &Options, is_kept: bool) -> Value {
+///
+/// Internal.
+#[doc(hidden)]
+pub fn header_of(scenarios: &[Model], options: &Options, is_kept: bool) -> Value {
     let named: Vec<Value> = scenarios
         .iter()
         .map(|it| json!({ "path": it.path, "hash": hex(it.sweep_hash()), "negative": it.is_negative() }))
@@ -75,11 +80,7 @@ pub struct Past {
 
 impl Past {
     /// Reads the next result, which must be of this seed; `None` after the last. Cuts off a torn last line.
-    pub fn next(&mut self, scenario: &Scenario, seed: u64) -> Result<Option<Verdict>, String> {
-        Ok(self.read(scenario, seed)?)
-    }
-
-    pub(super) fn read(&mut self, scenario: &Scenario, seed: u64) -> Result<Option<Verdict>, Error> {
+    pub(crate) fn read(&mut self, scenario: &Model, seed: u64) -> Result<Option<RunResult>, Error> {
         self.buffer.clear();
         let unreadable = |error| Error::ReadResults { path: self.path.clone(), error };
         self.lines.read_until(b'\n', &mut self.buffer).map_err(unreadable)?;
@@ -90,7 +91,7 @@ impl Past {
         self.number += 1;
         self.length += self.buffer.len() as u64;
         let damaged = |why| Error::DamagedResults { path: self.path.clone(), line: self.number, why };
-        Verdict::read(&self.buffer, scenario, seed).map(Some).map_err(damaged)
+        RunResult::read(&self.buffer, scenario, seed).map(Some).map_err(damaged)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Workers take numbered chunks of seeds. Their results are processed in the order of the numbers, so that everything
 //! after that (results, groups, when to stop) sees one fixed sequence.
 //!
-//! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
+//! Start reading at [`run_all`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
 //! up the verdicts of a scenario. [`journal`] keeps them for resuming. `amounts` looks for too little work and too
 //! much state. Afterwards, [`findings`] shrinks and explains the
 //! failures, and [`reports`] and [`night`] write the summaries.
@@ -39,12 +39,14 @@ pub use options::Options;
 pub use pressure::Pressure;
 pub use schedule::{CHUNK, Shard};
 
+pub use crate::compat::{Watcher, sweep};
+
 use contract::time::Duration;
 use error::Error;
 use journal::Past;
-use recipe::Recipe;
-use scenario::verdict::Verdict;
-use scenario::{Registry, Scenario, parallel};
+use recipe::SeedRunner;
+use scenario::internal::{Model, RunResult};
+use scenario::{Registry, parallel};
 use schedule::Schedule;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -53,9 +55,12 @@ use tally::Tally;
 use watchdog::Watchdog;
 
 /// Receives the result of each run, in seed order.
-pub trait Watcher {
-    /// Called for each finished run.
-    fn finished(&mut self, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
+///
+/// Internal.
+#[doc(hidden)]
+pub trait Listener {
+    /// Called for each finished run, with the index of its scenario.
+    fn finished(&mut self, index: usize, scenario: &Model, verdict: &RunResult) -> std::io::Result<()>;
     /// Called after each chunk: with the number of runs done, planned (if known) and failed.
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64);
     /// Called when the queue fails, and when it works again.
@@ -64,7 +69,7 @@ pub trait Watcher {
 
 /// The state that the workers of a sweep share. Each list has one entry per scenario.
 struct Sweep<'a> {
-    recipes: Vec<Recipe<'a>>,
+    recipes: Vec<SeedRunner<'a>>,
     schedule: Schedule,
     interrupted: &'a AtomicBool,
     /// Scenarios that need no more runs.
@@ -84,7 +89,7 @@ struct Chunk {
 /// The results of a chunk.
 struct ChunkResult {
     index: usize,
-    verdicts: Result<Vec<Verdict>, Error>,
+    verdicts: Result<Vec<RunResult>, Error>,
     wall: Duration,
 }
 
@@ -129,15 +134,18 @@ impl Sweep<'_> {
 /// results cannot be written, or if `past` belongs to another sweep.
 ///
 /// If a handler never returns and runs have a time limit, this prints the seed and exits the process with code 3.
-pub fn sweep(
-    scenarios: &[Scenario],
+///
+/// Internal.
+#[doc(hidden)]
+pub fn run_all(
+    scenarios: &[Model],
     registry: &Registry,
     options: &Options,
     past: Option<Past>,
-    watcher: &mut dyn Watcher,
+    watcher: &mut dyn Listener,
 ) -> Result<Vec<Tally>, String> {
     let watchdog = Watchdog::start(options.run_limit);
-    let recipe = |scenario: &Scenario| Recipe::watched(scenario.clone(), registry, options, watchdog.clone());
+    let recipe = |scenario: &Model| SeedRunner::watched(scenario.clone(), registry, options, watchdog.clone());
     let sweep = Sweep {
         recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>()?,
         schedule: Schedule::new(scenarios, options),
@@ -200,7 +208,7 @@ struct Totals<'a> {
 
 impl Totals<'_> {
     /// Adds the runs of the next chunk, as far as they are needed.
-    fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Watcher) -> Result<(), Error> {
+    fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Listener) -> Result<(), Error> {
         let ChunkResult { index, verdicts, wall } = result;
         let verdicts = verdicts?;
         self.tallies[index].wall += wall;
@@ -210,15 +218,15 @@ impl Totals<'_> {
             if self.is_complete || self.tallies[index].is_over() {
                 break;
             }
-            watcher.finished(&self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;
+            watcher.finished(index, &self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;
             self.add(index, &verdict);
         }
         Ok(())
     }
 
-    fn add(&mut self, index: usize, verdict: &Verdict) {
+    fn add(&mut self, index: usize, verdict: &RunResult) {
         let tally = &mut self.tallies[index];
-        tally.add(verdict);
+        tally.count(verdict);
         if tally.is_over() {
             self.sweep.closed[index].store(true, Relaxed);
         }

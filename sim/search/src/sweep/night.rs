@@ -1,7 +1,8 @@
 //! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
-use super::findings::Finding;
+pub use crate::compat::write;
+
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
 use explain::page::tables;
@@ -16,8 +17,11 @@ const NIGHTS_MAX: usize = 365;
 const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the three files. `summary` is the sweep as `--json` prints it.
-pub fn write(folder: &Path, mut summary: Value, tallies: &[Tally], findings: &[Finding<'_>]) -> Result<(), String> {
-    summary["kept"] = findings.iter().filter_map(|finding| finding.kept(folder)).collect();
+///
+/// Internal.
+#[doc(hidden)]
+pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept: Value) -> Result<(), String> {
+    summary["kept"] = kept;
     let mut failures = BTreeMap::<&str, u64>::new();
     for (signature, group) in tallies.iter().filter(|tally| !tally.is_negative()).flat_map(Tally::failures) {
         *failures.entry(signature).or_default() += group.count;

@@ -6,7 +6,8 @@ use super::{CHUNK, Shard};
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use scenario::file::Strategy;
-use scenario::{Scenario, parallel, units};
+use scenario::internal::Model;
+use scenario::{parallel, units};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -102,7 +103,7 @@ impl Options {
     }
 
     /// Whether a scenario is an old failure in a sweep for a change, and so runs only its own seed.
-    pub(super) fn runs_once(&self, scenario: &Scenario) -> bool {
+    pub(super) fn runs_once(&self, scenario: &Model) -> bool {
         self.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0)
     }
 
@@ -112,11 +113,11 @@ impl Options {
     }
 
     /// Seeds that a worker takes at once.
-    pub(super) fn chunk(&self, scenarios: &[Scenario]) -> u64 {
+    pub(super) fn chunk(&self, scenarios: &[Model]) -> u64 {
         match (&self.queue, &self.changed) {
             (Some(_), _) => self.range,
             // One such run may take seconds.
-            (None, _) if scenarios.iter().any(Scenario::has_executables) => 1,
+            (None, _) if scenarios.iter().any(Model::has_executables) => 1,
             (None, Some(_)) => SHORT_TURN,
             (None, None) => CHUNK,
         }

@@ -1,8 +1,8 @@
 //! How hard the runs of a scenario were: the share of operations under faults, and of runs without any fault.
 
 use contract::history::INVOKE;
-use scenario::Scenario;
 use scenario::file::procedure::Procedure;
+use scenario::internal::Model;
 use scenario::run::UNDER_FAULTS;
 use scenario::verdict::Verdict;
 
@@ -42,10 +42,10 @@ pub(super) enum Obstacle {
 }
 
 impl Obstacle {
-    pub fn of(scenario: &Scenario) -> Obstacle {
+    pub fn of(scenario: &Model) -> Obstacle {
         let faults: Vec<_> = scenario.faults.iter().filter(|fault| !fault.is_disabled()).collect();
         let limited = faults.iter().filter(|fault| fault.limit.is_some()).count();
-        let timed = faults.iter().filter(|fault| fault.every.is_some() && fault.operations().is_none()).count();
+        let timed = faults.iter().filter(|fault| fault.every.is_some() && fault.operations.is_none()).count();
         if 2 * limited > faults.len() {
             Obstacle::FewOccurrences
         } else if 2 * timed > faults.len() {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
+pub use crate::compat::Recipe;
+
 use super::changed;
 use super::error::Error;
 use super::watchdog::{self, Guard, Watchdog};
@@ -9,14 +11,16 @@ use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
+use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
-use scenario::explore::bias;
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
-use scenario::file::{Scenario, Strategy};
-use scenario::run::{self, Finished, Keep};
-use scenario::verdict::{Explored, TOO_LONG, Verdict};
-use scenario::{Registry, draw};
+use scenario::file::Strategy;
+use scenario::internal::{FinishedRun, Model, RunResult};
+use scenario::program;
+use scenario::run::{self, Keep};
+use scenario::token::Token;
+use scenario::verdict::{Explored, TOO_LONG};
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Instant;
@@ -31,8 +35,12 @@ pub(super) const RUNS_A_SEED: u32 = 4;
 const TICK: Duration = Duration::from_millis(10);
 
 /// How the seeds of a scenario are run.
-pub struct Recipe<'a> {
-    pub scenario: Scenario,
+///
+/// Internal.
+#[derive(Clone)]
+#[doc(hidden)]
+pub struct SeedRunner<'a> {
+    pub scenario: Model,
     pub(super) registry: &'a Registry,
     /// The strategy and what it has learned; `None` for uniform runs.
     pub strategy: Option<(Strategy, Lessons)>,
@@ -45,14 +53,14 @@ pub struct Recipe<'a> {
     pub(super) watchdog: Watchdog,
 }
 
-impl<'a> Recipe<'a> {
+impl<'a> SeedRunner<'a> {
     /// Lets the strategy learn. Fails if the plan cannot be built.
-    pub fn new(scenario: Scenario, registry: &'a Registry, options: &Options) -> Result<Self, String> {
-        Recipe::watched(scenario, registry, options, Watchdog::start(options.run_limit))
+    pub fn new(scenario: Model, registry: &'a Registry, options: &Options) -> Result<Self, String> {
+        SeedRunner::watched(scenario, registry, options, Watchdog::start(options.run_limit))
     }
 
     pub(super) fn watched(
-        scenario: Scenario,
+        scenario: Model,
         registry: &'a Registry,
         options: &Options,
         watchdog: Watchdog,
@@ -60,22 +68,22 @@ impl<'a> Recipe<'a> {
         let learn = |strategy| {
             let description = format!("a preliminary run of {}; sweep without --strategy to get a seed", scenario.path);
             let _guard = watchdog.watch(&scenario, lessons::RUNS as u32, description);
-            lessons::learn(&scenario, registry).map(|lessons| (strategy, lessons))
+            scenario.learn(registry).map(|lessons| (strategy, lessons))
         };
         let strategy = options.strategy.map(learn).transpose();
         let strategy = strategy.map_err(|error| Error::Plan { path: scenario.path.clone(), error })?;
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
         let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
         let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
-        Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
+        Ok(SeedRunner { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
     }
 
     /// Runs a seed, and a sample of the seeds a second time to check determinism. Fails if the plan cannot be built.
-    pub fn run(&self, seed: u64) -> Result<Verdict, String> {
+    pub fn run(&self, seed: u64) -> Result<RunResult, String> {
         Ok(self.run_seed(seed)?)
     }
 
-    pub(crate) fn run_seed(&self, seed: u64) -> Result<Verdict, Error> {
+    pub(crate) fn run_seed(&self, seed: u64) -> Result<RunResult, Error> {
         let verdict =
             self.run_and_check(seed).map_err(|error| Error::Plan { path: self.scenario.path.clone(), error })?;
         if verdict.failed() {
@@ -84,14 +92,14 @@ impl<'a> Recipe<'a> {
         Ok(verdict)
     }
 
-    fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
+    fn run_and_check(&self, seed: u64) -> Result<RunResult, PlanError> {
         let scenario = &*match (&self.strategy, changed::aim(&self.aims, seed)) {
-            (Some((strategy, lessons)), _) => strategy.plan(&self.scenario, seed, lessons),
-            (None, Some(mark)) => Cow::Owned(bias::aimed(&self.scenario, seed, mark)),
+            (Some((strategy, lessons)), _) => self.scenario.planned(*strategy, seed, lessons),
+            (None, Some(mark)) => Cow::Owned(self.scenario.aimed(seed, mark)),
             (None, None) => Cow::Borrowed(&self.scenario),
         };
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-        let Finished { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
+        let FinishedRun { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
         if !self.rechecks(seed) || verdict.is_late() {
             return Ok(verdict);
         }
@@ -109,7 +117,7 @@ impl<'a> Recipe<'a> {
             lines.push(UNEXPLAINED.to_owned());
             lines
         };
-        let difference = determinism::difference(scenario, self.registry, seed)?.unwrap_or_else(unexplained);
+        let difference = determinism::rerun_difference(scenario, self.registry, seed)?.unwrap_or_else(unexplained);
         Ok(verdict.not_deterministic(difference))
     }
 
@@ -117,9 +125,9 @@ impl<'a> Recipe<'a> {
         self.recheck != 0 && seed.is_multiple_of(self.recheck)
     }
 
-    fn run_once(&self, scenario: &Scenario, seed: u64, guard: &Guard<'_>) -> Result<Finished, PlanError> {
-        let drawn = draw::draw(scenario, seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
-        let mut engine = run::checked(scenario, self.registry, &drawn);
+    fn run_once(&self, scenario: &Model, seed: u64, guard: &Guard<'_>) -> Result<FinishedRun, PlanError> {
+        let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+        let mut engine = scenario.checked_engine(self.registry, &drawn);
         engine.alarm = self.alarm(guard);
         if self.rechecks(seed) {
             engine.world_mut().keep_details();
@@ -155,23 +163,23 @@ impl<'a> Recipe<'a> {
 }
 
 /// Builds the verdict. Its coverage also counts the operations by kind, so that these counts pass through results and queues.
-fn finish(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
-    let mut finished = run::finished(scenario, seed, ended);
+fn finish(scenario: &Model, seed: u64, ended: Ended) -> FinishedRun {
+    let mut finished = scenario.finish(seed, ended);
     finished.judge.work().add_to(&mut finished.verdict.coverage);
     finished
 }
 
 /// Names a run and its replay command, in case it gets stuck.
-fn describe(scenario: &Scenario, seed: u64) -> String {
-    let verdict = Verdict {
-        scenario: scenario.path.clone(),
-        hash: scenario.hash,
+fn describe(scenario: &Model, seed: u64) -> String {
+    let run = Token {
+        path: scenario.path.clone(),
+        hash: scenario.hash as u32,
         seed,
         strategy: scenario.strategy,
         aim: scenario.aim.clone(),
         forks: scenario.forks.clone(),
-        signature: Some(TOO_LONG.to_owned()),
-        ..Verdict::default()
+        signature: Some(Token::digest(TOO_LONG)),
+        fingerprint: 0,
     };
-    format!("seed {seed} of {}\nreplay: {}", scenario.path, verdict.replay())
+    format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {}", run.quoted())))
 }

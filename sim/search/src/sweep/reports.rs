@@ -25,7 +25,7 @@ fn scenario(tally: &Tally) -> Value {
         json!({
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
-            "oracle": group.first.oracle, "replay": group.first.replay(),
+            "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
         })
     };
     let explored = |Exploration { strategy, lesson_events, runs, known, new }: &Exploration| {
@@ -79,7 +79,8 @@ fn test_case(tally: &Tally) -> String {
         let mut details = why;
         for (signature, group) in tally.failures() {
             details.push(signature.to_owned());
-            details.extend(group.lines().chain([group.first.replay()]).map(|line| format!("  {line}")));
+            details
+                .extend(group.lines().chain([tally.first_failure(signature).replay()]).map(|line| format!("  {line}")));
         }
         let headline = xml(&headline);
         let details = xml(&details.join("\n"));
@@ -106,7 +107,7 @@ pub fn github_annotations(tallies: &[Tally]) -> Vec<String> {
         }
         lines.extend(why.iter().map(|reason| annotation(&tally.path, exit.word(), reason)));
         for (signature, group) in tally.failures() {
-            let text: Vec<String> = group.lines().chain([group.first.replay()]).collect();
+            let text: Vec<String> = group.lines().chain([tally.first_failure(signature).replay()]).collect();
             lines.push(annotation(&tally.path, signature, &text.join("\n")));
         }
     }
@@ -139,7 +140,7 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         for (signature, group) in tally.failures() {
             let runs = counted(group.count, "run");
             lines.push(format!("- {}: {runs}, first seed {}\n", markdown(signature), group.first.seed));
-            let replay = group.first.replay();
+            let replay = tally.first_failure(signature).replay();
             lines.push(format!("{fence}sh\n{replay}\n{fence}", fence = fence(&replay, 3)));
         }
     }

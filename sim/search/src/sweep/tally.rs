@@ -5,7 +5,7 @@ use crate::sweep::error::Error;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
-use crate::sweep::{Options, Recipe, demanded};
+use crate::sweep::{Options, SeedRunner, demanded};
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
@@ -15,6 +15,7 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
+use scenario::internal::RunResult;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,6 +92,8 @@ pub struct Tally {
     aimed: u64,
     quiet_below: Option<f64>,
     negative: Option<Negative>,
+    /// The whole result of the first failure in each of the `groups`.
+    firsts: BTreeMap<String, RunResult>,
 }
 
 /// The statistics of a strategy.
@@ -131,7 +134,7 @@ struct Negative {
     defect: &'static str,
     caught_by: Option<&'static str>,
     /// The first failure.
-    found: Option<Verdict>,
+    found: Option<RunResult>,
     /// Whether to keep searching after it.
     goes_on: bool,
 }
@@ -168,7 +171,7 @@ impl Counts {
 
 impl Tally {
     /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
-    pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
+    pub(super) fn of_recipes(recipes: &[SeedRunner<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
@@ -176,11 +179,10 @@ impl Tally {
         Ok(recipes.iter().map(|recipe| Tally::new(recipe, reaches.next().unwrap_or_default(), options)).collect())
     }
 
-    fn new(recipe: &Recipe<'_>, learned: reach::Learned, options: &Options) -> Tally {
+    fn new(recipe: &SeedRunner<'_>, learned: reach::Learned, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
-        let requested_faults: BTreeSet<FaultKind> =
-            enabled().filter(|fault| fault.procedure().is_none()).map(|fault| fault.kind).collect();
+        let requested_faults: BTreeSet<FaultKind> = enabled().filter_map(|fault| fault.fault_kind()).collect();
         let caught_by = scenario.expect.caught_by;
         let negative = |defect| Negative { defect, caught_by, found: None, goes_on: options.all };
         let explored = |(strategy, lessons): &(Strategy, Lessons)| Exploration {
@@ -211,15 +213,14 @@ impl Tally {
     }
 
     /// Adds the next run.
-    pub fn add(&mut self, verdict: &Verdict) {
+    pub(crate) fn count(&mut self, verdict: &RunResult) {
         assert!(!self.is_over(), "nothing is added to a search that is over");
-        let counted = verdict.for_counting();
-        self.novelty.add(&counted);
-        self.pressure.add(&counted);
-        self.amounts.add(&counted);
+        self.novelty.add(verdict);
+        self.pressure.add(verdict);
+        self.amounts.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
-        self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &counted.coverage);
-        for mark in counted.coverage.keys() {
+        self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
+        for mark in verdict.coverage.keys() {
             *self.reached.entry(mark.clone()).or_default() += 1;
         }
         self.virtual_time += u128::from(verdict.virtual_time);
@@ -349,12 +350,22 @@ impl Tally {
         self.negative.is_some()
     }
 
-    fn fail(&mut self, verdict: &Verdict) {
+    /// The first failure of one of the `groups`.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn first_failure(&self, signature: &str) -> RunResult {
+        // The groups are public, so a caller may have added this one.
+        self.firsts.get(signature).cloned().unwrap_or_else(|| (&self.groups[signature].first).into())
+    }
+
+    fn fail(&mut self, verdict: &RunResult) {
         let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
         if let Some(group) = self.groups.get_mut(&signature) {
             group.count += 1;
         } else if self.groups.len() < GROUPS_MAX {
-            self.groups.insert(signature, Group { count: 1, first: verdict.clone() });
+            self.groups.insert(signature.clone(), Group { count: 1, first: verdict.clone().into() });
+            self.firsts.insert(signature, verdict.clone());
         } else {
             self.unlisted += 1;
         }

@@ -5,8 +5,8 @@
 
 use super::changed;
 use contract::time::Duration;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Scenario, parallel};
+use scenario::internal::{Model, RunResult};
+use scenario::{Exit, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -85,7 +85,7 @@ impl Watchdog {
     }
 
     /// Gives this thread the time of so many runs.
-    pub(super) fn watch(&self, scenario: &Scenario, runs: u32, description: String) -> Guard<'_> {
+    pub(super) fn watch(&self, scenario: &Model, runs: u32, description: String) -> Guard<'_> {
         let thread = Thread::current();
         let job = Job {
             thread: Arc::clone(&thread),
@@ -102,7 +102,7 @@ impl Watchdog {
     }
 
     /// Keeps a failure for the last message, because a stuck sweep prints no report.
-    pub(super) fn note_failure(&self, verdict: &Verdict) {
+    pub(super) fn note_failure(&self, verdict: &RunResult) {
         let failures = &mut lock(&self.state).failures;
         if failures.len() < FAILURES_MAX {
             let signature = verdict.signature.as_deref().unwrap_or_default();

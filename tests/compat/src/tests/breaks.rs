@@ -190,3 +190,11 @@ fn an_internal_module_may_change_unless_its_item_is_offered_elsewhere() {
         &["a::C changed from `u8` to `u16`"],
     );
 }
+
+#[test]
+fn an_item_that_is_documented_as_internal_may_change() {
+    assert_breaks(
+        "«/// Does it.\n///\n/// Internal.\npub fn f() {}|» «|/// Internal.\n»pub fn g() {}",
+        &["a::g() was removed"],
+    );
+}

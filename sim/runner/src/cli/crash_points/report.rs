@@ -1,6 +1,6 @@
 //! Prints certificates, as text or as JSON.
 
-use super::{CrashPointsArgs, command};
+use super::CrashPointsArgs;
 use crate::cli::Session;
 use crate::console::{Console, Tone};
 use crate::show;
@@ -11,12 +11,13 @@ use scenario::Exit;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::crash_points::{
-    Background, Base, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group, replay,
+    Background, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group,
 };
+use search::internal::BaseRun;
 use serde_json::{Value, json};
 
 /// Prints what will be tested.
-pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
+pub fn head(console: &mut Console<'_>, base: &BaseRun<'_>) {
     console.row("scenario", format!("{}  {}", base.subject.scenario.path, base.subject.scenario.title));
     console.row("seed", base.subject.seed);
     let faults = match base.subject.background {
@@ -25,7 +26,7 @@ pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
         Background::Drawn => "drawn: those that the seed draws stay on, its crashes too",
     };
     console.row("faults", faults);
-    let Base { verdict, boundaries, .. } = base;
+    let BaseRun { verdict, boundaries, .. } = base;
     let events = counted(verdict.events, "event");
     console.row("base run", format!("{} in {}, {events}", verdict.exit.word(), Time(verdict.virtual_time)));
     let count = counted(boundaries.list.len(), "boundary");
@@ -35,13 +36,13 @@ pub fn head(console: &mut Console<'_>, base: &Base<'_>) {
 }
 
 /// Reports a base run that cannot be certified.
-pub fn uncertifiable(session: &mut Session<'_, '_>, base: &Base<'_>, as_json: bool) -> Exit {
+pub fn uncertifiable(session: &mut Session<'_, '_>, base: &BaseRun<'_>, as_json: bool) -> Exit {
     let verdict = &base.verdict;
     let exit = if verdict.failed() { verdict.exit } else { Exit::Vacuous };
     let seen = base.seen_at();
     let name = |boundary: &Boundary| base.drawn.plan.processes[boundary.effect.process.0 as usize].name.clone();
     let seen = seen.map(|boundary| format!("{}, {}", name(&boundary), boundary.words()));
-    let command = command(&[], base);
+    let command = base.command(&[]);
     let console = &mut *session.console;
     if as_json {
         let mut object = object(base, exit, &command);
@@ -67,7 +68,7 @@ pub fn uncertifiable(session: &mut Session<'_, '_>, base: &Base<'_>, as_json: bo
 /// Prints the whole certificate, or its first failure.
 pub fn certificate(
     session: &mut Session<'_, '_>,
-    base: &Base<'_>,
+    base: &BaseRun<'_>,
     certificate: &Certificate,
     wall: Duration,
     args: &CrashPointsArgs,
@@ -79,7 +80,7 @@ pub fn certificate(
     };
     let points: Vec<CrashPoint> =
         certificate.failure.iter().flat_map(|failure| &failure.struck).map(|(_, it)| *it).collect();
-    let command = command(&points, base);
+    let command = base.command(&points);
     let failure = certificate.failure.as_ref();
     let failure = failure.map(|failure| (&failure.verdict, narrated(base, failure, &points)));
     let console = &mut *session.console;
@@ -121,7 +122,7 @@ pub fn certificate(
 }
 
 /// The JSON object of an empty certificate. Its keys are part of the command line's stable interface.
-fn object(base: &Base<'_>, exit: Exit, replay: &str) -> Value {
+fn object(base: &BaseRun<'_>, exit: Exit, replay: &str) -> Value {
     json!({
         "scenario": base.subject.scenario.path, "seed": base.subject.seed, "verdict": exit, "exit": exit.code(),
         "faults": base.subject.background, "effects": base.boundaries.effects, "boundaries": base.boundaries.list.len(),
@@ -137,7 +138,7 @@ fn failure_object(verdict: &Verdict, at: &[String]) -> Value {
     })
 }
 
-fn summary(console: &mut Console<'_>, base: &Base<'_>, certificate: &Certificate, variants: u32) {
+fn summary(console: &mut Console<'_>, base: &BaseRun<'_>, certificate: &Certificate, variants: u32) {
     let Certificate { struck, gone, second: (tried, total), .. } = certificate;
     let all = base.boundaries.list.len() as u64;
     if certificate.cut_short {
@@ -155,8 +156,8 @@ fn summary(console: &mut Console<'_>, base: &Base<'_>, certificate: &Certificate
 }
 
 /// Describes each crash, with details from a narrated run.
-fn narrated(base: &Base<'_>, failure: &Failure, points: &[CrashPoint]) -> Vec<String> {
-    let met = replay(base.subject, points).map(|again| again.met).unwrap_or_default();
+fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> Vec<String> {
+    let met = base.subject.replay(points).map(|again| again.met).unwrap_or_default();
     let met = met.into_iter().chain(std::iter::repeat(None));
     let line = |((boundary, point), met): (&(Boundary, CrashPoint), Option<Boundary>)| {
         in_words(met.as_ref().unwrap_or(boundary), point, base)
@@ -165,7 +166,7 @@ fn narrated(base: &Base<'_>, failure: &Failure, points: &[CrashPoint]) -> Vec<St
 }
 
 /// Describes a crash and its boundary.
-pub fn in_words(boundary: &Boundary, point: &CrashPoint, base: &Base<'_>) -> String {
+pub fn in_words(boundary: &Boundary, point: &CrashPoint, base: &BaseRun<'_>) -> String {
     let plan = &base.drawn.plan;
     let process = &plan.processes[point.process.0 as usize];
     let what = match point.kind {

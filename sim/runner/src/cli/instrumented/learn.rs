@@ -3,11 +3,11 @@
 use super::Session;
 use crate::cli::{Error, Pace};
 use cover::coverage::{Coverage, take_counts};
+use scenario::internal::{Model, RunResult};
+use scenario::parallel;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use scenario::{Scenario, parallel};
 use search::sweep::tally::Tally;
-use search::sweep::{self, Options, Watcher, ran};
+use search::sweep::{self, Listener, Options, ran};
 use std::collections::BTreeMap;
 
 /// The sweep of one scenario.
@@ -19,7 +19,7 @@ struct Counted {
 /// Sweeps the scenarios, adds their counts to `coverage`, and writes their records.
 pub fn sweep(
     session: &mut Session<'_, '_>,
-    scenarios: &[Scenario],
+    scenarios: &[Model],
     options: &Options,
     coverage: &mut Coverage,
 ) -> Result<Vec<Tally>, Error> {
@@ -29,8 +29,8 @@ pub fn sweep(
     // Counters belong to a thread, so each scenario stays on one.
     let alone = Options { jobs: Some(1), ..options.clone() };
     let registry = session.registry;
-    let count = |scenario: &Scenario| {
-        let tallies = sweep::sweep(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)?;
+    let count = |scenario: &Model| {
+        let tallies = sweep::run_all(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)?;
         Ok::<_, String>(Counted { tallies, counts: take_counts() })
     };
     let mut all = Vec::new();
@@ -67,8 +67,8 @@ pub fn sweep(
 /// Progress is shown by scenario.
 struct Silent;
 
-impl Watcher for Silent {
-    fn finished(&mut self, _: &Scenario, _: &Verdict) -> std::io::Result<()> {
+impl Listener for Silent {
+    fn finished(&mut self, _: usize, _: &Model, _: &RunResult) -> std::io::Result<()> {
         Ok(())
     }
 

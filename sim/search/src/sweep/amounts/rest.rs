@@ -6,9 +6,8 @@ use contract::time::Duration;
 use contract::{NodeId, ProcessId};
 use kernel::World;
 use scenario::Registry;
-use scenario::draw::{self, Drawn};
 use scenario::engine::{Alarm, End, Engine, Phase};
-use scenario::file::{Scenario, Switches};
+use scenario::internal::Model;
 use scenario::run::{self, Keep};
 use std::collections::BTreeMap;
 
@@ -44,17 +43,17 @@ pub(in crate::sweep) enum Unmeasured {
 }
 
 pub(in crate::sweep) fn measure(
-    scenario: &Scenario,
+    scenario: &Model,
     registry: &Registry,
     alarm: Option<Alarm>,
     load: Load,
 ) -> Result<Measured, Unmeasured> {
     let scenario = loaded(scenario, load);
     let requests = scenario.limits.requests;
-    let drawn = draw::draw(&scenario, load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+    let mut drawn = scenario.draw(load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
     // No fault ends with this phase, so the clients get the time of both.
-    let drawn = Drawn { safety: scenario.limits.safety + scenario.limits.liveness, ..drawn };
-    let mut engine = Engine::new(&scenario, &drawn, registry);
+    drawn.safety = scenario.limits.safety + scenario.limits.liveness;
+    let mut engine = scenario.engine(&drawn, registry);
     engine.alarm = alarm;
     if run::memoizing(load.seed, || come_to_rest(&mut engine)) {
         return Ok(Measured { requests, holdings: holdings(engine.world()) });
@@ -69,7 +68,7 @@ pub(in crate::sweep) fn measure(
 }
 
 /// The scenario with that load. A crash would empty the memory, and a drawn knob could move a bound out of reach.
-fn loaded(scenario: &Scenario, Load { seed, percent }: Load) -> Scenario {
+fn loaded(scenario: &Model, Load { seed, percent }: Load) -> Model {
     let mut loaded = scenario.sized(seed).into_owned();
     let limits = &mut loaded.limits;
     limits.requests = scenario.limits.requests.saturating_mul(u64::from(percent)).div_ceil(100);
@@ -82,7 +81,7 @@ fn loaded(scenario: &Scenario, Load { seed, percent }: Load) -> Scenario {
     let conditions = loaded.conditions();
     loaded.swarm.knobs = false;
     loaded.swarm.choices = false;
-    loaded.set_switches(Switches::default());
+    loaded.options.swarm = Default::default();
     loaded.set_conditions(conditions);
     loaded
 }
