@@ -1,7 +1,7 @@
 //! Tells the oracle `alarms` which faults have begun in a simulated world. They do not become marks, so that histories
 //! and counts of marks show only what processes did.
 
-use crate::model::Model;
+use crate::file::Model;
 use contract::Time;
 use kernel::{Family, FaultKind, Settings, World};
 use oracles::alarms::{Alarms, Harm};

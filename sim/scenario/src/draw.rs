@@ -9,6 +9,7 @@
 mod budget;
 mod hardware;
 mod knobs;
+pub(crate) mod setup;
 mod sizes;
 mod tempo;
 
@@ -18,10 +19,9 @@ pub use tempo::Tempo;
 
 pub use crate::compat::draw::*;
 
-use crate::file::Hardware;
+use crate::draw::setup::RunSetup;
 use crate::file::settings::HostOptions;
-use crate::model::RunSetup;
-use crate::model::{FaultEntry, Model};
+use crate::file::{FaultEntry, Hardware, Model};
 use crate::units::{Bounds, rounded};
 use contract::knobs::Knobs;
 use contract::plan::PlanError;

@@ -9,11 +9,11 @@
 mod copies;
 mod steps;
 
+use crate::draw::setup::RunSetup;
 use crate::draw::{self};
-use crate::file::Fork;
+use crate::file::{Fork, Model};
 use crate::judge::Judge;
 use crate::liveness::{AT_THE_END, Check};
-use crate::model::{Model, RunSetup};
 use crate::operator;
 use crate::panics;
 use crate::registry::Registry;

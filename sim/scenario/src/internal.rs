@@ -1,4 +1,7 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
-pub use crate::model::{FaultEntry, FinishedRun, Model, NodeGroup, ReplayToken, RunResult, RunSetup};
+pub use crate::draw::setup::RunSetup;
+pub use crate::file::model::{FaultEntry, Model, NodeGroup};
+pub use crate::replay_token::ReplayToken;
+pub use crate::result::{FinishedRun, RunResult};
 pub use kernel::internal::Behaviour;

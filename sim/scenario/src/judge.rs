@@ -3,8 +3,8 @@
 //! Simulated and real runs use the same judge.
 
 use crate::causes::Causes;
+use crate::file::Model;
 use crate::host_files::{self, HostFiles};
-use crate::model::Model;
 use crate::operator;
 use crate::registry::Registry;
 use crate::setup_warnings::SetupWarnings;

@@ -30,7 +30,6 @@ pub mod judge;
 #[doc(hidden)]
 pub mod legible;
 pub mod liveness;
-mod model;
 mod operator;
 #[doc(hidden)]
 pub mod panics;
@@ -41,6 +40,8 @@ pub mod places;
 pub mod program;
 #[doc(hidden)]
 pub mod registry;
+mod replay_token;
+mod result;
 pub mod run;
 #[doc(hidden)]
 pub mod schema;

@@ -11,8 +11,9 @@
 
 pub use crate::compat::liveness::*;
 
+use crate::draw::setup::RunSetup;
 use crate::draw::{Draws, below};
-use crate::model::{Model, RunSetup};
+use crate::file::Model;
 use crate::units::counted;
 use contract::time::nanos;
 use contract::{NodeId, Time};

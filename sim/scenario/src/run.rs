@@ -2,10 +2,11 @@
 
 pub use crate::compat::run::*;
 
+use crate::draw::setup::RunSetup;
 use crate::engine::{End, Ended, Engine};
-use crate::model::{FinishedRun, RunResult};
-use crate::model::{Model, RunSetup};
+use crate::file::Model;
 use crate::registry::Registry;
+use crate::result::{FinishedRun, RunResult};
 use crate::units::show_nanos;
 use crate::verdict::Verdict;
 use contract::Time;

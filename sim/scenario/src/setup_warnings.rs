@@ -1,6 +1,6 @@
 //! Warns of mistakes in the set-up of executables, with which a run passes but checks less than its author thinks.
 
-use crate::model::Model;
+use crate::file::Model;
 use contract::history::INVOKE;
 use contract::plan::Plan;
 use contract::{Duration, Observed, Time};

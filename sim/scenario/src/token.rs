@@ -115,7 +115,7 @@ impl Token {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ReplayToken;
+    use crate::replay_token::ReplayToken;
     use contract::Time;
 
     #[test]

@@ -2,10 +2,9 @@
 
 use crate::engine::End;
 use crate::exit::Exit;
-use crate::file::{Fork, Strategy, fork};
+use crate::file::{Fork, Model, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
-use crate::model::Model;
 use crate::panics::without_numbers;
 use crate::token::Token;
 use crate::units::counted;

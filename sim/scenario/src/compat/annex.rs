@@ -3,9 +3,9 @@
 //! A value is serialised into numbered entries of a group's `set`, 16 bytes in each. So it is cloned and freed with its
 //! group, and new keys need no code here. All scenarios share the entries' names. No annex is ever written to a file.
 
+use crate::file::Program;
 use crate::file::executable::{Executable, intern};
 use crate::file::knob::Set;
-use crate::model::Program;
 use crate::units::Bounds;
 use contract::plan::Role;
 use contract::program::{Contents, ProgramSpec};

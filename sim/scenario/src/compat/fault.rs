@@ -6,7 +6,7 @@
 
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
-use crate::model::{EntryKind, FaultEntry};
+use crate::file::{EntryKind, FaultEntry};
 use crate::units::Bounds;
 use contract::NodeId;
 use kernel::internal::slots_of;

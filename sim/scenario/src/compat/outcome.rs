@@ -2,8 +2,11 @@
 
 use super::fault::FaultAsk;
 use super::scenario::{Scenario, forward};
+use crate::draw::setup::RunSetup;
+use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
-use crate::model::{FaultEntry, FinishedRun, Model, ReplayToken, RunResult, RunSetup};
+use crate::replay_token::ReplayToken;
+use crate::result::{FinishedRun, RunResult};
 use crate::token::{FILES, Token, WITH_FILES};
 use crate::verdict::Verdict;
 use contract::Duration;

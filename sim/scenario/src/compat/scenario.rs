@@ -4,8 +4,10 @@ use super::annex::{self, reserved};
 use super::fault::FaultAsk;
 use crate::file::settings::SwarmOptions;
 use crate::file::value::Preemptions;
-use crate::file::{Budget, Expect, FileErrors, Fork, Hardware, HostSettings, Limits, LoadError, Strategy, Swarm, knob};
-use crate::model::{Model, NodeGroup};
+use crate::file::{
+    Budget, Expect, FileErrors, Fork, Hardware, HostSettings, Limits, LoadError, Model, NodeGroup, Strategy, Swarm,
+    knob,
+};
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs};

@@ -1,7 +1,7 @@
 //! Limits which nodes may lose durable data in a run: per role, at most as many as the scenario's budget allows.
 
 use super::Draws;
-use crate::model::Model;
+use crate::file::Model;
 use contract::NodeId;
 use kernel::FaultKind;
 use kernel::internal::Slot;

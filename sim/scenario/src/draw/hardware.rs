@@ -1,8 +1,7 @@
 //! Draws the properties of machines, disks and links that the scenario file leaves open.
 
 use super::{Draws, below, between, scaled, stretched};
-use crate::file::Hardware;
-use crate::model::Model;
+use crate::file::{Hardware, Model};
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 

@@ -4,8 +4,9 @@
 //! is at an end of its range.
 
 use super::{Draws, below, between, scaled};
+use crate::draw::setup::RunSetup;
 use crate::file::knob::{legal, reach, show};
-use crate::model::{Model, NodeGroup, RunSetup};
+use crate::file::{Model, NodeGroup};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::RoleKind;
 use rand_chacha::ChaCha8Rng;

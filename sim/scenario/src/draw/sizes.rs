@@ -1,8 +1,8 @@
 //! Draws the numbers of nodes and of requests that a file gives as ranges.
 
 use super::{Draws, below};
+use crate::file::Model;
 use crate::file::sizes::spare_nodes;
-use crate::model::Model;
 use crate::units::Bounds;
 use rand_chacha::ChaCha8Rng;
 use std::borrow::Cow;

@@ -12,7 +12,7 @@
 use super::{Draws, below, ending_at};
 use crate::file::parse_fault::takes_peers;
 use crate::file::sizes::spare_nodes;
-use crate::model::{FaultEntry, Model};
+use crate::file::{FaultEntry, Model};
 use contract::time::{Duration, nanos};
 use kernel::internal::Slot;
 use kernel::{Scope, Span};

@@ -9,7 +9,7 @@ pub use crate::compat::bias::*;
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::model::{FaultEntry, Model};
+use crate::file::{FaultEntry, Model};
 use kernel::{Family, FaultKind};
 use rand_core::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

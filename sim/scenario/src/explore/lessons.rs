@@ -5,7 +5,8 @@
 pub use crate::compat::lessons::*;
 
 use super::states::{Seen, Watch};
-use crate::model::{Model, RunSetup};
+use crate::draw::setup::RunSetup;
+use crate::file::Model;
 use crate::registry::Registry;
 use crate::run::Keep;
 use contract::mark::Name;

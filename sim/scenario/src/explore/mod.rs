@@ -20,8 +20,7 @@ pub use lessons::Lessons;
 pub use crate::compat::explore::*;
 
 use crate::draw::Draws;
-use crate::file::{Fork, Strategy};
-use crate::model::Model;
+use crate::file::{Fork, Model, Strategy};
 use crate::registry::Registry;
 use contract::plan::PlanError;
 use std::borrow::Cow;

@@ -12,7 +12,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::model::{FaultEntry, Model};
+use crate::file::{FaultEntry, Model};
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Span};

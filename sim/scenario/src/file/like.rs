@@ -6,8 +6,7 @@
 use crate::diagnostic::{FileErrors, Sink, listed};
 use crate::file::keys::{self, BESIDE_LIKE};
 use crate::file::reader::{Place, Section};
-use crate::file::{Expect, parse};
-use crate::model::Model;
+use crate::file::{Expect, Model, parse};
 use crate::registry::Registry;
 use std::path::Path;
 use toml::de::DeTable;

@@ -1,7 +1,7 @@
 //! Loads a scenario file, and checks that its plan can be built.
 
 use super::{Diagnostic, FileErrors, LoadError, parse};
-use crate::model::Model;
+use crate::file::Model;
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::Knobs;

@@ -14,6 +14,7 @@ pub mod keys;
 pub mod knob;
 mod like;
 mod load;
+pub(crate) mod model;
 mod parse;
 #[doc(hidden)]
 pub mod parse_fault;
@@ -35,6 +36,7 @@ pub use crate::compat::{FaultAsk, Group, Scenario};
 pub use crate::compat::{Switches, executable_of, reserved};
 pub use crate::diagnostic::{Diagnostic, FileErrors};
 pub use fork::Fork;
+pub(crate) use model::{EntryKind, FaultEntry, Model, NodeGroup, Program};
 
 use crate::units::Bounds;
 use clap::ValueEnum;

@@ -4,8 +4,7 @@ pub use crate::compat::read_fault as read;
 
 use crate::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
-use crate::model::EntryKind;
-use crate::model::{FaultEntry, Model};
+use crate::file::{EntryKind, FaultEntry, Model};
 use contract::NodeId;
 use contract::time::nanos;
 use kernel::{Family, FaultKind, FaultVariant, Span};

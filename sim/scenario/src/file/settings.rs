@@ -11,7 +11,7 @@ use super::date::Date;
 use super::keys::{FAULT, Form, Key, MANY, NODES_MAX, OPERATOR, STEP, Vocabulary};
 use super::reader::Section;
 use super::value::{Preemptions, Row, Version, shown};
-use crate::model::Model;
+use crate::file::Model;
 use crate::units::Bounds;
 use kernel::internal::Behaviour;
 use serde::{Deserialize, Serialize};

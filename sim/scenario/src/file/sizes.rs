@@ -2,7 +2,7 @@
 //!
 //! A parsed scenario has the largest numbers. [`Model::sized`] makes the scenario of one seed from it.
 
-use crate::model::{Model, NodeGroup};
+use crate::file::{Model, NodeGroup};
 use crate::units::Bounds;
 
 impl Model {

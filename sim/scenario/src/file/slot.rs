@@ -1,7 +1,7 @@
 //! An operator's action with its options, and the released view of a fault or an action.
 
 use super::procedure::Procedure;
-use crate::model::Model;
+use crate::file::Model;
 use crate::units::Bounds;
 use contract::knobs::Knob;
 use contract::{Duration, NodeId};

@@ -4,7 +4,7 @@ use super::keys;
 use super::reader::Section;
 use super::value::quoted;
 use crate::diagnostic::unknown;
-use crate::model::Model;
+use crate::file::Model;
 use crate::units::show_nanos;
 use contract::time::nanos;
 use contract::{Duration, NodeId, Time};

@@ -12,9 +12,7 @@ use crate::file::settings::{
 };
 use crate::file::slot::{ActionOptions, ActionSpec, Setting};
 use crate::file::value::{Row, Value, names, quoted, shown};
-use crate::file::{Swarm, fork, knob, program, steps};
-use crate::model::EntryKind;
-use crate::model::{FaultEntry, Model, NodeGroup};
+use crate::file::{EntryKind, FaultEntry, Model, NodeGroup, Swarm, fork, knob, program, steps};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;

@@ -3,7 +3,7 @@
 //! Cookies are kept beside the simulated disks, and exchanged without messages. The rule therefore changes no event of
 //! a run unless it rejects a node.
 
-use crate::model::Model;
+use crate::file::Model;
 use contract::admission::{Cookie, Mismatch, Roster, Stamp};
 use contract::{NodeId, Wall};
 use kernel::World;

@@ -9,9 +9,10 @@ mod step;
 mod volumes;
 
 use crate::draw::between;
+use crate::draw::setup::RunSetup;
+use crate::file::Model;
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec};
-use crate::model::{Model, RunSetup};
 use backup::Backup;
 use contract::plan::Plan;
 use contract::time::nanos;

@@ -2,9 +2,9 @@
 
 use super::step::{Step, outage};
 use super::{Job, Operator};
+use crate::draw::setup::RunSetup;
 use crate::draw::{Draws, below, between};
 use crate::file::slot::Setting;
-use crate::model::RunSetup;
 use contract::knobs::Knobs;
 use contract::mark;
 use contract::plan::{Plan, PlanError};

@@ -1,6 +1,6 @@
 //! The values of the switches whose defaults depend on other keys.
 
-use super::scenario::Model;
+use crate::file::Model;
 use crate::file::value::{Preemptions, Version};
 use contract::machine::Conditions;
 use kernel::internal::Behaviour;

@@ -1,8 +1,15 @@
-//! A parsed and checked scenario: everything that defines a run except its seed.
+//! A parsed and checked scenario: everything that defines a run except its seed. See decision 0077.
+//!
+//! Only `internal` exports these types, so they may change in any release. `compat` converts the released structs.
 
-use super::entry::FaultEntry;
-use super::group::NodeGroup;
-use super::steps::ListedStep;
+mod entry;
+mod group;
+mod steps;
+mod switches;
+
+pub(crate) use {entry::EntryKind, group::Program};
+pub use {entry::FaultEntry, group::NodeGroup};
+
 use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
@@ -15,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use steps::ListedStep;
 
 /// A scenario.
 #[derive(Clone, Default)]

@@ -1,9 +1,9 @@
 //! The result of one run.
 
-use super::scenario::Model;
-use super::token::ReplayToken;
 use crate::engine::End;
+use crate::file::Model;
 use crate::judge::Judge;
+use crate::replay_token::ReplayToken;
 use crate::token::quoted_for_shell;
 use crate::verdict::Verdict;
 use crate::{host_files, program};

@@ -1,6 +1,6 @@
 //! The listed steps of a scenario.
 
-use super::scenario::Model;
+use crate::file::Model;
 use contract::{NodeId, Time};
 use kernel::Step;
 use serde::{Deserialize, Serialize};
