@@ -9,6 +9,7 @@ use contract::disk::{Space, Stat, Storage};
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
+use scenario::internal::Behaviour;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -291,6 +292,11 @@ impl Outside {
             return 0;
         }
         self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
+    }
+
+    /// Whether the run has the corrections of this version.
+    pub fn behaves_as(&self, version: Behaviour) -> bool {
+        Behaviour::of(self.conditions) >= version
     }
 
     /// Makes a disk call that only a simulated machine has; `None` on a real host.

@@ -43,7 +43,7 @@ pub fn executable() -> Role {
 
 fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint>, String> {
     let role = site.directory.entries()[site.me.0 as usize].role;
-    let spec = site.directory.program(role).and_then(scenario::file::executable_of);
+    let spec = site.directory.program(role).and_then(|program| program.executable.as_ref());
     let spec = spec.ok_or_else(|| format!("`{role}` has nothing to run: add [program.{role}] with a `path`"))?;
     let source = spec.other_path.as_ref().filter(|_| is_other).unwrap_or(&spec.path);
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());

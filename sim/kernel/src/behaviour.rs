@@ -14,7 +14,7 @@ impl Behaviour {
     pub const FIRST: Behaviour = Behaviour(1);
     /// A node has the files that name its time zone.
     pub const TIME_ZONE: Behaviour = Behaviour(2);
-    /// `statfs` shows a full disk, a sync of a range covers only that range, and a signal handler may end any wait.
+    /// `statfs` shows a full disk, `O_DSYNC` covers only its own write, and a server that awaits SIGTERM is no deadlock.
     pub const EXACT_CALLS: Behaviour = Behaviour(3);
     /// The highest version that this build knows.
     pub const LATEST: Behaviour = Behaviour::EXACT_CALLS;

@@ -9,6 +9,7 @@ use crate::abi::syscall::{DescriptorCall, SocketCall, Syscall};
 use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
+use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -243,8 +244,9 @@ impl Os {
 
     /// Whether a handler may yet wake threads that all wait for each other, as that of the crate ctrlc does.
     pub(super) fn expects_signal(&self) -> bool {
-        // An older shrunk file has no quirks, and its deadlock keeps its signature.
-        let can_wake = self.signals.may_post || self.outside.conditions.has_quirks || self.setup.executable().is_some();
+        let can_wake = self.signals.may_post
+            || self.outside.behaves_as(Behaviour::EXACT_CALLS)
+            || self.setup.executable().is_some();
         self.next_alarm().is_some()
             || can_wake && self.setup.kind == RoleKind::System && !self.is_terminating && self.intercepts(libc::SIGTERM)
     }

@@ -33,6 +33,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     switches.threads = scenario.options.swarm.threads;
     if has_programs {
         explicit.set_conditions(scenario.conditions());
+        explicit.pin_behaviour();
     }
     explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.

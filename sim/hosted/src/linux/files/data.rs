@@ -11,6 +11,7 @@ use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
 use contract::{DiskError, File, Open};
+use scenario::internal::Behaviour;
 use std::ops::Range;
 
 /// The simulated disk keeps a file in memory, with an entry for each page of a hole.
@@ -117,7 +118,11 @@ impl Os {
 
     /// Linux leaves the file's other dirty pages as they are.
     fn sync_written(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
-        if self.outside.conditions.has_quirks { self.outside.sync_range(file, bytes) } else { self.outside.sync(file) }
+        if self.outside.behaves_as(Behaviour::EXACT_CALLS) {
+            self.outside.sync_range(file, bytes)
+        } else {
+            self.outside.sync(file)
+        }
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {

@@ -15,6 +15,7 @@ use crate::linux::descriptors::Object;
 use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
+use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 
@@ -103,10 +104,10 @@ impl Os {
         Ok(0)
     }
 
-    /// The fault `disk_full` does not show in the runs of older shrunk files.
+    /// The space of the disk, less what the fault `disk_full` takes away.
     fn shown_space(&mut self) -> Option<Space> {
         let mut space = self.outside.space().ok()?;
-        if self.outside.conditions.has_quirks {
+        if self.outside.behaves_as(Behaviour::EXACT_CALLS) {
             space.free = space.free.min(self.outside.ask_machine(|machine| machine.room_left()));
         }
         Some(space)

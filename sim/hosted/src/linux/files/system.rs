@@ -9,6 +9,7 @@ use crate::addresses;
 use crate::linux::Os;
 use crate::linux::descriptors::Object;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
+use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
 /// The memory that every process claims to use.
@@ -111,9 +112,8 @@ impl Os {
             tree.line("etc/hosts", format!("{} {names}", addresses::v4(process.id)));
             tree.line("etc/hosts", format!("{} {names}", addresses::v6(process.id)));
         }
-        // chrono assumes UTC without them, in fewer calls. Shrunk files that have none of these conditions rely on that.
-        let conditions = self.outside.conditions;
-        if conditions.has_quirks || conditions.overlaps_disk_calls || conditions.preemptions != 0 {
+        // Without these files, chrono assumes UTC in fewer calls, which gives another run.
+        if self.outside.behaves_as(Behaviour::TIME_ZONE) {
             tree.link("etc/localtime", "/usr/share/zoneinfo/UTC");
             tree.line("etc/timezone", "UTC");
         }
