@@ -47,6 +47,7 @@ fn only_the_steps_that_the_failure_needs_remain() {
     let comments: Vec<&str> = shrunk.text.lines().filter_map(|line| line.strip_prefix("    # ")).collect();
     assert_eq!(comments, ["take 4", "take 9"], "{}", shrunk.text);
     assert!(shrunk.text.contains("threads = false"), "{}", shrunk.text);
+    assert!(!shrunk.text.contains("requests 200 ->"), "steps replace the requests:\n{}", shrunk.text);
     let story = story(&shrunk.scenario, &registry);
     assert!(
         story.contains("taker-0 takes step 0: take 4") && story.contains("taker-0 takes step 1: take 9"),

@@ -130,14 +130,8 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
 /// The signature, and the sizes before and after, one per line.
 fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
     let mut lines = vec![shrunk.signature.clone(), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
-    let steps = shrunk.steps;
-    if steps.before > 0 {
-        lines.push(format!("{:<14} {:>10} {:>10}", "steps", steps.before, steps.after));
-    }
-    for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
-        if before > 0 || after > 0 {
-            lines.push(format!("{name:<14} {before:>10} {after:>10}"));
-        }
+    for (name, before, after) in shrunk.rows() {
+        lines.push(format!("{name:<14} {before:>10} {after:>10}"));
     }
     let time = |nanos: u64| Time(nanos).to_string();
     let before = time(shrunk.before.virtual_time);

@@ -47,10 +47,7 @@ fn head(origin: &Model, shrunk: &Reduction, last: &FinishedRun) -> Vec<String> {
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
     lines.extend(shrunk.stall.as_deref().into_iter().flat_map(wrapped));
     let mut sizes = Vec::new();
-    if shrunk.steps.before > 0 {
-        sizes.push(format!("steps {} -> {}", shrunk.steps.before, shrunk.steps.after));
-    }
-    for ((name, before), (_, after)) in shrunk.before.rows().into_iter().zip(shrunk.after.rows()) {
+    for (name, before, after) in shrunk.rows() {
         match before {
             0 => {}
             _ if before == after => sizes.push(format!("{name} {before}")),

@@ -25,7 +25,9 @@ pub struct Failure<'a> {
     pub is_stuck: bool,
     /// Whether any process is a hosted program.
     pub has_programs: bool,
-    /// Candidates are stopped after so many events.
+    /// Whether any of those is a function, which runs in the memory of the simulator.
+    pub has_functions: bool,
+    /// Candidates are stopped after this many events.
     events_max: u64,
 }
 
@@ -69,6 +71,8 @@ impl<'a> Failure<'a> {
             alone.swarm.liveness = false;
             events += observe(&alone, registry, &drawn, None).finished.verdict.events;
         }
+        let executables = start.nodes_where(|group, _| group.executable().is_some());
+        let programs = || drawn.plan.processes.iter().filter(|process| explain::model::is_program(process));
         let mut failure = Failure {
             envelope: Envelope(origin),
             registry,
@@ -76,7 +80,8 @@ impl<'a> Failure<'a> {
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
             is_stuck: false,
-            has_programs: drawn.plan.processes.iter().any(explain::model::is_program),
+            has_programs: programs().next().is_some(),
+            has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
         };
         failure.is_stuck = failure.is_stall() && failure.outlasts(start);

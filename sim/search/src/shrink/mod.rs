@@ -114,6 +114,19 @@ pub struct Reduction {
     pub steps: StepCounts,
 }
 
+impl Reduction {
+    /// The sizes before and after, with their names. Listed steps override `limits.requests`, so they replace its row.
+    pub fn rows(&self) -> Vec<(&'static str, u64, u64)> {
+        let lists_steps = self.scenario.steps().is_some();
+        let mut rows = vec![("steps", self.steps.before, self.steps.after)];
+        rows.extend(
+            self.before.rows().into_iter().zip(self.after.rows()).map(|((name, old), (_, new))| (name, old, new)),
+        );
+        rows.retain(|&(name, before, after)| before + after > 0 && !(lists_steps && name == "requests"));
+        rows
+    }
+}
+
 /// Why there is nothing to shrink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {

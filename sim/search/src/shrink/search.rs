@@ -213,7 +213,7 @@ impl<'a> Search<'a> {
         // A workload need not take its number of steps from the requests.
         let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
         let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING, dimension::CONDITIONS]);
-        (injections.count() as u64 + items as u64) * knobs::PRICE + self.failing.events
+        super::size::cost((injections.count() + items) as u64, self.failing.events)
     }
 
     /// Reduces drawn faults to a script. Returns whether it finished in time, so that no single removal still fails.

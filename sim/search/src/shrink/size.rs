@@ -31,6 +31,11 @@ pub struct Size {
     pub virtual_time: u64,
 }
 
+/// Weighs what a reader has to understand against the length of the run.
+pub(super) fn cost(parts: u64, events: u64) -> u64 {
+    parts * super::knobs::PRICE + events
+}
+
 impl Size {
     /// The size of a finished run.
     pub(crate) fn of_run(scenario: &Model, drawn: &RunSetup, world: &World, verdict: &Verdict) -> Size {
@@ -58,9 +63,10 @@ impl Size {
         self.occurrences + self.messages + self.requests + self.nodes + self.knobs
     }
 
-    /// The number that the search minimises: the parts, each worth `PRICE` events, plus the events.
+    /// The parts, each worth a few events, plus the events. The search uses the same weights, but also counts the uneven
+    /// timings and the conditions of programs as parts, which a `Size` does not hold.
     pub fn cost(&self) -> u64 {
-        self.parts() * super::knobs::PRICE + self.events
+        cost(self.parts(), self.events)
     }
 
     /// The numbers with their names, as rows of a table.

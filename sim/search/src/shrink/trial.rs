@@ -124,8 +124,8 @@ impl<'a> Trials<'a> {
     ) -> Option<Found> {
         // The limit is part of the hash, because a run that was cut short may fail with more events.
         let text = |candidate: &Model| format!("{events_max}\n{}", candidate.text());
-        // Programs with one seed need the same addresses, so their runs would only wait for each other.
-        let jobs = if self.failure.has_programs { 1 } else { self.jobs };
+        // Functions with one seed need the same addresses, so their runs would only wait for each other.
+        let jobs = if self.failure.has_functions { 1 } else { self.jobs };
         self.search(jobs, events_max, &mut candidates.into_iter(), &|candidate| {
             Some(xxh3_64(text(candidate).as_bytes()))
         })
