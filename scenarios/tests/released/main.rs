@@ -9,6 +9,7 @@
 #![cfg(all(feature = "real", feature = "planted"))]
 
 mod actors;
+mod adapters;
 mod files;
 mod formats;
 mod http;

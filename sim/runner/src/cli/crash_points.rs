@@ -6,7 +6,7 @@ use clap::Args;
 use explain::determinism;
 use kernel::TraceLine;
 use scenario::run::Keep;
-use search::crash_points::{Background, CrashPoint, Options, command};
+use search::crash_points::{Background, CrashPoint, Options};
 use search::internal::{BaseRun, CrashTarget};
 
 mod report;

@@ -8,6 +8,8 @@ mod annex;
 mod fault;
 mod outcome;
 mod scenario;
+#[cfg(test)]
+mod tests;
 
 pub use annex::reserved;
 pub use fault::{Action, FaultAsk};
