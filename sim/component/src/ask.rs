@@ -13,13 +13,14 @@
 
 use crate::service::{Ctx, Service, Serving};
 use contract::calls::Retry;
+use contract::internal::{is_story, tag};
 use contract::message::Refused;
 use contract::plan::Directory;
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 
 /// The body of a request. Declare it with [`question!`](crate::question!).
 #[doc(alias = "Request")]
@@ -48,7 +49,7 @@ macro_rules! question {
 pub type To<Q> = Addr<Asked<Q>>;
 
 /// A request on the wire.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Asked<Q: Question> {
     /// The request's id.
@@ -63,8 +64,19 @@ impl<Q: Question> Message for Asked<Q> {
     const NAME: &'static str = Q::ASKED;
 }
 
+/// A story shows the request without its envelope.
+impl<Q: Question> Debug for Asked<Q> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Asked { id, reply_to, question } = self;
+        if is_story(f) {
+            return question.fmt(f);
+        }
+        f.debug_struct("Asked").field("id", id).field("reply_to", reply_to).field("question", question).finish()
+    }
+}
+
 /// A reply on the wire.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Answered<Q: Question> {
     /// The id of the request.
@@ -75,6 +87,16 @@ pub struct Answered<Q: Question> {
 
 impl<Q: Question> Message for Answered<Q> {
     const NAME: &'static str = Q::ANSWERED;
+}
+
+/// A story shows the reply without its envelope.
+impl<Q: Question> Debug for Answered<Q> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if is_story(f) {
+            return self.answer.fmt(f);
+        }
+        f.debug_struct("Answered").field("id", &self.id).field("answer", &self.answer).finish()
+    }
 }
 
 /// A request from another process.
@@ -94,13 +116,20 @@ impl<Q: Question> Ask<Q> {
 }
 
 /// The return address of a request: plain data, which the actor can keep as long as it needs.
-#[derive(Debug)]
 pub struct Call<Q: Question> {
     /// The request's id. A retry has the same id.
     pub id: u64,
     /// The sender.
     pub from: ProcessId,
     reply_to: Addr<Answered<Q>>,
+}
+
+impl<Q: Question> Debug for Call<Q> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Call { id, from, reply_to } = self;
+        tag(f)?;
+        f.debug_struct("Call").field("id", id).field("from", from).field("reply_to", reply_to).finish()
+    }
 }
 
 // Derives would require `Q: Copy`, which is not necessary.
@@ -356,7 +385,7 @@ const FEW: usize = 64;
 type Key = (Protocol, u64);
 
 impl Debug for Asking {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Asking").field("open", &self.open).field("last_id", &self.last_id).finish()
     }
 }
@@ -403,6 +432,11 @@ impl Asking {
     /// No requests yet. `first` is random, so that replies to an earlier incarnation match no request of this one.
     pub(crate) fn starting_at(first: u64) -> Asking {
         Asking { last_id: first, ..Asking::default() }
+    }
+
+    /// The map of open requests, for reports.
+    pub(crate) fn reported(&self) -> &dyn Debug {
+        &self.open
     }
 
     pub(crate) fn new_id(&mut self) -> u64 {

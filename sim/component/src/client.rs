@@ -160,6 +160,7 @@ impl<C: Client> Service for Driver<C> {
     type Config = Driven<C::Config>;
     type Heard = Answer<C::Question>;
     type Timer = ();
+    const IS_CLIENT_DRIVER: bool = true;
 
     fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let driver = Driver { client: C::new(&config.own), pace: config.pace.clone(), issued: 0 };

@@ -5,6 +5,7 @@ use crate::facts::Facts;
 use crate::family::Supervision;
 use contract::actor::Handlers;
 use contract::calls::Retry;
+use contract::internal::{Parts, ProcessEvent};
 use contract::message::Refused;
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
 use std::fmt;
@@ -21,6 +22,10 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     type Heard: Heard;
     /// Its timers, by name; setting one replaces it.
     type Timer: Copy + Ord + fmt::Debug + Send + 'static;
+
+    /// Whether the service only drives a client, so that stories leave its bookkeeping out.
+    #[doc(hidden)]
+    const IS_CLIENT_DRIVER: bool = false;
 
     /// How it supervises its children. A service that has none leaves this out; see [`family`](crate::family).
     fn supervision(config: &Self::Config) -> Option<Supervision> {
@@ -261,6 +266,7 @@ impl<S: Service> Actor for Serving<S> {
                 let now = ctx.now();
                 let mut late = Vec::new();
                 while let Some(overdue) = self.asking.give_up(now, &mut late) {
+                    ctx.parts().0.narrate_event(&|| ProcessEvent::RequestExpired);
                     self.run(ctx, |service, ctx| service.hear(S::Heard::overdue(overdue), ctx))?;
                 }
                 self.asking.repeat(ctx);
@@ -268,6 +274,17 @@ impl<S: Service> Actor for Serving<S> {
                 self.schedule(ctx);
                 Ok(())
             }
+        }
+    }
+
+    fn reported_parts(actor: &Self) -> Parts<'_> {
+        Parts { state: &actor.service, requests: Some(actor.asking.reported()), is_driver: S::IS_CLIENT_DRIVER }
+    }
+
+    fn reported_timer(timer: &Self::Timer) -> Option<&dyn fmt::Debug> {
+        match timer {
+            Due::Own(name) => Some(name),
+            Due::Questions => None,
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::address::ProcessId;
 use crate::context::Context;
+use crate::internal::Parts;
 use crate::message::Inbox;
 use std::fmt::Debug;
 
@@ -26,6 +27,18 @@ pub trait Actor: Clone + Debug + Send + Sized + 'static {
 
     /// Handles a timer that has fired. Replaced and cancelled timers never get here.
     fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Context<'_, Self>) -> Result<(), Halt>;
+
+    /// Separates the user's state from the framework's, for reports.
+    #[doc(hidden)]
+    fn reported_parts(actor: &Self) -> Parts<'_> {
+        Parts { state: actor, requests: None, is_driver: false }
+    }
+
+    /// The user's name for a timer, or `None` if the timer is the framework's.
+    #[doc(hidden)]
+    fn reported_timer(timer: &Self::Timer) -> Option<&dyn Debug> {
+        Some(timer)
+    }
 
     /// Where its code is, for reports.
     #[doc(hidden)]

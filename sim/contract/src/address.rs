@@ -9,8 +9,15 @@ use std::marker::PhantomData;
 pub struct NodeId(pub u32);
 
 /// A process slot of the cluster plan. The id stays the same when the process restarts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProcessId(pub u32);
+
+impl fmt::Debug for ProcessId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::internal::tag(f)?;
+        f.debug_tuple("ProcessId").field(&self.0).finish()
+    }
+}
 
 /// A process id on one node. A restart gets a new one, and old ones may be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -74,6 +81,7 @@ impl<M> Ord for Addr<M> {
 }
 impl<M> fmt::Debug for Addr<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::internal::tag(f)?;
         match self.child {
             0 => write!(f, "@{}", self.process.0),
             child => write!(f, "@{}/{child:x}", self.process.0),

@@ -4,6 +4,7 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
+use crate::internal::{PacketKind, Parts, Style, TimerView, View, Wait};
 use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;
@@ -34,6 +35,16 @@ pub trait Cell: Send {
     #[doc(hidden)]
     fn glimpse(&self) -> Option<Glimpse> {
         None
+    }
+    /// The process as reports see it.
+    #[doc(hidden)]
+    fn view(&self, _style: Style) -> View {
+        View { state: self.inspect(), ..View::default() }
+    }
+    /// Where the threads and tasks of a program are blocked.
+    #[doc(hidden)]
+    fn waits(&self) -> Vec<Wait> {
+        Vec::new()
     }
     /// Whether the notice would have an effect now. If not, the host makes no event for it.
     #[doc(hidden)]
@@ -115,6 +126,11 @@ pub trait Blueprint: Send + Sync {
     fn initial_files(&self) -> Option<&InitialFiles> {
         None
     }
+    /// Classifies a message to a hosted program, for reports.
+    #[doc(hidden)]
+    fn packet_kind(&self, _message: &dyn Payload) -> Option<PacketKind> {
+        None
+    }
     /// What its machine answers while the process is down, as an operating system refuses a connection.
     fn answer_while_down(&self, _message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
         None
@@ -180,6 +196,16 @@ impl<A: Actor> Cell for Running<A> {
     }
     fn inspect(&self) -> String {
         format!("{:#?}", self.actor)
+    }
+    fn view(&self, style: Style) -> View {
+        let Parts { state, requests, is_driver } = A::reported_parts(&self.actor);
+        let mut timers = Vec::new();
+        for (alarm, timer) in self.timers.all_armed() {
+            let name = A::reported_timer(&timer).map(|name| style.format(name));
+            timers.push(TimerView { alarm, key: format!("{timer:?}"), name });
+        }
+        let requests = Vec::from_iter(requests.map(|open| style.format(open)));
+        View { state: style.format(state), requests, timers, handlers: Some(A::handler_addresses()), is_driver }
     }
     fn glimpse(&self) -> Option<Glimpse> {
         let timers = self.timers.all_armed().map(|(alarm, timer)| (alarm, format!("{timer:?}"))).collect();

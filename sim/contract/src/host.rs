@@ -2,6 +2,7 @@
 
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
+use crate::internal::ProcessEvent;
 use crate::machine::Machine;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
@@ -92,6 +93,9 @@ pub trait Host {
     /// Adds a sentence to the report about the current event. Only runs that are explained format it.
     #[doc(hidden)]
     fn narrate(&mut self, _sentence: std::fmt::Arguments<'_>) {}
+    /// Adds a typed event to that report. Only runs that are explained call the closure.
+    #[doc(hidden)]
+    fn narrate_event(&mut self, _event: &dyn Fn() -> ProcessEvent) {}
 
     // The rest is for the layer that runs children inside a process, not for actors.
 

@@ -29,6 +29,8 @@ pub mod disk;
 pub mod file_protocol;
 pub mod history;
 pub mod host;
+#[doc(hidden)]
+pub mod internal;
 pub mod knobs;
 mod limit;
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use crate::address::ProcessId;
 use crate::disk::{DiskError, File, Storage};
-use crate::time::Duration;
+use crate::time::{Duration, Time};
 use std::ops::Range;
 
 /// How the sentence about a preemption begins. Stories show it with the line from which it was narrated.
@@ -33,6 +33,10 @@ pub trait Machine {
     fn room_left(&self) -> u64;
     /// How long ago the previous incarnation ended. `None` if there was none since the machine booted.
     fn since_last_exit(&self) -> Option<Duration>;
+    /// The true time of the run, which no reboot or clock fault changes. It is for reports: a program must not see it.
+    fn true_time(&self) -> Option<Time> {
+        None
+    }
 }
 
 /// What the seed may vary in a program.

@@ -10,7 +10,7 @@ use std::ops::{Add, Sub};
 pub use std::time::Duration;
 
 /// Nanoseconds on a monotonic clock; comparable only with readings of the same clock.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Time(pub u64);
 
 /// Nanoseconds since the Unix epoch by a node's wall clock; negative before 1970.
@@ -40,6 +40,13 @@ impl Sub<Duration> for Time {
     type Output = Time;
     fn sub(self, span: Duration) -> Time {
         Time(self.0.saturating_sub(nanos(span)))
+    }
+}
+
+impl fmt::Debug for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::internal::tag(f)?;
+        f.debug_tuple("Time").field(&self.0).finish()
     }
 }
 

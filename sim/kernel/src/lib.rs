@@ -11,6 +11,7 @@
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
+//! | what reports learn about a run | `narration.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
 pub mod clock;
@@ -32,6 +33,8 @@ mod lowered;
 mod machine;
 mod manual;
 mod marks;
+#[doc(hidden)]
+mod narration;
 mod narrator;
 mod net;
 pub mod note;
@@ -70,3 +73,12 @@ pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};
 pub use traffic::Traffic;
 pub use world::{Progress, World};
+
+/// Only the framework's crates use these items, and any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
+    pub use crate::disk::discarded::{Discarded, Exposure};
+    pub use crate::narration::{Narrated, describe_notice, keep_narration, take_narration};
+    pub use crate::view::{cell, last_events_in_brief};
+}

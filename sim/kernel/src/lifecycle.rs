@@ -3,6 +3,7 @@
 use crate::clock::Clock;
 use crate::draw::{Identity, Step};
 use crate::event::Event;
+use crate::narration::Narrated;
 use crate::process::{Exit, KILLED, PlannedStop};
 use crate::syscall::ProcessHost;
 use crate::trace::{Record, What};
@@ -37,7 +38,7 @@ impl World {
         let record = Record::of_process(What::Timer, process, Alarm::NOTICE);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
         if self.trace.narrates() {
-            self.trace.narrate(describe(notice).to_owned());
+            self.narrate(event, Narrated::Notice(notice));
         }
         let mut host = ProcessHost::new(self, process, event, identity);
         let result = host.run(|host| cell.notify(notice, host));
@@ -100,7 +101,7 @@ impl World {
             self.mark_exit(process, local, event, Mark::new("system.exit").with("reason", stop.reason));
         } else {
             if self.trace.narrates() {
-                self.trace.narrate(halt.reason.clone());
+                self.remark(halt.reason.clone());
             }
             let mark = Mark::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
             self.mark_exit(process, local, event, mark);
@@ -123,15 +124,5 @@ impl World {
     fn downtime(&self, process: ProcessId) -> u64 {
         let planned = self.lifecycles[process].stop.and_then(|stop| stop.down_for);
         planned.filter(|_| self.faults.is_active()).unwrap_or_else(|| self.restart_wait(process))
-    }
-}
-
-fn describe(notice: Notice) -> &'static str {
-    match notice {
-        Notice::Terminate => "is asked to stop (SIGTERM)",
-        Notice::Continued => "continues after a pause",
-        Notice::ClockSet => "sees the date jump",
-        Notice::DiskRecovered => "sees its disk recover",
-        _ => "gets a notice",
     }
 }

@@ -12,7 +12,7 @@ use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
 use contract::machine::{Conditions, DiskTiming, Machine};
-use contract::{DiskError, Duration, File, Halt, ProcessId, Wall};
+use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
 use std::ops::Range;
 
 /// The nanoseconds of a call for which only a thread waits. Its effect lies in the middle, apart from all others.
@@ -149,6 +149,10 @@ impl Machine for ProcessHost<'_> {
     fn room_left(&self) -> u64 {
         let faults = self.world.nodes[self.node].disk_faults.0.iter();
         faults.filter(|it| it.has(DiskEffect::Full, self.local)).map(|full| full.room).min().unwrap_or(u64::MAX)
+    }
+
+    fn true_time(&self) -> Option<Time> {
+        Some(Time(self.local))
     }
 
     fn since_last_exit(&self) -> Option<Duration> {

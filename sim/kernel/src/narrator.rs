@@ -1,10 +1,13 @@
 //! Takes notes of what a handler does. Only narrated runs use it: it sits between the handler
 //! and the [`ProcessHost`] that does the work, so that other runs pay nothing for it.
 
-use crate::note::{DiskNote, Note};
+use crate::disk::call::{DiskCall, Operation, Target, Transfer};
+use crate::narration::Narrated;
+use crate::note::Note;
 use crate::syscall::ProcessHost;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
+use contract::internal::ProcessEvent;
 use contract::machine::{Conditions, DiskTiming, Machine, PREEMPTED};
 use contract::step::Steps;
 use contract::timer::Alarm;
@@ -25,57 +28,50 @@ struct Narrator<'s, 'w> {
 }
 
 impl<'w> Narrator<'_, 'w> {
-    /// Notes a disk call, makes it, and adds its outcome to the note.
-    fn noted<T>(
+    /// Narrates a disk call, makes it, and adds its outcome. `count` says how many bytes a result stands for.
+    fn call<T>(
         &mut self,
-        call: &'static str,
-        path: &str,
-        detail: String,
+        operation: Operation,
+        target: Target,
+        count: fn(&T) -> usize,
         act: impl FnOnce(&mut ProcessHost<'w>) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
         let at = Time(self.host.local);
         let origin = self.host.world.trace.origin();
-        let note = DiskNote { at, until: at, call, path: path.to_owned(), detail, outcome: Ok(()), missing: 0, origin };
-        let event = self.host.event;
-        let nth = self.host.world.trace.notes(self.host.event).len();
-        self.host.world.trace.note(event, Note::Disk(note));
+        let mut call =
+            DiskCall { at, until: at, operation, target, outcome: Ok(()), missing: 0, changes: 0..0, origin };
+        // The call is narrated first, because remarks about its faults and the list of effects refer to it.
+        let Some(position) = self.host.world.narrate(self.host.event, Narrated::Disk(call.clone())) else {
+            return act(self.host);
+        };
+        let first_change = self.host.disk().upcoming_order();
         let result = act(self.host);
-        let missing = self.host.disk().doomed(path);
-        if let Some(Note::Disk(note)) = self.host.world.trace.note_mut(event, nth) {
-            note.until = Time(self.host.local);
-            note.outcome = result.as_ref().map(|_| ()).map_err(|error| *error);
-            note.missing = if note.is_durable_point() { missing } else { 0 };
+        call.changes = first_change..self.host.disk().upcoming_order();
+        call.until = Time(self.host.local);
+        match (&result, &mut call.operation, &call.target) {
+            (Err(error), ..) => call.outcome = Err(*error),
+            (Ok(value), Operation::Read(bytes) | Operation::Write(bytes), _) => bytes.done = Some(count(value)),
+            (_, operation, Target::Path(path)) if operation.is_sync() => call.missing = self.host.disk().doomed(path),
+            _ => {}
         }
+        self.host.world.amend(self.host.event, position, Narrated::Disk(call));
         result
     }
 
-    /// The same for a call that transfers up to `wanted` bytes. Also notes how many it transferred.
-    fn moved(
+    fn on_path<T>(
         &mut self,
-        call: &'static str,
-        file: File,
-        wanted: usize,
-        place: &str,
-        act: impl FnOnce(&mut ProcessHost<'w>) -> Result<usize, DiskError>,
-    ) -> Result<usize, DiskError> {
-        let path = self.path(file);
-        let event = self.host.event;
-        let nth = self.host.world.trace.notes(event).len();
-        let result = self.noted(call, &path, format!("{wanted} bytes{place}"), act);
-        if let (Ok(moved), Some(Note::Disk(note))) = (&result, self.host.world.trace.note_mut(event, nth))
-            && *moved < wanted
-        {
-            note.detail = format!("{moved} of {wanted} bytes{place}");
-        }
-        result
+        operation: Operation,
+        path: &str,
+        act: impl FnOnce(&mut ProcessHost<'w>) -> Result<T, DiskError>,
+    ) -> Result<T, DiskError> {
+        self.call(operation, Target::Path(path.to_owned()), |_| 0, act)
     }
 
     /// A current path of an open file.
-    fn path(&self, file: File) -> String {
+    fn target(&self, file: File) -> Target {
         let handles = &self.host.world.processes[self.host.process].handles;
-        let Some(handle) = handles.get(file.0 as usize).copied().flatten() else { return format!("#{}", file.0) };
-        let disk = &self.host.world.nodes[self.host.node].disk;
-        disk.path_of(handle.ino).unwrap_or_else(|| format!("#{} (unlinked)", file.0))
+        let Some(handle) = handles.get(file.0 as usize).copied().flatten() else { return Target::Closed(file) };
+        self.host.world.nodes[self.host.node].disk.path_of(handle.ino).map_or(Target::Unlinked(file), Target::Path)
     }
 }
 
@@ -106,13 +102,21 @@ impl Host for Narrator<'_, '_> {
     }
     fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
         let text = sentence.to_string();
-        let is_preemption = text.starts_with(PREEMPTED);
-        let trace = &mut self.host.world.trace;
-        trace.note(self.host.event, Note::Text(text));
+        // The released interface announces a preemption by this prefix.
+        self.narrate_event(&|| match text.strip_prefix(PREEMPTED) {
+            Some(rest) => ProcessEvent::Preempted(rest.to_owned()),
+            None => ProcessEvent::Remark(text.clone()),
+        });
+    }
+    fn narrate_event(&mut self, event: &dyn Fn() -> ProcessEvent) {
+        let event = event();
+        let is_preemption = matches!(event, ProcessEvent::Preempted(_));
+        self.host.world.narrate(self.host.event, Narrated::Process(event));
         if is_preemption {
-            // A text has no origin, so a mark that exists only in the notes carries it.
-            let mark = Mark::new("system.preempted");
-            trace.note(self.host.event, Note::Mark { at: Time(self.host.local), mark, origin: trace.origin() });
+            // Only effects have an origin, so a mark that no oracle sees carries that of the preemption.
+            let origin = self.host.world.trace.origin();
+            let mark = Note::Mark { at: Time(self.host.local), mark: Mark::new("system.preempted"), origin };
+            self.host.world.narrate(self.host.event, Narrated::Effect(mark));
         }
     }
     fn machine(&mut self) -> Option<&mut dyn Machine> {
@@ -146,7 +150,7 @@ impl Host for Narrator<'_, '_> {
     fn choose(&mut self, site: &'static str) -> bool {
         let yes = self.host.choose(site);
         if yes {
-            self.host.world.trace.note(self.host.event, Note::Text(format!("chose {site}")));
+            self.narrate(format_args!("chose {site}"));
         }
         yes
     }
@@ -163,8 +167,7 @@ impl Machine for Narrator<'_, '_> {
         self.host.draw_disk_time(is_sync)
     }
     fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
-        let path = self.path(file);
-        self.noted("sync", &path, format!("only bytes {bytes:?}"), |host| host.sync_range(file, bytes))
+        self.call(Operation::SyncRange(bytes.clone()), self.target(file), |()| 0, |host| host.sync_range(file, bytes))
     }
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
         self.host.keep_names(path)
@@ -185,6 +188,9 @@ impl Machine for Narrator<'_, '_> {
     fn room_left(&self) -> u64 {
         self.host.room_left()
     }
+    fn true_time(&self) -> Option<Time> {
+        self.host.true_time()
+    }
     fn since_last_exit(&self) -> Option<Duration> {
         self.host.since_last_exit()
     }
@@ -194,8 +200,9 @@ impl Storage for Narrator<'_, '_> {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         let disk = &self.host.world.nodes[self.host.node].disk;
         let creates = matches!(mode, Open::Create | Open::CreateNew) && disk.resolve(path).is_err();
-        let (call, detail) = if creates { ("create", String::new()) } else { ("open", format!("{mode:?}")) };
-        self.noted(call, path, detail, |host| host.open(path, mode))
+        self.on_path(if creates { Operation::Create } else { Operation::Open(mode) }, path, |host| {
+            host.open(path, mode)
+        })
     }
     fn close(&mut self, file: File) {
         self.host.close(file);
@@ -207,19 +214,24 @@ impl Storage for Narrator<'_, '_> {
         self.host.is_locked(file)
     }
     fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
-        self.moved("append", file, bytes.len(), "", |host| host.append(file, bytes))
+        let transfer = Transfer { offset: None, wanted: bytes.len(), done: None };
+        self.call(Operation::Write(transfer), self.target(file), |done| *done, |host| host.append(file, bytes))
     }
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        let place = format!(" at {offset}");
-        self.moved("read", file, into.len(), &place, |host| host.read_at(file, offset, into))
+        let transfer = Transfer { offset: Some(offset), wanted: into.len(), done: None };
+        self.call(Operation::Read(transfer), self.target(file), |done| *done, |host| host.read_at(file, offset, into))
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
-        let place = format!(" at {offset}");
-        self.moved("write", file, bytes.len(), &place, |host| host.write_at(file, offset, bytes))
+        let transfer = Transfer { offset: Some(offset), wanted: bytes.len(), done: None };
+        self.call(
+            Operation::Write(transfer),
+            self.target(file),
+            |done| *done,
+            |host| host.write_at(file, offset, bytes),
+        )
     }
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
-        let path = self.path(file);
-        self.noted("truncate", &path, format!("to {len} bytes"), |host| host.truncate(file, len))
+        self.call(Operation::Truncate(len), self.target(file), |()| 0, |host| host.truncate(file, len))
     }
     fn set_sparse(&mut self, file: File, is_sparse: bool) -> Result<(), DiskError> {
         self.host.set_sparse(file, is_sparse)
@@ -229,29 +241,28 @@ impl Storage for Narrator<'_, '_> {
         self.host.len(file)
     }
     fn sync(&mut self, file: File) -> Result<(), DiskError> {
-        let path = self.path(file);
-        self.noted("sync", &path, String::new(), |host| host.sync(file))
+        self.call(Operation::Sync, self.target(file), |()| 0, |host| host.sync(file))
     }
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.noted("sync_dir", path, String::new(), |host| host.sync_dir(path))
+        self.on_path(Operation::SyncDir, path, |host| host.sync_dir(path))
     }
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.noted("rename", from, format!("-> {to}"), |host| host.rename(from, to))
+        self.on_path(Operation::Rename(to.to_owned()), from, |host| host.rename(from, to))
     }
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
-        self.noted("link", existing, format!("-> {to}"), |host| host.link(existing, to))
+        self.on_path(Operation::Link(to.to_owned()), existing, |host| host.link(existing, to))
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        self.noted("unlink", path, String::new(), |host| host.unlink(path))
+        self.on_path(Operation::Unlink, path, |host| host.unlink(path))
     }
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.noted("mkdir", path, String::new(), |host| host.mkdir(path))
+        self.on_path(Operation::Mkdir, path, |host| host.mkdir(path))
     }
     fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.noted("rmdir", path, String::new(), |host| host.rmdir(path))
+        self.on_path(Operation::Rmdir, path, |host| host.rmdir(path))
     }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        self.noted("list", path, String::new(), |host| host.list(path))
+        self.on_path(Operation::List, path, |host| host.list(path))
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
         // Takes no time and is called often, so it gets no note.

@@ -3,7 +3,6 @@
 //! Notes cost time and memory but never change a run. An effect is noted when it is called.
 //! If a crash within the handler's span undoes it, its note stays.
 
-use crate::event::Message;
 use contract::{DiskError, Mark, NodeId, ProcessId, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,18 +79,6 @@ pub enum Note {
     Struck(Vec<NodeId>),
     /// Anything else, as a sentence.
     Text(String),
-}
-
-impl Note {
-    /// The note for a message that was delivered or lost.
-    pub(crate) fn of(message: &Message) -> Note {
-        Note::Message {
-            protocol: message.payload.name(),
-            identity: message.identity.0,
-            sent: Time(message.sent),
-            text: format!("{:?}", message.payload),
-        }
-    }
 }
 
 /// A disk call.

@@ -5,6 +5,7 @@ use crate::effect::{Effect, EffectKind};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
 use crate::lowered::{Lowering, constant};
+use crate::narration::Narrated;
 use crate::note::Note;
 use crate::process::Process;
 use crate::world::World;
@@ -251,7 +252,8 @@ impl Host for ProcessHost<'_> {
             let at = Time(self.local);
             let protocol = payload.name();
             let origin = self.world.trace.origin();
-            self.world.trace.note(self.event, Note::Sent { at, to, protocol, identity: identity.0, origin });
+            let sent = Note::Sent { at, to, protocol, identity: identity.0, origin };
+            self.world.narrate(self.event, Narrated::Effect(sent));
         }
         self.effect(EffectKind::Send, self.local);
         if self.world.work.counts_messages {

@@ -5,6 +5,7 @@ use crate::fault_state::Decision;
 use crate::note::Note;
 use crate::trace::{Happening, Record, TraceLine, What};
 use crate::world::World;
+use contract::cell::Cell;
 use contract::{Duration, NodeId, Observed, ProcessId, Time, mark};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,13 +35,13 @@ impl World {
 
     /// An actor's state as text; `None` while it is down.
     pub fn inspect(&self, process: ProcessId) -> Option<String> {
-        self.processes.get(process.0 as usize)?.cell.as_ref().map(|cell| cell.inspect())
+        cell(self, process).map(Cell::inspect)
     }
 
     /// What a report needs to know about an actor; `None` while it is down, and for other kinds of process.
     #[doc(hidden)]
     pub fn glimpse(&self, process: ProcessId) -> Option<contract::cell::Glimpse> {
-        self.processes.get(process.0 as usize)?.cell.as_ref()?.glimpse()
+        cell(self, process)?.glimpse()
     }
 
     /// Whether a node's disk has no unsynced changes, so that a power loss now has only one possible result.
@@ -132,13 +133,13 @@ impl World {
 
     /// The last events, oldest first.
     pub fn trace(&self) -> Vec<TraceLine> {
-        self.trace.records().map(|record| self.line(record)).collect()
+        self.trace.records().map(|record| self.line(record, true)).collect()
     }
 
     /// The last `count` events, oldest first.
     pub fn last_events(&self, count: usize) -> Vec<TraceLine> {
         let skip = self.trace.records().count().saturating_sub(count);
-        self.trace.records().skip(skip).map(|record| self.line(record)).collect()
+        self.trace.records().skip(skip).map(|record| self.line(record, true)).collect()
     }
 
     /// The last events, oldest first, with separate fields.
@@ -192,7 +193,7 @@ impl World {
         }
     }
 
-    fn line(&self, record: &Record) -> TraceLine {
+    fn line(&self, record: &Record, has_digest: bool) -> TraceLine {
         let process_name = |id: u32| self.plan.processes.get(id as usize).map_or("nobody", |p| &p.name);
         let (process, detail) = match record.what {
             What::Strike | What::Relief => {
@@ -201,7 +202,8 @@ impl World {
             }
             What::Deliver | What::Drop | What::Refuse => {
                 let from = process_name(record.other);
-                let detail = format!("from {from} protocol {:08x} digest {:016x}", record.tag, record.digest);
+                let numbers = has_digest.then(|| format!(" protocol {:08x} digest {:016x}", record.tag, record.digest));
+                let detail = format!("from {from}{}", numbers.unwrap_or_default());
                 (process_name(record.subject).to_owned(), detail)
             }
             _ => (process_name(record.subject).to_owned(), format!("#{}", record.tag)),
@@ -217,4 +219,15 @@ impl World {
             fingerprint: record.fingerprint,
         }
     }
+}
+
+/// The running incarnation of a process, or `None` while it is down.
+pub fn cell(world: &World, process: ProcessId) -> Option<&dyn Cell> {
+    world.processes.get(process.0 as usize)?.cell.as_deref()
+}
+
+/// Like [`World::last_events`], but without the protocol number and digest of a message whose text is shown.
+pub fn last_events_in_brief(world: &World, count: usize) -> Vec<TraceLine> {
+    let last = world.trace.records().skip(world.trace.records().count().saturating_sub(count));
+    last.map(|record| world.line(record, world.trace.notes(record.event).is_empty())).collect()
 }

@@ -13,6 +13,7 @@ use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::lowered::Lowered;
 use crate::marks::Marks;
+use crate::narration::{Narrated, Narration};
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
@@ -78,6 +79,8 @@ pub struct World {
     pub(crate) effects: Option<Vec<Effect>>,
     /// Values that the fingerprint leaves out; `None` if they are not kept.
     pub(crate) details: Option<Details>,
+    /// The typed events of a narrated run, if a report has asked for them.
+    pub(crate) narration: Option<Box<Narration>>,
     deliveries: u64,
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
@@ -111,6 +114,7 @@ impl World {
             trace: Trace::new(settings),
             effects: None,
             details: None,
+            narration: None,
             deliveries: 0,
             codec_mask: match settings.codec_sample {
                 0 => u64::MAX,
@@ -272,7 +276,7 @@ impl World {
         let event = self.trace.push(self.now, Record { digest: message.identity.0, ..record });
         self.detail(message.from, "lost message", || details::of_message(message));
         if self.trace.narrates() {
-            self.trace.note(event, Note::of(message));
+            self.narrate_message(event, message);
         }
     }
 
@@ -360,7 +364,7 @@ impl World {
         let record = Record::of_message(What::Deliver, &message, protocol);
         let event = self.trace.push(self.now, Record { digest: xxh3_64(&bytes), ..record });
         if self.trace.narrates() {
-            self.trace.note(event, Note::of(&message));
+            self.narrate_message(event, &message);
         }
         let payload = message.payload;
         self.deliveries += 1;
@@ -400,7 +404,7 @@ impl World {
                 let record = Record::of_process(What::Refuse, process, 0);
                 self.trace.push(self.now, Record { cause: self.trace.events(), other: process.0, ..record });
                 if self.trace.narrates() {
-                    self.trace.narrate(format!("{refused:?}"));
+                    self.remark(format!("{refused:?}"));
                 }
             }
             Stop::Halt(halt) => {
@@ -507,7 +511,7 @@ impl World {
         self.detail(process, "mark", || mark.clone());
         if self.trace.narrates() {
             let origin = self.trace.origin();
-            self.trace.note(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });
+            self.narrate(event, Narrated::Effect(Note::Mark { at: Time(at), mark: mark.clone(), origin }));
         }
         if let Some(operator) = &mut self.operator {
             operator.observe(process, &mark, &self.plan);

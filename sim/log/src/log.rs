@@ -11,6 +11,7 @@ use crate::segment::{Draft, Segment};
 use contract::mark::Meaning;
 use contract::{Actor, Context, Disk, mark};
 use serde::{Serialize, de::DeserializeOwned};
+use std::fmt;
 use std::marker::PhantomData;
 use std::ops::Range;
 
@@ -18,7 +19,7 @@ use std::ops::Range;
 const FILE_BYTES: u64 = 16 << 20;
 
 /// An append-only log. Entries are numbered from 1.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Log<T> {
     /// The path with which the names of its files begin.
     prefix: &'static str,
@@ -32,6 +33,19 @@ pub struct Log<T> {
     /// See [`Log::torn`].
     torn: u64,
     entries: PhantomData<fn() -> T>,
+}
+
+/// A story leaves out the files and salts, which mean nothing to the author of an actor.
+impl<T: fmt::Debug> fmt::Debug for Log<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Log { prefix, file_bytes, names, start, files, torn, entries } = self;
+        if contract::internal::is_story(f) {
+            return f.debug_struct("Log").field("start", start).finish_non_exhaustive();
+        }
+        let mut log = f.debug_struct("Log");
+        log.field("prefix", prefix).field("file_bytes", file_bytes).field("names", names).field("start", start);
+        log.field("files", files).field("torn", torn).field("entries", entries).finish()
+    }
 }
 
 impl<T: Serialize + DeserializeOwned> Log<T> {

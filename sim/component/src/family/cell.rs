@@ -8,6 +8,7 @@ use super::Planted;
 use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, TURN, Task, Tree, mix};
 use crate::{Service, Serving, Supervision};
 use contract::cell::{Blueprint, Cell, Stop};
+use contract::internal::{Style, View};
 use contract::message::{ForChild, Refused};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};
@@ -174,17 +175,40 @@ impl Cell for Tree {
         Box::new(self.clone())
     }
 
-    /// One field for each member, so that reports can name what has changed in which.
     fn inspect(&self) -> String {
-        let (mut text, mut waiting) = (format!("Family {{\n    members: {},\n", self.nodes.len()), vec![ROOT]);
+        self.format(Style::Pretty, |cell| cell.inspect())
+    }
+
+    fn view(&self, style: Style) -> View {
+        let mut requests = Vec::new();
+        let state = self.format(style, |cell| {
+            let member = cell.view(style);
+            requests.extend(member.requests);
+            member.state
+        });
+        View { state, requests, ..View::default() }
+    }
+}
+
+impl Tree {
+    /// Writes one field for each member, so that reports can name what has changed in which.
+    fn format(&self, style: Style, mut state_of: impl FnMut(&dyn Cell) -> String) -> String {
+        let mut fields = vec![("members".to_owned(), self.nodes.len().to_string())];
+        let mut waiting = vec![ROOT];
         for _ in 0..INSPECTED {
             let Some(id) = waiting.pop() else { break };
-            text.extend(self.nodes.peek(id, |node| {
-                let state = node.life.cell.as_ref().map_or_else(|| format!("{:?}", node.state), |cell| cell.inspect());
-                format!("    {}: {},\n", node.path, state.replace('\n', "\n    "))
+            fields.extend(self.nodes.peek(id, |node| {
+                let state = node.life.cell.as_ref().map(|cell| state_of(&**cell));
+                (node.path.to_string(), state.unwrap_or_else(|| format!("{:?}", node.state)))
             }));
             waiting.extend(self.children(id));
         }
-        text + "}"
+        style.format(&std::fmt::from_fn(|f| {
+            let mut family = f.debug_struct("Family");
+            for (name, state) in &fields {
+                family.field(name, &format_args!("{state}"));
+            }
+            family.finish()
+        }))
     }
 }

@@ -3,6 +3,7 @@
 use super::tree::{Due, Mail, ROOT, Tree, mix};
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
+use contract::internal::ProcessEvent;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
 use std::any::Any;
@@ -66,6 +67,9 @@ impl Host for Scope<'_> {
     }
     fn limit(&mut self, name: &'static str, least: u64, usual: u64) -> u64 {
         self.host.limit(name, least, usual)
+    }
+    fn narrate_event(&mut self, event: &dyn Fn() -> ProcessEvent) {
+        self.host.narrate_event(event);
     }
     fn child(&self) -> u64 {
         self.id

@@ -5,8 +5,12 @@
 //! inode's pending changes durable. A power loss keeps a legal subset of the others: [`fates`] decides which
 //! are legal, and [`loss`] applies them. The death of a process undoes its changes that lie in the future.
 
+#[doc(hidden)]
+pub(crate) mod call;
 pub mod change;
 pub mod damage;
+#[doc(hidden)]
+pub(crate) mod discarded;
 pub mod fates;
 pub(crate) mod footprint;
 mod guarantees;

@@ -136,7 +136,7 @@ impl World {
             self.faults.record_damage(target);
             if self.trace.narrates() {
                 let path = self.nodes[target].disk.path_of(ino).unwrap_or_default();
-                self.trace.narrate(format!("{what} {place} of {path}"));
+                self.remark(format!("{what} {place} of {path}"));
             }
         }
     }
@@ -321,7 +321,7 @@ impl ProcessHost<'_> {
         self.world.faults.record_damage(self.node);
         if self.world.trace.narrates() {
             let text = what(&self.world.nodes[self.node].disk);
-            self.world.trace.narrate(text);
+            self.world.remark(text);
         }
     }
 }

@@ -122,7 +122,7 @@ impl World {
         if let Some(last) = lost.last() {
             let (cut, whole) = break_inside(last, occurrence.rng.next_u64());
             if self.trace.narrates() {
-                self.trace.narrate(format!("the connection broke after {cut} of the frame's {whole} bytes"));
+                self.remark(format!("the connection broke after {cut} of the frame's {whole} bytes"));
             }
         }
     }

@@ -4,6 +4,7 @@ use super::Occurrence;
 use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::{FaultKind, Scope};
+use crate::narration::Narrated;
 use crate::process::{GRACE, KILLED, PlannedStop};
 use crate::queue::Revision;
 use crate::slot::Fault;
@@ -263,11 +264,13 @@ impl World {
         let node = &mut self.nodes[target];
         node.off = true;
         node.off_until = self.now + lasts;
-        let loss = node.disk.power_loss(self.now, rng);
-        if self.trace.narrates() {
-            let crate::disk::loss::Loss { dropped, torn, kept, .. } = &loss;
-            self.trace.narrate(format!("unsynced changes: {dropped} dropped, {torn} torn, {kept} kept"));
-        }
+        let loss = if self.trace.narrates() {
+            let (loss, discarded) = node.disk.narrated_power_loss(self.now, rng);
+            self.narrate(self.trace.events(), Narrated::PowerLoss { node: target, counts: loss.clone(), discarded });
+            loss
+        } else {
+            node.disk.power_loss(self.now, rng)
+        };
         for slot in loss.phantoms {
             self.faults.fired(slot);
         }

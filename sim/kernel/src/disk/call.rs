@@ -1,0 +1,131 @@
+//! A disk call as reports see it.
+
+use crate::note::{DiskNote, Origin};
+use contract::{DiskError, File, Open, Time};
+use std::ops::Range;
+
+/// A disk call with its outcome.
+#[derive(Clone, Debug)]
+pub struct DiskCall {
+    /// When the call began, in true time.
+    pub at: Time,
+    /// When the call returned.
+    pub until: Time,
+    pub operation: Operation,
+    pub target: Target,
+    pub outcome: Result<(), DiskError>,
+    /// How many changes the device will never write, although this sync reported success.
+    pub missing: usize,
+    /// The positions of the call's changes among all changes of its disk, by which a power loss refers to them.
+    pub changes: Range<u64>,
+    pub origin: Origin,
+}
+
+/// What a disk call does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Operation {
+    Open(Open),
+    Create,
+    Read(Transfer),
+    /// A write without an offset is an append.
+    Write(Transfer),
+    Truncate(u64),
+    Sync,
+    SyncRange(Range<u64>),
+    SyncDir,
+    Rename(String),
+    Link(String),
+    Unlink,
+    Mkdir,
+    Rmdir,
+    List,
+}
+
+/// The bytes of a read or a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Transfer {
+    pub offset: Option<u64>,
+    pub wanted: usize,
+    /// How many bytes were transferred, if the call succeeded.
+    pub done: Option<usize>,
+}
+
+/// The file or directory of a disk call.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Target {
+    Path(String),
+    /// The file is open, but has lost its last name.
+    Unlinked(File),
+    /// The handle is not open.
+    Closed(File),
+}
+
+/// This precedes the new name in the `detail` of a [`DiskNote`].
+const ARROW: &str = "-> ";
+
+impl Operation {
+    /// The word in reports.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Operation::Open(_) => "open",
+            Operation::Create => "create",
+            Operation::Read(_) => "read",
+            Operation::Write(Transfer { offset: None, .. }) => "append",
+            Operation::Write(_) => "write",
+            Operation::Truncate(_) => "truncate",
+            Operation::Sync | Operation::SyncRange(_) => "sync",
+            Operation::SyncDir => "sync_dir",
+            Operation::Rename(_) => "rename",
+            Operation::Link(_) => "link",
+            Operation::Unlink => "unlink",
+            Operation::Mkdir => "mkdir",
+            Operation::Rmdir => "rmdir",
+            Operation::List => "list",
+        }
+    }
+
+    pub fn is_sync(&self) -> bool {
+        matches!(self, Operation::Sync | Operation::SyncRange(_) | Operation::SyncDir)
+    }
+
+    /// Whether the operation changes files or names.
+    pub fn is_change(&self) -> bool {
+        !self.is_sync() && !matches!(self, Operation::Open(_) | Operation::Read(_) | Operation::List)
+    }
+
+    /// The path that a rename or a link makes.
+    pub fn new_name(&self) -> Option<&str> {
+        if let Operation::Rename(to) | Operation::Link(to) = self { Some(to) } else { None }
+    }
+}
+
+impl DiskCall {
+    /// The call in words, with each path as `show` writes it.
+    pub fn to_note(&self, show: impl Fn(&str) -> String) -> DiskNote {
+        let path = match &self.target {
+            Target::Path(path) => show(path),
+            Target::Unlinked(file) => format!("#{} (unlinked)", file.0),
+            Target::Closed(file) => format!("#{}", file.0),
+        };
+        let detail = match &self.operation {
+            Operation::Open(mode) => format!("{mode:?}"),
+            Operation::Read(transfer) | Operation::Write(transfer) => {
+                let short = transfer.done.filter(|done| *done < transfer.wanted).map(|done| format!("{done} of "));
+                let place = transfer.offset.map(|offset| format!(" at {offset}"));
+                format!("{}{} bytes{}", short.unwrap_or_default(), transfer.wanted, place.unwrap_or_default())
+            }
+            Operation::Truncate(len) => format!("to {len} bytes"),
+            Operation::SyncRange(bytes) => format!("only bytes {bytes:?}"),
+            Operation::Rename(to) | Operation::Link(to) => format!("{ARROW}{}", show(to)),
+            _ => String::new(),
+        };
+        let DiskCall { at, until, outcome, missing, .. } = *self;
+        DiskNote { at, until, call: self.operation.name(), path, detail, outcome, missing, origin: self.origin.clone() }
+    }
+}
+
+/// Recovers [`Operation::new_name`] for released functions that are given only a note, which cannot gain a field.
+pub fn new_name_in(note: &DiskNote) -> Option<&str> {
+    note.detail.strip_prefix(ARROW)
+}
