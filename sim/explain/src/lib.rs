@@ -14,6 +14,7 @@ pub mod changes;
 mod compat;
 mod course;
 pub mod debug;
+mod debug_text;
 pub mod deciding;
 #[doc(hidden)]
 pub mod determinism;

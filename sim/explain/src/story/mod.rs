@@ -4,7 +4,6 @@
 //! `words` and `program` phrase them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
 
 mod case;
-mod debug_text;
 mod details;
 mod episode;
 mod program;
@@ -26,6 +25,7 @@ pub use transcript::{Divergence, Transcript};
 
 use crate::changes::shortened;
 use crate::course::Course;
+use crate::debug_text;
 use crate::report::Report;
 use case::Case;
 use contract::Time;

@@ -1,6 +1,6 @@
 //! Compares two states of an actor, entry by entry.
 
-use super::debug_text::{Bracket, Compound, DEPTH_MAX, entry};
+use crate::debug_text::{Bracket, Compound, DEPTH_MAX, entry};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most changes that are kept of one event.
@@ -226,7 +226,7 @@ mod tests {
             let before = text();
             assert_eq!(changes(&before, &before), []);
             assert!(changes(&before, &text()).len() <= CHANGES_MAX);
-            assert!(super::super::debug_text::indented(&before, 4).starts_with('A'));
+            assert!(crate::debug_text::indented(&before, 4).starts_with('A'));
         }
     }
 }

@@ -2,11 +2,11 @@
 //!
 //! One build writes a transcript. The other one repeats the run, and names the first event that differs.
 
-use super::debug_text::Compound;
 use super::screen::{WIDTH, cut};
 use super::watch::{self, Watched};
 use super::words;
 use crate::course::Course;
+use crate::debug_text::Compound;
 use crate::model::{Deed, Run};
 use crate::record;
 use contract::Time;

@@ -1,9 +1,9 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
-use super::debug_text::{Compound, without_main};
 use super::state::{self, Change};
 use crate::changes::own_lines;
 use crate::course::Course;
+use crate::debug_text::{Compound, without_main};
 use crate::model::{Event, Run, is_hosted, is_program};
 use contract::ProcessId;
 use contract::actor::Handlers;

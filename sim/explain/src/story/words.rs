@@ -1,10 +1,10 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
 use super::case::Case;
-use super::debug_text::{readable, without_main};
 use super::watch::Watched;
 use super::{program, unsynced};
 use crate::changes::shortened;
+use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
 use crate::faults;
 use crate::model::{Deed, Effect, Event, Run, matters};

@@ -5,10 +5,10 @@ use contract::Time;
 use scenario::legible;
 
 /// Values that are nested deeper count as plain text.
-pub(super) const DEPTH_MAX: usize = 24;
+pub(crate) const DEPTH_MAX: usize = 24;
 
 /// A struct, tuple, list, set or map.
-pub(super) struct Compound<'t> {
+pub(crate) struct Compound<'t> {
     /// The name of the type or variant; empty for a collection or a plain tuple.
     pub name: &'t str,
     pub bracket: Bracket,
@@ -16,7 +16,7 @@ pub(super) struct Compound<'t> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Bracket {
+pub(crate) enum Bracket {
     Round,
     Square,
     Curly,
@@ -99,7 +99,7 @@ impl<'t> Compound<'t> {
 }
 
 /// The key and the value of a field or of a map's entry.
-pub(super) fn entry(item: &str) -> Option<(&str, &str)> {
+pub(crate) fn entry(item: &str) -> Option<(&str, &str)> {
     let mut colon = None;
     outermost(item, |at, byte| {
         colon = (byte == b':' && item.as_bytes().get(at + 1) == Some(&b' ')).then_some(at);
@@ -109,7 +109,7 @@ pub(super) fn entry(item: &str) -> Option<(&str, &str)> {
 }
 
 /// The text without the framework's wrappers and fields, with processes by name and with short digests.
-pub(super) fn readable(text: &str, run: &Run) -> String {
+pub(crate) fn readable(text: &str, run: &Run) -> String {
     legible::short(&unwrapped(text, run, DEPTH_MAX))
 }
 
@@ -142,12 +142,12 @@ fn unwrapped(text: &str, run: &Run, depth: usize) -> String {
 }
 
 /// The name of a node stands for its process `main`.
-pub(super) fn without_main(process: &str) -> &str {
+pub(crate) fn without_main(process: &str) -> &str {
     process.strip_suffix("/main").unwrap_or(process)
 }
 
 /// The text with a line for each item of a value that is longer than `width`.
-pub(super) fn indented(text: &str, width: usize) -> String {
+pub(crate) fn indented(text: &str, width: usize) -> String {
     let mut lines = String::new();
     indent(text, width, 0, &mut lines);
     lines
