@@ -130,7 +130,8 @@ fn evidence(run: &Run) -> Vec<usize> {
 fn first_said(run: &Run, evidence: &[usize]) -> Vec<usize> {
     let facts = |event: &usize| {
         run.events[*event].effects.iter().filter_map(|effect| match &effect.deed {
-            Deed::Mark { text, .. } if text.contains('=') && !effect.taken_back => Some(&**text),
+            // The text of a mark without facts is only its kind.
+            Deed::Mark { kind, text } if text != kind && !effect.taken_back => Some(&**text),
             _ => None,
         })
     };
@@ -258,7 +259,7 @@ fn files<'r>(
         }
         if call.is_change() && call.outcome.is_ok() {
             changed.insert(key, index);
-            if let Some(to) = call.detail.strip_prefix("-> ") {
+            if let Some(to) = kernel::internal::new_name_in(call) {
                 changed.insert((node, to), index);
             }
         }

@@ -1,8 +1,9 @@
 //! Finds what an event changed in an actor by comparing its state before and after, value by value.
 //!
-//! The state is the actor's `Debug` output. Each line becomes a path with a value, such as `core.commit = 5`, and the
+//! The state is the actor's `{:#?}` output. Each part becomes a path with a value, such as `core.commit = 5`, and the
 //! two lists are compared.
 
+use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
 use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +17,18 @@ const VALUE_MAX: usize = 60;
 /// The differences, as in `core.commit: 5 -> 6`. For a part that appeared, disappeared or changed its length, only that
 /// is reported. Empty if the actor started or ended, because it has no state to compare with.
 pub fn between(before: &str, after: &str) -> Vec<String> {
+    abridged(by_path(before, after))
+}
+
+/// Each difference in words, by its path.
+pub(crate) fn by_path(before: &str, after: &str) -> BTreeMap<String, String> {
     if before.is_empty() || after.is_empty() {
-        return Vec::new();
+        return BTreeMap::new();
     }
     let old = values(before);
     let new = values(after);
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let mut told: Vec<String> = Vec::new();
+    let mut told = BTreeMap::new();
     let mut last: Option<&String> = None;
     for path in paths {
         let inside =
@@ -34,115 +40,62 @@ pub fn between(before: &str, after: &str) -> Vec<String> {
         }
         last = Some(path);
         let side = |value: Option<&String>| value.map_or("nothing".to_owned(), |value| shortened(value, VALUE_MAX));
-        told.push(format!("{path}: {} -> {}", side(was), side(is)));
+        told.insert(path.clone(), format!("{path}: {} -> {}", side(was), side(is)));
     }
-    if told.len() > TOLD_MAX {
-        let all = told.len();
-        let mut siblings = BTreeMap::new();
-        told.retain(|change| {
-            let path = change.split(": ").next().unwrap_or_default();
-            let count =
-                siblings.entry(path.trim_end_matches(|c: char| c.is_ascii_digit() || c == ']').to_owned()).or_insert(0);
-            *count += 1;
-            *count <= SIBLINGS_MAX
-        });
-        told.truncate(TOLD_MAX);
+    told
+}
+
+/// As many differences as a report shows, and the number of the others.
+pub(crate) fn abridged(mut changes: BTreeMap<String, String>) -> Vec<String> {
+    let all = changes.len();
+    let mut siblings = BTreeMap::new();
+    changes.retain(|path, _| {
+        let collection = path.trim_end_matches(|c: char| c.is_ascii_digit() || c == ']');
+        let count = siblings.entry(collection.to_owned()).or_insert(0);
+        *count += 1;
+        all <= TOLD_MAX || *count <= SIBLINGS_MAX
+    });
+    let mut told: Vec<String> = changes.into_values().take(TOLD_MAX).collect();
+    if told.len() < all {
         told.push(format!("and {} more", all - told.len()));
     }
     told
 }
 
-/// A nested value whose lines are being read.
-struct Open {
-    /// The prefix of its members' paths.
-    path: String,
-    /// Elements so far, if they have no names.
-    elements: Option<usize>,
-    /// The variant around a value, as in `Delivering(Pass)`; empty for `Some`.
-    wrapper: String,
-}
-
-/// The trimmed lines of a state, without the table of open requests that the framework prints after each service. Its
-/// fields would be taken for the service's own.
-pub(crate) fn own_lines(state: &str) -> Vec<&str> {
-    let mut own = Vec::<&str>::new();
-    let mut lines = state.lines();
-    while let Some(line) = lines.next() {
-        let follows_value = own.last().is_some_and(|last| !last.ends_with([',', '{', '[', '(']));
-        match line.strip_suffix("Asking {").filter(|_| follows_value) {
-            Some(indent) => _ = lines.find(|line| line.strip_prefix(indent).is_some_and(|rest| rest.starts_with('}'))),
-            None => own.push(line.trim()),
-        }
-    }
-    own
-}
-
-/// The values of a state by path. A value with members is represented by its type or its length.
+/// The values of a state by path.
 fn values(state: &str) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
-    let mut open = vec![Open { path: String::new(), elements: None, wrapper: String::new() }];
-    for line in own_lines(state) {
-        // A map key may span several lines. Its value then starts on the key's closing line and has the same path.
-        let entry = line.strip_prefix(['}', ')', ']']).and_then(|rest| rest.strip_prefix(": "));
-        let (path, value) = if line.starts_with(['}', ']', ')']) && open.len() > 1 {
-            let part = open.pop();
-            let path = part.as_ref().map(|part| part.path.clone()).unwrap_or_default();
-            close(part, &mut found);
-            let Some(value) = entry else { continue };
-            (path, value)
-        } else {
-            let Some(within) = open.last_mut() else { return found };
-            placed(line, within)
-        };
-        let begins = value.strip_suffix(['{', '[', '(']).map(str::trim_end);
-        match begins {
-            Some("") => open.push(Open { path, elements: Some(0), wrapper: String::new() }),
-            Some(variant) if value.ends_with('(') => {
-                let wrapper = if variant == "Some" { String::new() } else { variant.to_owned() };
-                open.push(Open { path, elements: None, wrapper });
-            }
-            Some(name) => {
-                found.insert(path.clone(), name.to_owned());
-                open.push(Open { path, elements: None, wrapper: String::new() });
-            }
-            None => {
-                let value = value.trim_end_matches(',');
-                found.insert(path, if matches!(value, "[]" | "{}") { "0 items" } else { value }.to_owned());
-            }
-        }
-    }
+    let whole = flatten("", state.trim(), PRETTY_DEPTH_MAX, &mut found);
+    found.insert(String::new(), whole);
     found
 }
 
-/// The path and value of a line inside `within`.
-fn placed<'l>(line: &'l str, within: &mut Open) -> (String, &'l str) {
-    // The members of a family are named by their paths.
-    let is_field = |name: &str| name.starts_with('/') || name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    let (name, value) = match line.split_once(": ").filter(|(name, _)| is_field(name)) {
-        Some((name, value)) => (Some(name), value),
-        None => (None, line),
+/// Adds the members of a value to `found`. Returns what stands for the value itself: its text, type or length.
+fn flatten(path: &str, text: &str, depth: usize, found: &mut BTreeMap<String, String>) -> String {
+    let Some(Compound { name, bracket, items }) = Compound::of_pretty(text).filter(|_| depth > 0) else {
+        return if matches!(text, "[]" | "{}") { "0 items" } else { text.lines().next().unwrap_or_default() }
+            .to_owned();
     };
-    let path = match (name, &mut within.elements) {
-        (Some(name), _) if within.path.is_empty() => name.to_owned(),
-        (Some(name), _) => format!("{}.{name}", within.path),
-        (None, Some(count)) => {
-            *count += 1;
-            format!("{}[{}]", within.path, *count - 1)
-        }
-        (None, None) => within.path.clone(),
-    };
-    (path, value)
-}
-
-/// Closes a nested value. Only now is its length known, or what its variant contains.
-fn close(part: Option<Open>, found: &mut BTreeMap<String, String>) {
-    let Some(Open { path, elements, wrapper }) = part else { return };
-    if let Some(count) = elements {
-        found.insert(path, counted(count, "item"));
-    } else if !wrapper.is_empty() {
-        let inside = found.get(&path).cloned().unwrap_or_default();
-        found.insert(path, format!("{wrapper}({inside})"));
+    if bracket == Bracket::Round && !name.is_empty() {
+        let inside = items.iter().map(|item| flatten(path, item, depth - 1, found)).collect::<Vec<_>>().join(", ");
+        return if name == "Some" { inside } else { format!("{name}({inside})") };
     }
+    // The members of a family are named by their paths.
+    let is_field = |key: &str| key.starts_with('/') || key.chars().all(|c| c.is_alphanumeric() || c == '_');
+    let mut elements = 0;
+    for item in items {
+        let (path, parts) = match entry(item) {
+            Some((key, value)) if is_field(key) && path.is_empty() => (key.to_owned(), vec![value]),
+            Some((key, value)) if is_field(key) => (format!("{path}.{key}"), vec![value]),
+            other => {
+                elements += 1;
+                (format!("{path}[{}]", elements - 1), other.map_or(vec![item], |(key, value)| vec![key, value]))
+            }
+        };
+        let parts: Vec<String> = parts.iter().map(|part| flatten(&path, part, depth - 1, found)).collect();
+        found.insert(path, parts.join(": "));
+    }
+    if name.is_empty() { counted(elements, "item") } else { name.to_owned() }
 }
 
 /// Cuts a text after this many characters.

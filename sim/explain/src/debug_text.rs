@@ -1,14 +1,19 @@
-//! Takes `Debug` text apart, and makes it readable. Text that is not in the derived form stays as it is.
+//! The one parser of `Debug` text, which is all that reports know about a user's state and messages.
+//!
+//! It reads `{:?}` and `{:#?}`. Text that is not in the derived form stays as it is.
 
 use crate::model::Run;
 use contract::Time;
+use contract::internal::TAG;
 use scenario::legible;
 
 /// Values that are nested deeper count as plain text.
 pub(crate) const DEPTH_MAX: usize = 24;
+/// The same limit for readers that visit every value of a state.
+pub const PRETTY_DEPTH_MAX: usize = 128;
 
 /// A struct, tuple, list, set or map.
-pub(crate) struct Compound<'t> {
+pub struct Compound<'t> {
     /// The name of the type or variant; empty for a collection or a plain tuple.
     pub name: &'t str,
     pub bracket: Bracket,
@@ -16,14 +21,14 @@ pub(crate) struct Compound<'t> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Bracket {
+pub enum Bracket {
     Round,
     Square,
     Curly,
 }
 
-/// Calls `visit` with the position of each byte outside of quotes and brackets, and of the outermost brackets, until it
-/// returns `false`.
+/// Calls `visit` with each byte outside of quotes and brackets, until it returns `false`. A closing bracket is only visited
+/// if nothing has opened it.
 fn outermost(text: &str, mut visit: impl FnMut(usize, u8) -> bool) {
     let bytes = text.as_bytes();
     let mut depth = 0_usize;
@@ -37,54 +42,64 @@ fn outermost(text: &str, mut visit: impl FnMut(usize, u8) -> bool) {
             b')' | b']' | b'}' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        if (was_outside || depth == 0) && !visit(at, byte) {
+        if was_outside && !visit(at, byte) {
             return;
         }
         at += 1;
     }
 }
 
+/// `Debug` escapes the line breaks of a string, so a stray quote hides only the rest of its line.
 fn closing_quote(bytes: &[u8], opening: usize) -> usize {
     let mut at = opening + 1;
-    while let Some(&byte) = bytes.get(at).filter(|byte| **byte != b'"') {
+    while let Some(&byte) = bytes.get(at).filter(|byte| !matches!(byte, b'"' | b'\n')) {
         at += if byte == b'\\' { 2 } else { 1 };
     }
     at
 }
 
 impl<'t> Compound<'t> {
+    /// Splits a value into its items. Lines that follow a complete value of `{:#?}` are ignored.
     pub fn of(text: &'t str) -> Option<Compound<'t>> {
-        let (bracket, opening) = match text.as_bytes().last()? {
-            b')' => (Bracket::Round, '('),
-            b']' => (Bracket::Square, '['),
-            b'}' => (Bracket::Curly, '{'),
+        let opening = text.find(['(', '[', '{', '"', '\n'])?;
+        let (bracket, closing) = match text.as_bytes()[opening] {
+            b'(' => (Bracket::Round, ')'),
+            b'[' => (Bracket::Square, ']'),
+            b'{' => (Bracket::Curly, '}'),
             _ => return None,
         };
-        let (name, inside) = text[..text.len() - 1].split_once(opening)?;
-        let name = name.trim_end();
-        if !name.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | ':')) {
+        let name = text[..opening].trim_end();
+        let inside = &text[opening + 1..];
+        let is_pretty = inside.starts_with('\n');
+        if !is_pretty && !name.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | ':' | TAG)) {
             return None;
         }
         let mut items = Vec::new();
         let mut start = 0;
+        let mut end = None;
         outermost(inside, |at, byte| {
-            if byte == b',' {
-                items.push(inside[start..at].trim());
-                start = at + 1;
+            match byte {
+                b',' if !is_pretty || inside[at..].starts_with(",\n") => {
+                    items.push(inside[start..at].trim());
+                    start = at + 1;
+                }
+                b')' | b']' | b'}' => end = Some(at),
+                _ => {}
             }
-            true
+            end.is_none()
         });
-        items.extend(Some(inside[start..].trim()).filter(|last| !last.is_empty()));
-        Some(Compound { name, bracket, items })
+        items.extend(Some(inside[start..end?].trim()).filter(|last| !last.is_empty()));
+        let rest = inside[end?..].strip_prefix(closing)?;
+        (rest.is_empty() || is_pretty && rest.starts_with('\n')).then_some(Compound { name, bracket, items })
+    }
+
+    /// Splits a value of `{:#?}`. A value that keeps to one line there has chosen to be read as a whole.
+    pub fn of_pretty(text: &'t str) -> Option<Compound<'t>> {
+        text.contains('\n').then(|| Compound::of(text))?
     }
 
     pub fn field(&self, name: &str) -> Option<&'t str> {
         self.items.iter().filter_map(|item| entry(item)).find(|(key, _)| *key == name).map(|(_, value)| value)
-    }
-
-    /// Whether it is the framework's `Log`, whose files and salts mean nothing to the author of an actor.
-    pub fn is_log(&self) -> bool {
-        self.name == "Log" && self.field("file_bytes").is_some()
     }
 
     fn with(&self, items: &[String]) -> String {
@@ -99,7 +114,7 @@ impl<'t> Compound<'t> {
 }
 
 /// The key and the value of a field or of a map's entry.
-pub(crate) fn entry(item: &str) -> Option<(&str, &str)> {
+pub fn entry(item: &str) -> Option<(&str, &str)> {
     let mut colon = None;
     outermost(item, |at, byte| {
         colon = (byte == b':' && item.as_bytes().get(at + 1) == Some(&b' ')).then_some(at);
@@ -108,9 +123,9 @@ pub(crate) fn entry(item: &str) -> Option<(&str, &str)> {
     colon.map(|at| (&item[..at], &item[at + 2..]))
 }
 
-/// The text without the framework's wrappers and fields, with processes by name and with short digests.
+/// Shows processes by name, times in seconds and digests in short. It rewrites only the values that have a [`TAG`].
 pub(crate) fn readable(text: &str, run: &Run) -> String {
-    legible::short(&unwrapped(text, run, DEPTH_MAX))
+    legible::short(&unwrapped(text, run, DEPTH_MAX).replace(TAG, ""))
 }
 
 fn unwrapped(text: &str, run: &Run, depth: usize) -> String {
@@ -118,18 +133,13 @@ fn unwrapped(text: &str, run: &Run, depth: usize) -> String {
         |text: &str| run.processes.get(text.parse::<usize>().ok()?).map(|it| without_main(&it.name).to_owned());
     let Some(compound) = Compound::of(text).filter(|_| depth > 0) else {
         // An address is printed as `@3`.
-        return text.strip_prefix('@').and_then(process).unwrap_or_else(|| text.to_owned());
+        return text.strip_prefix(TAG).and_then(|it| process(it.strip_prefix('@')?)).unwrap_or_else(|| text.to_owned());
     };
     let inner = |text: &str| unwrapped(text, run, depth - 1);
-    let replaced = match (compound.name, &compound.items[..]) {
+    let replaced = match (compound.name.strip_prefix(TAG).unwrap_or_default(), &compound.items[..]) {
         ("ProcessId", [number]) => process(number),
         ("Time", [nanos]) => nanos.parse().ok().map(|nanos| Time(nanos).to_string()),
-        ("Asked", [_, _, _]) => compound.field("question").map(inner),
-        ("Answered", [_, _]) => compound.field("id").and(compound.field("answer")).map(inner),
-        ("Call", [_, _, _]) => {
-            compound.field("reply_to").and(compound.field("from")).map(|from| format!("a call from {}", inner(from)))
-        }
-        _ if compound.is_log() => compound.field("start").map(|start| format!("Log {{ start: {start}, .. }}")),
+        ("Call", _) => compound.field("from").map(|from| format!("a call from {}", inner(from))),
         _ => None,
     };
     replaced.unwrap_or_else(|| {
@@ -186,6 +196,13 @@ mod tests {
         assert_eq!(compound.field("d"), Some("E(1, 2)"));
         assert_eq!(entry(r#"K { a: 1 }: "b: c""#), Some(("K { a: 1 }", r#""b: c""#)));
         assert!(Compound::of("3 items (sorted)").is_none());
+    }
+
+    #[test]
+    fn free_text_in_a_pretty_value_stays_one_item() {
+        let compound = Compound::of("A {\n    b: 3 files, 5 bytes,\n    c: [1, 2],\n}").unwrap();
+        assert_eq!(compound.items, ["b: 3 files, 5 bytes", "c: [1, 2]"]);
+        assert!(Compound::of("A(1) B(2)").is_none());
     }
 
     #[test]

@@ -218,7 +218,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Drop => message("never gets"),
         What::Refuse => format!("refuses the message: {}", event.text),
         What::Timer if event.tag == Alarm::CHILD_CRASH => "has a child that crashes".to_owned(),
-        What::Timer if event.tag == Alarm::NOTICE => event.text.split("; ").next().unwrap_or_default().to_owned(),
+        What::Timer if event.tag == Alarm::NOTICE => "gets a notice from its machine".to_owned(),
         What::Timer if event.tag >= Alarm::NEXT_JOB => "runs the next job of its supervision tree".to_owned(),
         What::Timer if event.tag == WAKE_UP => "wakes up".to_owned(),
         What::Timer => format!("timer {} fires", event.tag),

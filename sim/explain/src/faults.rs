@@ -67,15 +67,15 @@ pub(crate) fn sentence(run: &Run, index: usize) -> String {
     format!("{}, {} to {to}, {}", window.name(run), moment(from), did.join("; it "))
 }
 
-/// The facts of what the operator changed, such as `; knob="history" value=10`.
+/// The facts of what the operator changed, such as `; operator.reconfigured knob="history" value=10`.
 fn action_details(run: &Run, index: usize) -> String {
     const CHANGES: [&str; 3] = ["operator.reconfigured", "operator.disk_filled", "operator.volume_swapped"];
     let mut details = Vec::new();
     for effect in run.events.iter().filter(|event| event.window == Some(index)).flat_map(|event| &event.effects) {
-        if let Deed::Mark { text, .. } = &effect.deed
-            && let Some(facts) = CHANGES.iter().find_map(|kind| text.strip_prefix(kind))
+        if let Deed::Mark { kind, text } = &effect.deed
+            && CHANGES.contains(&kind.as_str())
         {
-            details.push(format!(";{facts}"));
+            details.push(format!("; {text}"));
         }
     }
     details.dedup();

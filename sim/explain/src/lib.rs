@@ -14,6 +14,7 @@ pub mod changes;
 mod compat;
 mod course;
 pub mod debug;
+#[doc(hidden)]
 mod debug_text;
 pub mod deciding;
 #[doc(hidden)]
@@ -44,3 +45,9 @@ pub use model::Run;
 pub use report::{Passing, Report};
 pub use sites::Site;
 pub use story::Story;
+
+/// Only the framework's crates use these items, and any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
+}

@@ -235,7 +235,7 @@ pub fn index(events: &[Event], number: u64) -> Option<usize> {
 }
 
 impl Event {
-    /// Whether a machine tells its program something. The first sentence of the text says what.
+    /// Whether a machine tells its program something.
     pub(crate) fn is_notice(&self) -> bool {
         self.what == What::Timer && self.tag == Alarm::NOTICE
     }

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
 pub const EVENTS_MAX: usize = 100_000;
 /// Characters kept of the text of a message or mark.
-const TEXT_MAX: usize = 600;
+pub(crate) const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.
 pub fn record(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {

@@ -9,6 +9,7 @@ use crate::course::Course;
 use crate::model::{Deed, Effect, Run};
 use crate::nearest::quiet;
 use contract::ProcessId;
+use contract::internal::Style;
 use kernel::What;
 use scenario::draw::Drawn;
 use scenario::engine::Engine;
@@ -140,14 +141,14 @@ fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<
     let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
     let [before_cut, before, after] = [before_cut, before, after].map(|index| {
         engine.follow(course.check(), run.events[index?].number);
-        engine.world().inspect(ProcessId(process as u32))
+        Some(kernel::internal::cell(engine.world(), ProcessId(process as u32))?.view(Style::Pretty).state)
     });
     let after = after.unwrap_or_default();
-    let mut changes = changes::between(&before.unwrap_or_default(), &after);
+    let mut changes = changes::by_path(&before.unwrap_or_default(), &after);
     // A recovery that returns to the state before an unfinished handler has forgotten nothing.
     if let Some(before_cut) = before_cut {
-        let others = changes::between(&before_cut, &after);
-        changes.retain(|change| others.iter().any(|other| other.split(": ").next() == change.split(": ").next()));
+        let others = changes::by_path(&before_cut, &after);
+        changes.retain(|path, _| others.contains_key(path));
     }
-    changes.iter().map(|change| legible::short(change)).collect()
+    changes::abridged(changes).iter().map(|change| legible::short(change)).collect()
 }

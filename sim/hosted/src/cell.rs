@@ -7,6 +7,7 @@ use crate::outside::{DIVERGED, Input, Outside, Tape};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
+use contract::internal::{PacketKind, Wait};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
@@ -45,6 +46,11 @@ impl Blueprint for Program {
 
     fn initial_files(&self) -> Option<&contract::program::InitialFiles> {
         Some(&self.0.files)
+    }
+
+    fn packet_kind(&self, message: &dyn Payload) -> Option<PacketKind> {
+        let Inbox::Packet(packet) = Inbox::from_payload(message.clone_box()).ok()?;
+        packet.kind()
     }
 
     fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
@@ -115,7 +121,7 @@ fn replay(process: &mut dyn Backend, tape: &Tape) {
 }
 
 /// Where each thread and each task waits. They must run to show their stacks, so this uses copies of the process.
-fn waits(boot: &Boot, tape: &Tape) -> Vec<String> {
+fn waits(boot: &Boot, tape: &Tape) -> Vec<Wait> {
     let Code::Function(main) = boot.setup.code else { return Vec::new() };
     let watched = |tasks: Tasks| {
         let mut process = function::Process::new(&boot.setup, main, boot.os(tape.clone()));
@@ -165,6 +171,13 @@ impl Hosted {
             host.arm(Alarm { slot: 0, generation: self.generation }, after);
         }
         Ok(())
+    }
+
+    /// Panics if the program acts differently in the replay that this needs.
+    fn find_waits(&self) -> Vec<Wait> {
+        let mut state = self.state.borrow_mut();
+        let process = state.process(&self.boot);
+        process.waits().unwrap_or_else(|| waits(&self.boot, &process.os().outside.tape))
     }
 
     fn receive(&mut self, from: ProcessId, Inbox::Packet(packet): Inbox, host: &mut dyn Host) -> Result<(), Stop> {
@@ -236,13 +249,16 @@ impl Cell for Hosted {
 
     fn inspect(&self) -> String {
         let shown = || {
+            let waits: Vec<String> = self.find_waits().iter().map(Wait::to_string).collect();
             let mut state = self.state.borrow_mut();
-            let process = state.process(&self.boot);
-            let waits = process.waits().unwrap_or_else(|| waits(&self.boot, &process.os().outside.tape));
-            let os = process.os();
+            let os = state.process(&self.boot).os();
             format!("{:#?}", std::fmt::from_fn(|out| os.show(&waits, out)))
         };
         catch_unwind(AssertUnwindSafe(shown)).unwrap_or_else(|_| DIVERGED.to_owned())
+    }
+
+    fn waits(&self) -> Vec<Wait> {
+        catch_unwind(AssertUnwindSafe(|| self.find_waits())).unwrap_or_default()
     }
 
     fn wants(&self, notice: Notice) -> bool {

@@ -6,6 +6,7 @@ use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
+use contract::internal::ProcessEvent;
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
@@ -313,7 +314,7 @@ impl Outside {
     }
 
     pub fn describe_step(&mut self, id: u64, words: &str) {
-        self.narrate(format_args!("step {id}: {words}"));
+        self.narrate_event(&|| ProcessEvent::Step { id, description: words.to_owned() });
         if let Some(steps) = self.host.get().and_then(|host| host.steps()) {
             steps.describe(words);
         }
@@ -321,9 +322,19 @@ impl Outside {
 
     /// Adds a sentence to the report about the current event.
     pub fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
+        self.narrate_event(&|| ProcessEvent::Remark(sentence.to_string()));
+    }
+
+    /// Adds a typed event to the report about the current event.
+    pub fn narrate_event(&mut self, event: &dyn Fn() -> ProcessEvent) {
         if let Some(host) = self.host.get() {
-            host.narrate(sentence);
+            host.narrate_event(event);
         }
+    }
+
+    /// The time of the run, as stories show it. The tape does not record it, so it must not reach the program.
+    pub fn true_time(&mut self) -> Time {
+        self.host.get().and_then(|host| host.machine()?.true_time()).unwrap_or(self.now)
     }
 
     /// Asks the host and records its answer, or replays the answer.

@@ -2,6 +2,7 @@
 
 use crate::addresses::is_group;
 use contract::Blob;
+use contract::internal::PacketKind;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -118,6 +119,18 @@ impl Names {
 }
 
 impl Packet {
+    /// The kind of the packet, if stories abridge it.
+    pub(crate) fn kind(&self) -> Option<PacketKind> {
+        let Ports { from, to } = self.ports;
+        match self.body {
+            Body::Syn { .. } | Body::SynAck { .. } | Body::Segment(Segment { content: Content::Nothing, .. }) => {
+                Some(PacketKind::Control)
+            }
+            Body::Segment(Segment { content: Content::Data(_), .. }) => Some(PacketKind::Stream { from, to }),
+            _ => None,
+        }
+    }
+
     /// A machine's reply if it has no socket for this packet, as while its process is down.
     pub fn refusal(self) -> Option<Packet> {
         let body = match self.body {

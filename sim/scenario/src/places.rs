@@ -30,6 +30,8 @@ const FRAMEWORK: [&str; 15] = [
     "/sim/trail/src/",
 ];
 const KERNEL: &str = "/sim/kernel/src/";
+/// The C library starts programs and threads from these folders. Its lines are known if its debug package is installed.
+const C_RUNTIME: [&str; 4] = ["/csu/", "/nptl/", "/sysdeps/", "/glibc-"];
 /// The name shown for an anonymous function.
 const CLOSURE: &str = "a closure";
 /// Return addresses kept per effect.
@@ -91,6 +93,8 @@ enum Owner {
     Component,
     /// The simulator's core, which called the handler. Frames further out belong to whoever runs the simulator.
     Kernel,
+    /// The event loop, beyond which no frame has to do with an effect.
+    EventLoop,
     /// The rest of the framework, the standard library or a downloaded crate.
     Other,
 }
@@ -103,8 +107,7 @@ impl Symbols {
         for &address in &*origin.0 {
             let found = self.known.entry(address).or_insert_with(|| resolve(address));
             // An effect of the framework itself has no line of a component, so the search also ends at the event loop.
-            let is_outside = |place: &Place| !all.is_empty() || place.function == "dispatch";
-            if found.iter().any(|(owner, place)| *owner == Owner::Kernel && is_outside(place)) {
+            if found.iter().any(|(owner, _)| *owner == Owner::EventLoop || *owner == Owner::Kernel && !all.is_empty()) {
                 break;
             }
             all.extend(found.iter().filter(|(owner, _)| *owner == Owner::Component).map(|(_, place)| place.clone()));
@@ -121,13 +124,24 @@ fn resolve(address: usize) -> Vec<(Owner, Place)> {
     let mut found = Vec::new();
     // It takes this for a return address, and looks at the byte before it.
     backtrace::resolve(address as *mut std::ffi::c_void, |symbol| {
-        if let (Some(name), Some(file), Some(line)) = (symbol.name(), symbol.filename(), symbol.lineno()) {
-            let (owner, name) = (owner(file), format!("{name:#}"));
-            let function = if owner == Owner::Component { named(&name, file, line) } else { plain(&name) };
-            found.push((owner, Place { file: shown(file), line, function }));
-        }
+        found.extend(symbol.name().map(|name| frame(&format!("{name:#}"), symbol.filename().zip(symbol.lineno()))));
     });
     found
+}
+
+/// The simulator may be built without line tables. Then its frames are recognised by their symbols.
+fn frame(symbol: &str, source: Option<(&Path, u32)>) -> (Owner, Place) {
+    let path = symbol.trim_start_matches('<');
+    let owner = match source {
+        _ if path.starts_with("scenario::engine::") => Owner::EventLoop,
+        Some((file, _)) => owner(file),
+        None if path.starts_with("kernel::") => Owner::Kernel,
+        None => Owner::Other,
+    };
+    let (file, line) = source.unwrap_or((Path::new(""), 0));
+    let function = if owner == Owner::Component { named(symbol, file, line) } else { plain(symbol) };
+    let owner = if owner == Owner::Kernel && function == "dispatch" { Owner::EventLoop } else { owner };
+    (owner, Place { file: shown(file), line, function })
 }
 
 /// Shortens `<edge::buffer::Buffer>::on_drain<T>` to `on_drain`.
@@ -204,7 +218,8 @@ fn owner(file: &Path) -> Owner {
     // The template of a new project lies in the framework's folder, and our tests run it there.
     let is_framework = FRAMEWORK.iter().any(|own| file.contains(own)) && !file.ends_with("/cli/new/lib.rs");
     let is_library = file.contains("/registry/src/") && !is_suspected(&file, &SUSPECTS);
-    match file.contains("/rustc/") || is_library || is_framework {
+    let is_c_runtime = !file.ends_with(".rs") && C_RUNTIME.iter().any(|folder| file.contains(folder));
+    match file.contains("/rustc/") || is_c_runtime || is_library || is_framework {
         true if file.contains(KERNEL) => Owner::Kernel,
         true => Owner::Other,
         false => Owner::Component,
@@ -320,7 +335,21 @@ pub fn shown(file: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Owner, anonymous, guessed_equipment, is_component, is_suspected, owner, unsuspected};
+    use super::*;
+
+    #[test]
+    fn the_callers_of_a_kernel_without_line_tables_are_not_blamed() {
+        let blamed = |stack: &[(&str, Option<&str>)]| {
+            let frames = stack.iter().map(|(symbol, file)| vec![frame(symbol, file.map(|file| (Path::new(file), 1)))]);
+            let places = Symbols { known: frames.enumerate().collect() }.of(&Origin((0..stack.len()).collect()));
+            places.into_iter().map(|place| place.function).collect::<Vec<_>>()
+        };
+        let kernel = ("<kernel::world::World>::add_mark", None);
+        let main = ("shop::main", Some("/shop/src/main.rs"));
+        assert_eq!(blamed(&[kernel, ("shop::hear", Some("/shop/src/lib.rs")), kernel, main]), ["hear"]);
+        assert_eq!(blamed(&[kernel, ("scenario::engine::Engine::step", None), main]), [""; 0]);
+        assert_eq!(blamed(&[("start_thread", Some("./nptl/pthread_create.c"))]), [""; 0]);
+    }
 
     #[test]
     fn only_names_inside_a_crate_mark_test_equipment() {

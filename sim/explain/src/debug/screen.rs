@@ -124,7 +124,8 @@ impl Screen {
         match result {
             Ok(answer) => {
                 // The headline is already shown at the top.
-                self.message = answer.lines.into_iter().filter(|line| !line.starts_with("event ")).collect();
+                let position = show::position(&self.debugger);
+                self.message = answer.lines.into_iter().filter(|line| *line != position).collect();
                 !answer.quit
             }
             Err(why) => {
@@ -172,7 +173,7 @@ impl Screen {
 
     fn draw_trace(&self, frame: &mut Frame<'_>, area: Rect) {
         let height = usize::from(area.height.saturating_sub(2));
-        let events = self.debugger.timeline.here.engine.world().last_events(height);
+        let events = kernel::internal::last_events_in_brief(self.debugger.timeline.here.engine.world(), height);
         let last = events.len().saturating_sub(1);
         let line = |(nth, event): (usize, &kernel::TraceLine)| {
             let line = Line::raw(show::event(event)).style(self.tone(event.what));

@@ -3,6 +3,7 @@
 use super::command::{Error, count, help, node, process};
 use super::{Debugger, hex};
 use contract::{NodeId, ProcessId, Time};
+use kernel::internal::last_events_in_brief;
 use kernel::{TraceLine, World};
 use scenario::engine::{End, Phase};
 use scenario::units::{counted, show_ppm};
@@ -23,7 +24,7 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
     let (lines, none) = match words[0] {
         "trace" => {
             let count = count(second, TRACED)? as usize;
-            (world.last_events(count).iter().map(event).collect(), "no event yet")
+            (last_events_in_brief(world, count).iter().map(event).collect(), "no event yet")
         }
         "processes" => (processes(world), "no process"),
         "state" => (state(world, process(plan, name)?), "the process is down: its state is gone"),
@@ -53,12 +54,12 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
 pub fn standing(debugger: &Debugger) -> Vec<String> {
     let timeline = &debugger.timeline;
     let world = timeline.here.engine.world();
-    let mut lines = vec![format!("{}  fingerprint {}", headline(debugger), verdict::hex(world.fingerprint()))];
+    let mut lines = vec![position(debugger)];
     if let Some(verdict) = debugger.verdict() {
         lines.extend(verdict.signature.iter().map(|signature| format!("  {signature}")));
         lines.extend(verdict.facts.iter().map(|fact| format!("  {fact}")));
     }
-    lines.extend(world.last_events(1).iter().map(|line| format!("  {}", event(line))));
+    lines.extend(last_events_in_brief(world, 1).iter().map(|line| format!("  {}", event(line))));
     let name = |process: ProcessId| world.plan().processes.get(process.0 as usize).map_or("?", |it| &it.name);
     let marks = timeline.here.marks.iter().take(MARKS_SHOWN);
     lines.extend(marks.map(|seen| format!("  mark at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
@@ -66,6 +67,12 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
         lines.push(format!("  and {}", counted(more, "more mark")));
     }
     lines
+}
+
+/// The headline with the fingerprint.
+pub fn position(debugger: &Debugger) -> String {
+    let fingerprint = debugger.timeline.here.engine.world().fingerprint();
+    format!("{}  fingerprint {}", headline(debugger), verdict::hex(fingerprint))
 }
 
 /// Event, time and phase in one line.
@@ -95,13 +102,7 @@ fn end_in_words(end: &End) -> &'static str {
 
 /// One event in a line.
 pub fn event(line: &TraceLine) -> String {
-    // If the text of a message is shown, its protocol number and digest add nothing.
-    let numbers = line.detail.find(" protocol ").zip(line.detail.find(": ")).filter(|(from, to)| from < to);
-    let detail = match numbers {
-        Some((from, to)) => format!("{}{}", &line.detail[..from], &line.detail[to..]),
-        None => line.detail.clone(),
-    };
-    format!("{:>5} {} {:<7} {} {detail}", line.event, line.at, line.what, line.process)
+    format!("{:>5} {} {:<7} {} {}", line.event, line.at, line.what, line.process, line.detail)
 }
 
 fn processes(world: &World) -> Vec<String> {

@@ -315,7 +315,7 @@ function effectWords(event) {
   const all = [];
   for (const effect of event.f || []) {
     if (effect.w === "send" || effect.w === "read") continue;
-    const plain = effect.w === "mark" ? effect.d.split(" ")[0] : effect.d.replace(/: .*\((E[A-Z]+)\)$/, ": $1");
+    const plain = effect.w === "mark" ? effect.k : effect.d;
     const words = effect.x ? "not " + plain : plain;
     const last = all[all.length - 1];
     if (last && last[0] === words) last[2] += 1;

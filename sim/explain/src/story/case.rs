@@ -3,7 +3,9 @@
 use super::episode::Episodes;
 use super::watch::Watched;
 use crate::causes::Slice;
-use crate::model::Run;
+use crate::model::{Deed, Effect, Run, matters};
+use contract::DiskError;
+use kernel::internal::DiskCall;
 use std::collections::BTreeSet;
 
 /// What is known about the events of a run.
@@ -14,7 +16,39 @@ pub(super) struct Case<'a> {
     pub episodes: &'a Episodes,
 }
 
-impl Case<'_> {
+/// An effect, with its typed call if it is one of the disk.
+#[derive(Clone, Copy)]
+pub(super) struct TypedEffect<'a> {
+    pub effect: &'a Effect,
+    pub call: Option<&'a DiskCall>,
+}
+
+impl TypedEffect<'_> {
+    /// Whether the effect is one of the host's own marks, or only tests whether a file exists.
+    pub fn is_routine(self) -> bool {
+        if let Deed::Mark { kind, .. } = &self.effect.deed {
+            return matches!(&**kind, "system.boot" | "system.exit" | "system.preempted" | scenario::host_files::MARK);
+        }
+        let call = self.call.filter(|call| call.operation.new_name().is_none());
+        call.is_some_and(|call| matches!(call.outcome, Err(DiskError::NotFound | DiskError::Exists)))
+    }
+
+    pub fn is_notable(self) -> bool {
+        matters(self.effect) && !self.is_routine()
+    }
+}
+
+impl<'a> Case<'a> {
+    /// The effects of an event, in order.
+    pub fn effects(&self, event: usize) -> impl Iterator<Item = TypedEffect<'a>> + use<'a> {
+        let calls = &self.watched[event].typed.calls;
+        self.run.events[event]
+            .effects
+            .iter()
+            .enumerate()
+            .map(|(nth, effect)| TypedEffect { effect, call: calls.get(&nth) })
+    }
+
     /// Whether the verdict points at an event of the episode that begins with `first`.
     pub fn is_evidence(&self, first: usize) -> bool {
         self.run.has_evidence() && self.slice.evidence.iter().any(|event| self.episodes.first(*event) == first)

@@ -31,7 +31,7 @@ impl Episodes {
                 if let Some(before) = before.filter(|_| watched[index].is_program && event.what == What::Timer) {
                     let began = episodes.firsts[before];
                     let is_busy = event.at <= run.events[before].until + GAP_MAX;
-                    let is_new = watched[index].begins_step() || event.is_notice();
+                    let is_new = watched[index].typed.begins_step() || watched[index].typed.notice.is_some();
                     if is_busy && event.at <= run.events[began].at + LENGTH_MAX && !is_new {
                         first = began;
                     }

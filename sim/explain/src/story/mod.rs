@@ -1,11 +1,13 @@
 //! Tells a failure as the steps that led to it.
 //!
-//! `watch` repeats the run and compares each actor's `state` before and after its events. `rank` chooses the steps,
-//! `words` and `program` phrase them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
+//! `watch` repeats the run, collects its typed `events`, and compares each actor's `state` before and after them.
+//! `rank` chooses the steps, `words` and `program` phrase them, and `screen` lays them out.
+//! [`text`] has the rest of a [`Report`].
 
 mod case;
 mod details;
 mod episode;
+mod events;
 mod program;
 mod rank;
 mod screen;
@@ -13,7 +15,6 @@ mod stall;
 mod state;
 mod step;
 mod transcript;
-mod unsynced;
 mod watch;
 mod words;
 
@@ -148,7 +149,7 @@ impl Story {
             ends.push((step.event, lines.len()));
         }
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
-        lines.extend(waits.map(|wait| format!("In the end, {wait}")));
+        lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
         if most == SHOWN && self.waits.len() > WAITS_SHOWN {
             lines.push(format!("`--text` has {} more.", self.waits.len() - WAITS_SHOWN));
         }

@@ -5,11 +5,11 @@
 //! for more if its kind is rare, and for less if one of its kind is shown already or if it belongs to another component.
 
 use super::case::{Case, tokens};
+use super::stall;
 use super::watch::is_handler;
-use super::words::REQUEST_TIMER;
-use super::{program, stall, unsynced, words};
 use crate::causes::Because;
-use crate::model::{Deed, Event, matters};
+use crate::model::{Deed, Event};
+use kernel::internal::{Operation, Target};
 use kernel::{FaultKind, What};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,7 +108,7 @@ impl Case<'_> {
     }
 
     fn has_preemption(&self, first: usize) -> bool {
-        self.episodes.events(first).iter().any(|event| self.watched[*event].is_preempted())
+        self.episodes.events(first).iter().any(|event| self.watched[*event].typed.is_preempted())
     }
 
     /// How much an event can tell a reader, from 0 for one that is no step.
@@ -119,44 +119,41 @@ impl Case<'_> {
         if run.has_evidence() && slice.evidence.contains(&index) {
             return 1.0;
         }
-        let has = |wanted: fn(&Deed) -> bool| {
-            event.effects.iter().any(|it| wanted(&it.deed) && matters(it) && !words::is_routine(it))
-        };
+        let has = |wanted: fn(&Deed) -> bool| self.effects(index).any(|it| wanted(&it.effect.deed) && it.is_notable());
         let is_client = event.process.is_some_and(|process| run.processes[process].client);
-        let is_driver = watched.state.as_ref().is_some_and(|state| state.starts_with("Driver {"));
         match event.what {
             What::Crash | What::Halt | What::Refuse => 1.0,
-            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event))),
+            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event) || !watched.typed.lost.is_empty())),
             What::Drop | What::Relief => 0.0,
-            _ if watched.begins_step() || watched.warnings().next().is_some() => 1.0,
-            _ if watched.is_preempted() || event.is_notice() => 1.0,
+            _ if watched.typed.begins_step() || !watched.typed.warnings().is_empty() => 1.0,
+            _ if watched.typed.is_preempted() || watched.typed.notice.is_some() => 1.0,
             What::Boot if watched.is_program && event.tag > 1 => 1.0,
             _ if watched.is_program => self.interest_in_program(index),
             // What a client sends is told where it arrives.
-            _ if is_client && (watched.changes.is_empty() || is_driver) => 0.0,
+            _ if is_client && (watched.changes.is_empty() || watched.is_driver) => 0.0,
             _ if is_client => 0.6,
             What::Boot if event.tag == 1 => 0.4,
             What::Boot => 1.0,
             _ if !watched.changes.is_empty() => 1.0,
-            _ if watched.has_expired || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
+            _ if watched.typed.has_expired() || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
             What::Deliver if has(|_| true) => 0.8,
             What::Deliver => 0.5,
             What::Timer if has(|_| true) => 0.4,
             // It may be the one that should have kept the work going.
-            What::Timer if !run.has_evidence() && watched.timer.as_ref().is_some_and(|it| it != REQUEST_TIMER) => 0.4,
+            What::Timer if !run.has_evidence() && watched.timer_name().is_some() => 0.4,
             What::Timer => 0.0,
         }
     }
 
     fn interest_in_program(&self, index: usize) -> f64 {
         let event = &self.run.events[index];
-        let mut interest: f64 = if self.watched[index].sentences.is_empty() { 0.0 } else { 0.6 };
-        if event.what == What::Deliver && !program::is_handshake(event) {
+        let mut interest: f64 = if self.watched[index].typed.inner.is_empty() { 0.0 } else { 0.6 };
+        if event.what == What::Deliver && !self.watched[index].typed.is_handshake() {
             interest = interest.max(0.5);
         }
-        for effect in event.effects.iter().filter(|effect| matters(effect) && !words::is_routine(effect)) {
-            interest = interest.max(match effect.deed {
-                Deed::Send { fate: Some(fate), .. } if program::is_handshake(&self.run.events[fate]) => 0.0,
+        for it in self.effects(index).filter(|it| it.is_notable()) {
+            interest = interest.max(match it.effect.deed {
+                Deed::Send { fate: Some(fate), .. } if self.watched[fate].typed.is_handshake() => 0.0,
                 Deed::Send { .. } => 0.4,
                 Deed::Disk(_) | Deed::Mark { .. } => 0.9,
             });
@@ -201,7 +198,7 @@ impl Case<'_> {
         let watched = &self.watched[index];
         let mut parts: BTreeSet<String> = watched.changes.iter().map(super::state::Change::field).collect();
         let events = self.episodes.events(index);
-        let warnings = events.iter().flat_map(|event| self.watched[*event].warnings());
+        let warnings = events.iter().flat_map(|event| self.watched[*event].typed.warnings());
         parts.extend(warnings.map(|line| line.chars().filter(|c| !c.is_ascii_digit()).take(WARNING_CHARS).collect()));
         for effect in events.iter().flat_map(|event| &self.run.events[*event].effects) {
             parts.insert(match &effect.deed {
@@ -212,7 +209,7 @@ impl Case<'_> {
         }
         let role = self.role(index);
         let input = event.message.as_ref().map(|message| message.kind);
-        let timer = watched.timer.as_ref().map(|timer| timer.replace(|c: char| c.is_ascii_digit(), ""));
+        let timer = watched.timer.as_ref().map(|timer| timer.key.replace(|c: char| c.is_ascii_digit(), ""));
         let fault = event.window.map(|window| self.run.windows[window].slot);
         format!("{role} {:?} {input:?} {timer:?} {fault:?} {parts:?}", event.what)
     }
@@ -259,8 +256,8 @@ impl Case<'_> {
             let shared = named.iter().filter(|it| values[index].has(it));
             roots[index] = NAMED * shared.map(|token| rarity.of_value(token)).fold(0.0, f64::max);
             let is_trouble =
-                !is_handler(event) || event.effects.iter().any(|it| it.error().is_some() && !words::is_routine(it));
-            if (is_trouble || self.watched[index].warnings().next().is_some()) && interest[index] > 0.0 {
+                !is_handler(event) || self.effects(index).any(|it| it.effect.error().is_some() && !it.is_routine());
+            if (is_trouble || !self.watched[index].typed.warnings().is_empty()) && interest[index] > 0.0 {
                 roots[index] = roots[index].max(TROUBLE);
             }
             // Programs warn of many things, and none of those may hide why one of them ended.
@@ -268,7 +265,7 @@ impl Case<'_> {
                 roots[index] = 1.0;
             }
             // Shrinking leaves only the preemptions that the failure needs.
-            if self.watched[index].is_preempted() {
+            if self.watched[index].typed.is_preempted() {
                 roots[index] = 1.0;
             }
         }
@@ -281,7 +278,9 @@ impl Case<'_> {
     fn values(&self, index: usize) -> Values {
         let event = &self.run.events[index];
         let mut values = Values { used: tokens(&event.text), written: BTreeSet::new() };
-        values.used.extend(self.watched[index].timer.iter().flat_map(|timer| tokens(&legible::short(timer))));
+        values
+            .used
+            .extend(self.watched[index].timer_name().into_iter().flat_map(|timer| tokens(&legible::short(timer))));
         for effect in &event.effects {
             match &effect.deed {
                 Deed::Mark { text, .. } => values.used.extend(tokens(text)),
@@ -314,20 +313,18 @@ impl Case<'_> {
                 let writer = of_field.insert((event.process, &change.path), index);
                 writers.extend(writer.filter(|writer| *writer < index).map(|writer| (writer, OVER_FIELD)));
             }
-            for effect in event.effects.iter().filter(|effect| !effect.taken_back) {
-                let Deed::Disk(call) = &effect.deed else { continue };
-                if call.is_change() {
-                    let path = call.detail.strip_prefix("-> ").unwrap_or(&call.path);
-                    of_file.insert((event.node, path), index);
-                } else if let Some(&writer) = of_file.get(&(event.node, &*call.path)).filter(|writer| **writer < index)
-                {
+            for call in self.effects(index).filter(|it| !it.effect.taken_back).filter_map(|it| it.call) {
+                let file = call.operation.new_name().map_or_else(|| call.target.clone(), |to| Target::Path(to.into()));
+                if call.operation.is_change() {
+                    of_file.insert((event.node, file), index);
+                } else if let Some(&writer) = of_file.get(&(event.node, file)).filter(|writer| **writer < index) {
                     writers.push((writer, OVER_FILE));
                 }
             }
             // A removal that is undone loses no data.
-            let at_risk =
-                unsynced::at(self.run, index).into_iter().filter(|(_, it)| !matches!(it.call, "unlink" | "rmdir"));
-            writers.extend(at_risk.map(|(writer, _)| (writer, OVER_FAULT)));
+            let lost = self.watched[index].typed.lost.iter();
+            let lost = lost.filter(|it| !matches!(it.call.operation, Operation::Unlink | Operation::Rmdir));
+            writers.extend(lost.map(|it| (it.event, OVER_FAULT)));
             all.push(writers);
         }
         all

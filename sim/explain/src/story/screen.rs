@@ -127,7 +127,7 @@ pub(super) fn cut(text: &str, width: usize) -> String {
     if text.chars().count() <= width { text.to_owned() } else { format!("{text:.0$}...", width.saturating_sub(3)) }
 }
 
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
     for c in text.chars() {
         if c.is_control() { printable.extend(c.escape_debug()) } else { printable.push(c) }

@@ -7,7 +7,6 @@
 
 use super::case::Case;
 use super::watch::is_handler;
-use super::words::REQUEST_TIMER;
 use crate::model::Deed;
 use kernel::What;
 use scenario::legible;
@@ -54,7 +53,13 @@ fn end_of_trail(case: &Case<'_>, name: &str, value: &str) -> Vec<usize> {
         let watched = &case.watched[index];
         if is_own_work(case, index)
             && mentions(case, index, name, value)
-            && seen.insert((event.process, &event.text, &watched.timer, event.effects.len(), watched.changes.len()))
+            && seen.insert((
+                event.process,
+                &event.text,
+                watched.timer_name(),
+                event.effects.len(),
+                watched.changes.len(),
+            ))
         {
             trail.push(index);
         }
@@ -73,14 +78,15 @@ fn is_own_work(case: &Case<'_>, index: usize) -> bool {
     let event = &case.run.events[index];
     let watched = &case.watched[index];
     let is_system = event.process.is_some_and(|process| !case.run.processes[process].client);
-    let is_leftover =
-        watched.timer.as_deref() == Some(REQUEST_TIMER) && event.effects.is_empty() && !watched.has_expired;
+    let is_leftover = watched.timer.as_ref().is_some_and(|timer| timer.name.is_none())
+        && event.effects.is_empty()
+        && !watched.typed.has_expired();
     is_system && is_handler(event) && watched.state.is_some() && !is_leftover
 }
 
 fn starts_nothing(case: &Case<'_>, index: usize) -> bool {
     let sends = case.run.events[index].effects.iter().any(|effect| matches!(effect.deed, Deed::Send { .. }));
-    !sends && case.watched[index].timers_set.iter().all(|timer| timer == REQUEST_TIMER)
+    !sends && case.watched[index].timers_set.iter().all(|timer| timer.name.is_none())
 }
 
 /// Whether an event has heard or stated the value, or is a timer for it.
@@ -91,7 +97,7 @@ fn mentions(case: &Case<'_>, index: usize, name: &str, value: &str) -> bool {
         _ => None,
     });
     let is_it = |[before, word]: &[&str; 2]| *word == value && (*before == name || value.len() >= UNIQUE_CHARS);
-    let timer = case.watched[index].timer.as_deref().map(legible::short).unwrap_or_default();
+    let timer = case.watched[index].timer_name().map(legible::short).unwrap_or_default();
     words(&timer).contains(&value) || marks.chain([&event.text]).any(|text| words(text).array_windows().any(is_it))
 }
 

@@ -73,10 +73,6 @@ impl Found {
             return self.push(path, Some(before), Some(after));
         };
         match old.bracket {
-            Bracket::Curly if old.is_log() => {
-                let [before, after] = [old, new].map(|log| log.field("start").unwrap_or_default());
-                self.compare(&format!("{path}.start"), before, after, 0);
-            }
             Bracket::Curly => self.compare_entries(path, &old, &new, depth - 1),
             Bracket::Round if old.items.len() == 1 && new.items.len() == 1 && old.name == "Some" => {
                 self.compare(path, old.items[0], new.items[0], depth - 1);
@@ -207,15 +203,8 @@ mod tests {
     }
 
     #[test]
-    fn of_a_log_only_its_start_counts() {
-        let state = |start: u8, salt: u8| format!("A {{ log: Log {{ file_bytes: 1, start: {start}, salt: {salt} }} }}");
-        assert_eq!(told(&state(1, 1), &state(1, 2)), [""; 0]);
-        assert_eq!(told(&state(1, 1), &state(4, 2)), ["log.start: 1 -> 4"]);
-    }
-
-    #[test]
     fn no_text_makes_it_panic() {
-        let pieces = ["(", ")", "[", "]", "{", "}", "\"", "'", "\\", ", ", ": ", "é", "A", "1", "Some"];
+        let pieces = ["(", ")", "[", "]", "{", "}", "\"", "'", "\\", ", ", ": ", "é", "A", "1", "Some", "{\n", ",\n"];
         let mut bits = 1_u64;
         let mut text = || {
             bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -226,6 +215,7 @@ mod tests {
             let before = text();
             assert_eq!(changes(&before, &before), []);
             assert!(changes(&before, &text()).len() <= CHANGES_MAX);
+            assert_eq!(crate::changes::between(&before, &before), [""; 0]);
             assert!(crate::debug_text::indented(&before, 4).starts_with('A'));
         }
     }

@@ -2,9 +2,9 @@
 
 use super::case::Case;
 use super::program;
-use super::watch::STEP;
-use super::words::{self, Action};
+use super::words::{self, Action, Topic};
 use crate::model::Event;
+use kernel::internal::Target;
 use kernel::{Origin, What};
 use scenario::places::{Place, Symbols};
 use std::collections::BTreeSet;
@@ -30,7 +30,13 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub fn new(case: &Case<'_>, event: usize, rank: usize, suspects: &BTreeSet<&str>, symbols: &mut Symbols) -> Step {
+    pub fn new(
+        case: &Case<'_>,
+        event: usize,
+        rank: usize,
+        suspects: &BTreeSet<&Target>,
+        symbols: &mut Symbols,
+    ) -> Step {
         let run = case.run;
         let it = &run.events[event];
         let watched = &case.watched[event];
@@ -38,13 +44,13 @@ impl Step {
             program::actions(case, event, suspects)
         } else {
             // A loss shows in what was read, and an actor's reads show in its state.
-            words::actions(run, it, watched, watched.state.is_none() && case.slice.evidence.contains(&event))
+            words::actions(case, event, watched.state.is_none() && case.slice.evidence.contains(&event))
         };
         let mut what = words::what(run, it, watched);
-        if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.text.starts_with(STEP)) {
+        if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.topic == Topic::Step) {
             what = format!("takes {}", actions.remove(nth).text);
         }
-        actions.extend(words::not_synced(case, event, suspects));
+        actions.extend(words::losses(case, event, suspects));
         let is_idle = it.effects.is_empty() && watched.changes.is_empty() && watched.timers_set.is_empty();
         if is_idle && watched.state.is_some() && it.what != What::Boot {
             actions.push(Action::plain("nothing".to_owned()));
@@ -87,9 +93,6 @@ fn handler_line(event: &Event, handler: usize, symbols: &mut Symbols) -> Option<
 /// The line of the first action that went wrong, or else of the first suspect one. A mark only says where a harness reports.
 fn telling_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
     let known = actions.iter().zip(places).filter(|(_, place)| place.is_some());
-    let best = known.rev().max_by_key(|(action, _)| {
-        let is_mark = action.text.contains("states ");
-        (!is_mark, action.is_trouble, action.weight)
-    });
+    let best = known.rev().max_by_key(|(action, _)| (action.topic != Topic::Mark, action.is_trouble, action.weight));
     best.and_then(|(_, place)| place.clone())
 }

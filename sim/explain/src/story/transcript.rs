@@ -71,7 +71,7 @@ impl Transcript {
             let items = state.and_then(Compound::of).map(|state| state.items).unwrap_or_default();
             fields.extend(items.into_iter().map(|item| top_field(item).to_owned()));
         }
-        let events = watched.iter().enumerate().map(|(index, watched)| Entry::new(run, index, watched)).collect();
+        let events = (0..watched.len()).map(|index| Entry::new(run, index, watched)).collect();
         Transcript { copied_at: copied_at.map(|at| at.0), first_watched, fields, events }
     }
 
@@ -101,15 +101,19 @@ fn top_field(path: &str) -> &str {
 }
 
 impl Entry {
-    fn new(run: &Run, index: usize, watched: &Watched) -> Entry {
+    fn new(run: &Run, index: usize, all: &[Watched]) -> Entry {
+        let watched = &all[index];
         let event = &run.events[index];
         let content = |deed: &Deed| {
             let Deed::Send { fate: Some(fate), .. } = deed else { return None };
             let end = &run.events[*fate];
-            Some(Content { words: words::content(run, end), digest: (end.what == What::Deliver).then_some(end.digest) })
+            Some(Content {
+                words: words::content(run, end, &all[*fate]),
+                digest: (end.what == What::Deliver).then_some(end.digest),
+            })
         };
         let mut changes = words::changes(run, watched);
-        changes.extend(watched.timers_set.iter().map(|timer| format!("sets the timer {timer}")));
+        changes.extend(watched.timers_set.iter().map(|timer| format!("sets the timer {}", timer.key)));
         Entry {
             number: event.number,
             at: event.at,

@@ -1,21 +1,22 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
-use super::case::Case;
+use super::case::{Case, TypedEffect};
+use super::events::LostCall;
+use super::program;
 use super::watch::Watched;
-use super::{program, unsynced};
 use crate::changes::shortened;
 use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
 use crate::faults;
-use crate::model::{Deed, Effect, Event, Run, matters};
-use kernel::{Family, Origin, What};
+use crate::model::{Deed, Event, Run};
+use contract::internal::ProcessEvent;
+use kernel::internal::{DiskCall, Exposure, Operation, Target, describe_notice};
+use kernel::{DiskNote, Family, Origin, What};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
 /// Characters kept of a value.
 const VALUE_CHARS: usize = 240;
-/// The name of the timer that repeats requests and gives them up.
-pub(super) const REQUEST_TIMER: &str = "Questions";
 
 /// One thing that a handler did.
 #[derive(Clone, Debug, Serialize)]
@@ -27,6 +28,16 @@ pub(super) struct Action {
     pub origin: Origin,
     #[serde(skip)]
     pub weight: Weight,
+    #[serde(skip)]
+    pub topic: Topic,
+}
+
+/// A workload's step becomes a heading, and the line of a mark is the last choice for a step's place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topic {
+    Step,
+    Mark,
+    Other,
 }
 
 /// Which actions of a step are shown if the screen has no room for all.
@@ -40,7 +51,7 @@ pub(super) enum Weight {
 
 impl Action {
     pub fn plain(text: String) -> Action {
-        Action { text, is_trouble: false, origin: Origin::default(), weight: Weight::Ordinary }
+        Action { text, is_trouble: false, origin: Origin::default(), weight: Weight::Ordinary, topic: Topic::Other }
     }
 }
 
@@ -54,17 +65,21 @@ fn value(text: &str, run: &Run) -> String {
 
 /// What happened, phrased to follow the name of the process. A fault has a sentence of its own.
 pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
-    match (event.what, &event.message, watched.timer.as_deref()) {
+    if let Some(notice) = watched.typed.notice {
+        return describe_notice(notice).to_owned();
+    }
+    match (event.what, &event.message, watched.timer.as_ref().map(|timer| &timer.name)) {
         (What::Deliver, Some(message), _) => {
             let copy = if message.copy { "a copy of " } else { "" };
             let took = event.at.saturating_sub(message.sent);
             let is_delayed = event.met.iter().any(|window| run.windows[*window].kind.family() == Family::Network);
             let late = if is_delayed { format!(" after {}", rounded(took)) } else { String::new() };
-            format!("hears from {}{late}: {copy}{}", name(run, message.from), content(run, event))
+            format!("hears from {}{late}: {copy}{}", name(run, message.from), content(run, event, watched))
         }
-        (What::Timer, _, Some(REQUEST_TIMER)) if watched.has_expired => "gives a request up at its deadline".to_owned(),
-        (What::Timer, _, Some(REQUEST_TIMER)) => "repeats a request".to_owned(),
-        (What::Timer, _, Some(timer)) => format!("wakes for {}", timer_name(timer, run)),
+        (What::Timer, ..) if watched.typed.has_expired() => ProcessEvent::RequestExpired.to_string(),
+        (What::Timer, _, Some(None)) if event.effects.is_empty() => "finds no request due".to_owned(),
+        (What::Timer, _, Some(None)) => "repeats a request".to_owned(),
+        (What::Timer, _, Some(Some(timer))) => format!("wakes for {}", timer_name(timer, run)),
         (What::Boot, ..) if event.tag == 1 => "starts".to_owned(),
         (What::Boot, ..) => "restarts".to_owned(),
         (What::Strike, ..) => event.window.map_or_else(|| phrase(run, event), |window| faults::sentence(run, window)),
@@ -73,35 +88,15 @@ pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
 }
 
 fn timer_name(timer: &str, run: &Run) -> String {
-    match timer.strip_prefix("Own(").and_then(|rest| rest.strip_suffix(')')).unwrap_or(timer) {
+    match timer {
         "()" => "its timer".to_owned(),
         own => format!("timer {}", value(own, run)),
     }
 }
 
 /// The message that an event carries, without its envelope.
-pub(super) fn content(run: &Run, event: &Event) -> String {
-    let mut text = &*event.text;
-    for sentence in [
-        "; chose ",
-        "; prints: ",
-        "; step ",
-        "; preempted: ",
-        "; a name lookup ",
-        "; a system call ",
-        "; a wait on ",
-        "; handles ",
-    ] {
-        text = text.split(sentence).next().unwrap_or_default();
-    }
-    // A text that was cut cannot be taken apart.
-    let inside = [", question: ", ", answer: "].iter().find_map(|key| text.split_once(key));
-    let text = match inside {
-        Some((_, inside)) if text.starts_with("Asked {") || text.starts_with("Answered {") => {
-            inside.strip_suffix(" }").unwrap_or(inside)
-        }
-        _ => text,
-    };
+pub(super) fn content(run: &Run, event: &Event, watched: &Watched) -> String {
+    let text = &watched.typed.message;
     let protocol = event.message.as_ref().map_or("", |message| run.kinds[message.kind]);
     match protocol.strip_suffix(".answer") {
         Some(request) => format!("{} (reply to {})", value(text, run), request.split('/').next().unwrap_or(request)),
@@ -114,69 +109,71 @@ pub(super) fn changes(run: &Run, watched: &Watched) -> Vec<String> {
 }
 
 /// What an actor's handler did, in order.
-pub(super) fn actions(run: &Run, event: &Event, watched: &Watched, has_reads: bool) -> Vec<Action> {
+pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Action> {
     let mut actions = Vec::new();
-    let mut last_path = "";
-    for effect in &event.effects {
-        let is_read = matches!(&effect.deed, Deed::Disk(call) if call.call == "read");
-        if !(matters(effect) && !is_routine(effect) || has_reads && is_read) {
+    let mut last_target = None;
+    for it in case.effects(event) {
+        let is_read = it.call.is_some_and(|call| matches!(call.operation, Operation::Read(_)));
+        if !(it.is_notable() || has_reads && is_read) {
             continue;
         }
-        let mut action = action(run, effect);
-        let path = if let Deed::Disk(call) = &effect.deed { &*call.path } else { "" };
+        let mut action = action(case, event, it, 1);
         // Names are long, and most calls use the file of the call before.
-        if path == last_path && path.len() > 2 && !action.is_trouble {
-            action.text = action.text.replacen(&format!(" {path}"), "", 1);
+        let repeated = it.call.filter(|call| Some(&call.target) == last_target && !action.is_trouble);
+        if let Some(note) = repeated.map(|call| call.to_note(str::to_owned)).filter(|note| note.path.len() > 2) {
+            action.text = DiskNote { path: String::new(), ..note }.to_string();
         }
-        last_path = path;
+        last_target = it.call.map(|call| &call.target);
         actions.push(action);
     }
-    let own_timers = watched.timers_set.iter().filter(|timer| *timer != REQUEST_TIMER);
-    actions.extend(own_timers.map(|timer| Action::plain(format!("sets {}", timer_name(timer, run)))));
+    let own_timers = case.watched[event].timers_set.iter().filter_map(|timer| timer.name.as_ref());
+    actions.extend(own_timers.map(|timer| Action::plain(format!("sets {}", timer_name(timer, case.run)))));
     actions
 }
 
-/// What a power loss found unsynced, latest first. Only the latest call of each kind on a suspect file has full weight.
-pub(super) fn not_synced(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&str>) -> Vec<Action> {
+/// What a power loss discarded, latest first. Only the latest call of each kind on a suspect file has full weight.
+pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut kinds = BTreeSet::new();
-    for (written, call) in unsynced::at(case.run, crash) {
-        let is_telling = suspects.contains(&*call.path) && kinds.insert((call.call, &call.path));
+    for LostCall { event, effect, call, change } in &case.watched[crash].typed.lost {
+        let is_telling = suspects.contains(&call.target) && kinds.insert((call.operation.name(), &call.target));
         let weight = if is_telling { Weight::Suspect } else { Weight::Routine };
-        let call = if case.watched[written].is_program { program::call_in_own_terms(call) } else { call.clone() };
-        let text = format!("not synced: {call}, of event {}", case.run.events[case.episodes.first(written)].number);
-        actions.push(Action { text, is_trouble: true, origin: call.origin, weight });
+        let why = match change.exposure {
+            Exposure::NotSynced => "not synced",
+            Exposure::SyncFailed => "dropped by a failed sync",
+            Exposure::PhantomWrite => "never written by the disk",
+        };
+        let number = case.run.events[case.episodes.first(*event)].number;
+        let torn = if change.is_torn { " (torn)" } else { "" };
+        let text = format!("{why}: {}, of event {number}{torn}", call_words(case, *event, call));
+        let origin = case.run.events[*event].effects.get(*effect).map(|it| it.origin.clone()).unwrap_or_default();
+        actions.push(Action { is_trouble: true, origin, weight, ..Action::plain(text) });
     }
     actions
 }
 
-/// Whether it is one of the host's own marks, or a look for a file that is not there.
-pub(super) fn is_routine(effect: &Effect) -> bool {
-    match &effect.deed {
-        Deed::Mark { kind, .. } => {
-            matches!(&**kind, "system.boot" | "system.exit" | "system.preempted" | scenario::host_files::MARK)
-        }
-        Deed::Disk(call) => {
-            matches!(call.outcome, Err(contract::DiskError::NotFound | contract::DiskError::Exists))
-                && !matches!(call.call, "rename" | "link")
-        }
-        Deed::Send { .. } => false,
-    }
+/// A disk call with the paths that its process would use.
+fn call_words(case: &Case<'_>, event: usize, call: &DiskCall) -> DiskNote {
+    if case.watched[event].is_program { program::in_own_terms(call) } else { call.to_note(str::to_owned) }
 }
 
-pub(super) fn action(run: &Run, effect: &Effect) -> Action {
+/// An effect in words. A send stands for `packets` consecutive ones.
+pub(super) fn action(case: &Case<'_>, event: usize, it: TypedEffect<'_>, packets: usize) -> Action {
+    let run = case.run;
+    let effect = it.effect;
     let mut is_trouble = effect.error().is_some() || effect.missing() > 0;
     let text = match &effect.deed {
         Deed::Send { to, kind, fate, .. } => {
-            let end = fate.map(|fate| &run.events[fate]);
-            let message = end.map_or_else(|| run.kinds[*kind].to_owned(), |end| content(run, end));
-            is_trouble = end.is_some_and(|end| end.what == What::Drop);
+            let message = fate.map(|end| content(run, &run.events[end], &case.watched[end]));
+            is_trouble = fate.is_some_and(|end| run.events[end].what == What::Drop);
             let lost = if is_trouble && !effect.taken_back { "lost: " } else { "" };
-            format!("{lost}sends to {}: {message}", name(run, *to))
+            let count = if packets > 1 { format!("{packets} packets ") } else { String::new() };
+            format!("{lost}sends {count}to {}: {}", name(run, *to), message.as_deref().unwrap_or(run.kinds[*kind]))
         }
-        Deed::Disk(call) => call.to_string(),
+        Deed::Disk(note) => it.call.map_or_else(|| note.clone(), |call| call_words(case, event, call)).to_string(),
         Deed::Mark { text, .. } => format!("states {text}"),
     };
     let text = if effect.taken_back { format!("cut off by the crash: {text}") } else { text };
-    Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), ..Action::plain(text) }
+    let topic = if matches!(effect.deed, Deed::Mark { .. }) { Topic::Mark } else { Topic::Other };
+    Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), topic, ..Action::plain(text) }
 }

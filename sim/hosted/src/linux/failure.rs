@@ -10,6 +10,7 @@ use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::backend::function::runtime::imports::STUBS;
 use crate::outside::HISTORY_MAX;
+use contract::internal::{self, ProcessEvent, Waiter};
 use kernel::Origin;
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
@@ -176,11 +177,11 @@ impl Os {
         self.fail_here(message);
     }
 
-    /// A sentence on where a thread waits.
-    pub fn describe_wait(&self, thread: ThreadId, origin: &Origin) -> String {
+    /// Where a thread waits.
+    pub fn describe_wait(&self, thread: ThreadId, origin: &Origin) -> internal::Wait {
         let lines = lines(origin);
-        let frames = if lines.is_empty() { "a library".to_owned() } else { call_chain(&lines) };
-        format!("{} waits in {frames}", self.threads.name(thread))
+        let call_chain = (!lines.is_empty()).then(|| call_chain(&lines));
+        internal::Wait { waiter: Waiter::Thread(self.threads.name(thread).to_string()), call_chain }
     }
 
     pub(super) fn crash(&mut self, signal: i32, cause: &str) {
@@ -207,8 +208,7 @@ impl Os {
             return self
                 .fail_here(format!("a process has printed more than {size} MiB or {writes} times: let it log less"));
         }
-        let text = std::fmt::from_fn(|out| out.write_str(&String::from_utf8_lossy(bytes)));
-        self.outside.narrate(format_args!("prints: {text}"));
+        self.outside.narrate_event(&|| ProcessEvent::Output(bytes.to_vec()));
         let Evidence { output, is_in_line, .. } = &mut self.failure;
         output.extend(&bytes[bytes.len().saturating_sub(OUTPUT_KEPT)..]);
         output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
@@ -217,7 +217,7 @@ impl Os {
         }
         for part in String::from_utf8_lossy(bytes).split_inclusive('\n') {
             if !std::mem::replace(is_in_line, !part.ends_with('\n')) {
-                eprint!("{} {} | ", self.outside.now, self.setup.name);
+                eprint!("{} {} | ", self.outside.true_time(), self.setup.name);
             }
             eprint!("{part}");
         }
@@ -257,7 +257,8 @@ impl Os {
             place = place.or(lines(&origin).first().map(shown));
             self.waits.push(self.describe_wait(thread, &origin));
         }
-        let message = format!("deadlock: every thread waits for another one\n{}", self.waits.join("\n"));
+        let waits: Vec<String> = self.waits.iter().map(ToString::to_string).collect();
+        let message = format!("deadlock: every thread waits for another one\n{}", waits.join("\n"));
         self.fail(Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None });
     }
 }

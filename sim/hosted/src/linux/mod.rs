@@ -74,7 +74,7 @@ pub struct Os {
     /// Set when the program ends, until the cell takes it.
     pub end: Option<End>,
     /// Where each thread waits, once they have shown their stacks.
-    pub waits: Vec<String>,
+    pub waits: Vec<contract::internal::Wait>,
     pub tasks: tasks::Tasks,
     pub preemption: preemption::Preemption,
     /// Whether a planned stop has begun.

@@ -8,7 +8,7 @@ use super::{Next, Os};
 use crate::outside::Random;
 use crate::setup::Setup;
 use contract::Duration;
-use contract::machine::PREEMPTED;
+use contract::internal::ProcessEvent;
 use contract::plan::RoleKind;
 
 /// The number in `swarm.preempt` that stands for scheduling by priority. The others stand for preemptions.
@@ -170,7 +170,7 @@ impl Os {
         let thread = self.threads.name(self.threads.current);
         let place =
             if self.preemption.counts_all { "between two system calls" } else { "before an atomic instruction" };
-        self.outside.narrate(format_args!("{PREEMPTED}{thread} is interrupted {place}"));
+        self.outside.narrate_event(&|| ProcessEvent::Preempted(format!("{thread} is interrupted {place}")));
         // The others may first have to wake up, or to get their packets.
         let mut random = Random(self.preemption.length);
         let drawn = [1, 300_000, 300_000, LONGEST_PAUSE_NANOS][random.below(4)];

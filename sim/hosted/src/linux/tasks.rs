@@ -2,6 +2,7 @@
 
 use super::failure::{call_chain, lines};
 use crate::abi::syscall::WakerCall;
+use contract::internal::{Wait, Waiter};
 use kernel::Origin;
 use scenario::places;
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,8 +76,8 @@ impl Tasks {
         waiting
     }
 
-    /// A sentence for each place in the program's own code at which tasks wait.
-    pub fn describe(waiting: &[Task]) -> Vec<String> {
+    /// Each place in the program's own code at which tasks wait.
+    pub fn describe(waiting: &[Task]) -> Vec<Wait> {
         let mut counts = Vec::<(String, usize)>::new();
         for task in waiting {
             // A timeout around a call registers too, but nearer to the root of the task.
@@ -88,10 +89,9 @@ impl Tasks {
                 None => counts.push((chain, 1)),
             }
         }
-        let sentence = |(chain, count): (String, usize)| match count {
-            1 => format!("a task waits in {chain}"),
-            _ => format!("{count} tasks wait in {chain}"),
-        };
-        counts.into_iter().map(sentence).collect()
+        counts
+            .into_iter()
+            .map(|(chain, count)| Wait { waiter: Waiter::Tasks(count), call_chain: Some(chain) })
+            .collect()
     }
 }

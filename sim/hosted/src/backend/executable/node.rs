@@ -89,7 +89,7 @@ impl Backend for Node {
         self.spaces.clear();
     }
 
-    fn waits(&mut self) -> Option<Vec<String>> {
+    fn waits(&mut self) -> Option<Vec<contract::internal::Wait>> {
         Some(self.threads.values().map(|it| self.os.describe_wait(it.id, &self.stack(it).walk())).collect())
     }
 }

@@ -184,8 +184,9 @@ fn table(console: &mut Console<'_>, certificate: &Certificate) {
         if recovered == of { console.say(line) } else { console.say_as(Tone::Bad, line) }
     }
     console.say("");
-    let short = |name: &str| name.replace("process ", "").replace("power loss", "power");
-    let cells = CRASH_KINDS.map(|(_, name)| format!("{:>16}", short(name)));
+    let heads: [&str; CRASH_KINDS.len()] =
+        ["crash before", "crash after", "power before", "power after", "second crash"];
+    let cells = heads.map(|head| format!("{head:>16}"));
     console.say_as(Tone::Strong, format!("{:<9} {:<18}{}", "effect", "process", cells.concat()));
     for ((what, role), group) in &certificate.tally.groups {
         let cells = group.map(|Count { recovered, of }| format!("{:>16}", format!("{recovered}/{of}")));

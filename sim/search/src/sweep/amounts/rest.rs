@@ -1,6 +1,7 @@
 //! Runs a scenario without faults and with more requests, and measures what the system holds once it is at rest.
 
 use super::state;
+use contract::internal::Style;
 use contract::plan::{PlanError, RoleKind};
 use contract::time::Duration;
 use contract::{NodeId, ProcessId};
@@ -118,13 +119,12 @@ fn holdings(world: &World) -> Holdings {
         let owner = format!("{}/{}", node.role, kind_of(&process.name));
         add(format!("{owner} timers"), world.live_timers(id) as u64);
         add(format!("{owner} open files"), world.open_files(id) as u64);
-        for (path, size) in state::sizes(&world.inspect(id).unwrap_or_default()) {
-            let name = match path.strip_prefix(state::REQUESTS) {
-                Some(rest) => format!("{owner} open requests{rest}"),
-                None if path.is_empty() => format!("{owner} state"),
-                None => format!("{owner} field {path}"),
-            };
-            add(name, size);
+        let view = kernel::internal::cell(world, id).map(|cell| cell.view(Style::Pretty)).unwrap_or_default();
+        for (path, size) in state::sizes(&view.state) {
+            add(if path.is_empty() { format!("{owner} state") } else { format!("{owner} field {path}") }, size);
+        }
+        for (path, size) in view.requests.iter().flat_map(|open| state::sizes(open)) {
+            add(format!("{owner} open requests{}{path}", if path.is_empty() { "" } else { "." }), size);
         }
     }
     holdings

@@ -1,57 +1,37 @@
 //! Measures an actor's state from the text that the debugger shows, so that an actor needs no code for it.
 
+use explain::internal::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
 use std::collections::BTreeMap;
-
-/// What `component` calls a service's open requests, which it prints after the service.
-const REQUESTS_TYPE: &str = "Asking {";
-/// The path of those requests.
-pub(super) const REQUESTS: &str = "(requests).open";
-
-/// A value whose parts are on the following lines.
-struct Parent {
-    indent: usize,
-    /// The names of the fields that lead to it. Entries of a collection share the collection's path.
-    path: String,
-    shape: Shape,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Shape {
-    Struct,
-    Tuple,
-    /// A list, a set or a map.
-    Collection,
-}
 
 /// The number of entries in each collection, and of bytes in each string or blob, by path. `text` is what `{:#?}`
 /// prints. Other text gives fewer sizes or none.
 pub(super) fn sizes(text: &str) -> BTreeMap<String, u64> {
-    let mut sizes = BTreeMap::<String, u64>::new();
-    let mut parents: Vec<Parent> = Vec::new();
-    for whole in text.lines() {
-        let line = whole.trim_start();
-        let indent = whole.len() - line.len();
-        while parents.pop_if(|parent| parent.indent >= indent).is_some() {}
-        let mut path = parents.last().map_or("", |parent| &parent.path);
-        let shape = parents.last().map(|parent| parent.shape);
-        // A line that closes a map's key may also open its value. The entry was counted with its key.
-        if shape == Some(Shape::Collection) && !line.starts_with(['}', ']', ')']) {
-            add(&mut sizes, path, 1);
-        }
-        let mut value = line;
-        let nested;
-        if let Some((name, rest)) = line.split_once(": ").filter(|_| shape == Some(Shape::Struct)) {
-            nested = joined(path, name);
-            path = &nested;
-            value = rest;
-            add(&mut sizes, path, bytes_of(value));
-        }
-        if let Some(shape) = opened_by(value) {
-            let path = if value == REQUESTS_TYPE { joined(path, "(requests)") } else { path.to_owned() };
-            parents.push(Parent { indent, path, shape });
+    let mut sizes = BTreeMap::new();
+    measure("", text, PRETTY_DEPTH_MAX, &mut sizes);
+    sizes
+}
+
+/// A path has the names of the fields that lead to a value. The entries of a collection share the collection's path.
+fn measure(path: &str, text: &str, depth: usize, sizes: &mut BTreeMap<String, u64>) {
+    let Some(Compound { name, bracket, items }) = Compound::of_pretty(text).filter(|_| depth > 0) else { return };
+    let is_struct = bracket == Bracket::Curly && !name.is_empty();
+    if !is_struct && bracket != Bracket::Round {
+        add(sizes, path, items.len() as u64);
+    }
+    for item in items {
+        match (bracket == Bracket::Curly).then(|| entry(item)).flatten() {
+            Some((field, value)) if is_struct => {
+                let path = if path.is_empty() { field.to_owned() } else { format!("{path}.{field}") };
+                add(sizes, &path, bytes_of(value));
+                measure(&path, value, depth - 1, sizes);
+            }
+            Some((key, value)) => {
+                measure(path, key, depth - 1, sizes);
+                measure(path, value, depth - 1, sizes);
+            }
+            None => measure(path, item, depth - 1, sizes),
         }
     }
-    sizes
 }
 
 fn add(sizes: &mut BTreeMap<String, u64>, path: &str, amount: u64) {
@@ -62,27 +42,12 @@ fn add(sizes: &mut BTreeMap<String, u64>, path: &str, amount: u64) {
     }
 }
 
-fn joined(path: &str, name: &str) -> String {
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
-}
-
-/// The shape of the value that begins at the end of the line, if one does.
-fn opened_by(value: &str) -> Option<Shape> {
-    if value.ends_with('[') || value == "{" || value.ends_with(": {") {
-        Some(Shape::Collection)
-    } else if value.ends_with('{') {
-        Some(Shape::Struct)
-    } else {
-        value.ends_with('(').then_some(Shape::Tuple)
-    }
-}
-
 /// The length of a string or a blob; zero for other values.
 fn bytes_of(value: &str) -> u64 {
-    if let Some(text) = value.strip_prefix('"').and_then(|rest| rest.strip_suffix("\",")) {
+    if let Some(text) = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
         return text.len() as u64;
     }
-    value.strip_suffix(" bytes,").and_then(|bytes| bytes.parse().ok()).unwrap_or(0)
+    value.strip_suffix(" bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -111,11 +76,6 @@ mod tests {
         empty: Vec<u8>,
     }
 
-    #[derive(Debug)]
-    struct Asking {
-        open: BTreeMap<u8, u8>,
-    }
-
     #[test]
     fn collections_and_strings_are_measured_by_their_paths() {
         let session = |id| (Key { id }, Session { replies: vec![Some(1), None] });
@@ -127,9 +87,8 @@ mod tests {
             sessions: [session(1), session(2)].into(),
             empty: Vec::new(),
         };
-        let text = format!("{store:#?}\n{:#?}", Asking { open: [(1, 2)].into() });
-        let expected =
-            [("note", 4), ("image", 7), ("seen", 3), ("sessions", 2), ("sessions.replies", 4), (REQUESTS, 1)];
+        let text = format!("{store:#?}");
+        let expected = [("note", 4), ("image", 7), ("seen", 3), ("sessions", 2), ("sessions.replies", 4)];
         assert_eq!(sizes(&text), expected.map(|(path, size)| (path.to_owned(), size)).into());
     }
 

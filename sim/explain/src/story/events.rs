@@ -1,0 +1,148 @@
+//! Attaches the kernel's typed events to the released model of a run, whose structs cannot gain fields.
+
+use crate::changes::shortened;
+use crate::model::{Event, Run};
+use crate::record::TEXT_MAX;
+use contract::Payload;
+use contract::internal::{PacketKind, ProcessEvent, Style, TAG};
+use contract::machine::Notice;
+use contract::plan::Plan;
+use kernel::internal::{Discarded, DiskCall, Narrated};
+use kernel::{FaultKind, What};
+use scenario::legible;
+use std::collections::BTreeMap;
+
+/// The level of a log line comes within this many characters, after its date.
+const LEVEL_WITHIN: usize = 60;
+
+/// What one event of the run carried and caused.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Typed {
+    /// The message in [`Style::Story`].
+    pub message: String,
+    pub packet: Option<PacketKind>,
+    pub notice: Option<Notice>,
+    /// The disk calls, by their positions among the effects.
+    pub calls: BTreeMap<usize, DiskCall>,
+    /// What happened inside the process, each with the number of effects before it.
+    pub inner: Vec<(usize, ProcessEvent)>,
+    /// The calls that a power loss undid, latest first.
+    pub lost: Vec<LostCall>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct LostCall {
+    /// The event that made the call, and the call's position among its effects.
+    pub event: usize,
+    pub effect: usize,
+    pub call: DiskCall,
+    pub change: Discarded,
+}
+
+impl Typed {
+    pub fn begins_step(&self) -> bool {
+        self.inner.iter().any(|(_, event)| matches!(event, ProcessEvent::Step { .. }))
+    }
+
+    pub fn is_preempted(&self) -> bool {
+        self.inner.iter().any(|(_, event)| matches!(event, ProcessEvent::Preempted(_)))
+    }
+
+    pub fn has_expired(&self) -> bool {
+        self.inner.iter().any(|(_, event)| *event == ProcessEvent::RequestExpired)
+    }
+
+    pub fn is_handshake(&self) -> bool {
+        self.packet == Some(PacketKind::Control)
+    }
+
+    /// The lines of a program's output that report a problem.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (_, event) in &self.inner {
+            let ProcessEvent::Output(bytes) = event else { continue };
+            warnings.extend(String::from_utf8_lossy(bytes).lines().filter(|line| is_warning(line)).map(str::to_owned));
+        }
+        warnings
+    }
+}
+
+/// Adds the next event of `run` to `all`.
+pub(super) fn push(all: &mut Vec<Typed>, run: &Run, plan: &Plan, narration: Vec<Narrated>) {
+    let index = all.len();
+    all.push(Typed::default());
+    let mut effects = 0;
+    for narrated in narration {
+        let typed = &mut all[index];
+        match narrated {
+            Narrated::Message { payload, .. } => {
+                let receiver = run.events[index].process.map(|process| &plan.processes[process]);
+                typed.packet = receiver.and_then(|receiver| receiver.blueprint.packet_kind(&*payload));
+                typed.message = message_text(&*payload);
+            }
+            Narrated::Notice(notice) => typed.notice = Some(notice),
+            Narrated::Effect(_) => effects += 1,
+            Narrated::Disk(call) => {
+                typed.calls.insert(effects, call);
+                effects += 1;
+            }
+            Narrated::Process(event) => match (typed.inner.last_mut(), event) {
+                // A program may write one line, and even one character, in several calls.
+                (Some((_, ProcessEvent::Output(line))), ProcessEvent::Output(more)) if !line.ends_with(b"\n") => {
+                    line.extend(more);
+                }
+                (_, event) => typed.inner.push((effects, event)),
+            },
+            Narrated::PowerLoss { node, discarded, .. } => attribute(all, run, node.0 as usize, &discarded),
+            _ => {}
+        }
+    }
+}
+
+/// A long message is cut and not rewritten. The releases do the same, and transcripts are compared with theirs.
+fn message_text(payload: &dyn Payload) -> String {
+    let text = legible::short(&Style::Story.format(payload));
+    let is_long = legible::short(&format!("{payload:?}")).chars().count() > TEXT_MAX;
+    if is_long { shortened(&text.replace(TAG, ""), TEXT_MAX) } else { text }
+}
+
+/// Finds the calls whose changes the latest event has discarded. They are told at the first crash that the power loss
+/// caused, or at the fault itself if no process was up.
+fn attribute(all: &mut [Typed], run: &Run, node: usize, discarded: &[Discarded]) {
+    let now = run.events[all.len() - 1].at;
+    let on_node = run.events[..all.len()].iter().enumerate().rev().filter(|(_, event)| event.node == Some(node));
+    // The loss of a host also cuts the power, but no sync would have helped.
+    let is_power_loss =
+        |event: &Event| event.met.iter().chain(&event.window).any(|it| run.windows[*it].kind == FaultKind::PowerLoss);
+    let candidates = on_node.clone().take_while(|(_, event)| event.at == now).filter(|(_, event)| is_power_loss(event));
+    let Some((told_at, _)) = candidates.min_by_key(|(index, event)| (event.what != What::Crash, *index)) else {
+        return;
+    };
+    let mut open: BTreeMap<u64, Discarded> = discarded.iter().map(|change| (change.order, *change)).collect();
+    let mut lost = Vec::new();
+    for (index, event) in on_node {
+        for (&effect, call) in all[index].calls.iter().rev() {
+            // A disk that was mounted in between has used the same positions, but later.
+            let own = open.extract_if(call.changes.clone(), |_, change| event.at <= change.at.0);
+            lost.extend(own.last().map(|(_, change)| LostCall { event: index, effect, call: call.clone(), change }));
+        }
+    }
+    all[told_at].lost.extend(lost);
+}
+
+/// A run that was not shrunk has many preemptions, which would crowd out all else.
+pub(super) fn drop_routine_preemptions(all: &mut [Typed]) {
+    const TOLD_MAX: usize = 4;
+    if all.iter().filter(|typed| typed.is_preempted()).count() > TOLD_MAX {
+        for typed in all {
+            typed.inner.retain(|(_, event)| !matches!(event, ProcessEvent::Preempted(_)));
+        }
+    }
+}
+
+/// Whether a line of output reports a problem.
+pub(super) fn is_warning(line: &str) -> bool {
+    let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
+    let mut words = start.split(|c: char| !c.is_alphabetic());
+    words.any(|word| matches!(word, "error" | "warn" | "warning" | "fatal" | "panicked"))
+}
