@@ -14,6 +14,7 @@
 //! | what reports learn about a run | `narration.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
+mod behaviour;
 pub mod clock;
 mod compat;
 mod details;
@@ -27,6 +28,8 @@ pub mod fault;
 mod fault_state;
 mod heal;
 mod inject;
+#[doc(hidden)]
+pub mod internal;
 mod lifecycle;
 mod limits;
 mod lowered;
