@@ -76,12 +76,3 @@ pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};
 pub use traffic::Traffic;
 pub use world::{Progress, World};
-
-/// Only the framework's crates use these items, and any release may change them.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
-    pub use crate::disk::discarded::{Discarded, Exposure};
-    pub use crate::narration::{Narrated, describe_notice, keep_narration, take_narration};
-    pub use crate::view::{cell, last_events_in_brief};
-}
