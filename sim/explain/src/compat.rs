@@ -86,7 +86,7 @@ pub fn be_in_test(
     drawn: &Drawn,
     written: Option<Scenario>,
 ) -> io::Result<Exit> {
-    crate::locate::tracee::act_in_test(&scenario.into(), registry, &drawn.into(), written.as_ref().map(Model::from))
+    crate::locate::tracee::act_in_test(&scenario.into(), registry, &drawn.into(), written.map(|it| Model::from(&it)))
 }
 
 /// Searches for the nearest passing run and calls `tick` for each try. If there is none, the error says why.

@@ -257,7 +257,7 @@ fn decode_setting(word: &str) -> Option<Setting> {
 
 /// The first seven [`Procedure`]s. This type is released and cannot grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "it is exported only from a hidden path")]
 pub enum Action {
     Stop,
     RollingRestart,

@@ -71,7 +71,7 @@ pub struct Group {
 /// The switches of `[swarm]` that [`Swarm`](crate::file::Swarm) lacks; `None` where the file leaves one out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "it is exported only from a hidden path")]
 pub struct Switches {
     pub tempo: Option<bool>,
     pub limits: Option<bool>,

@@ -185,7 +185,7 @@ impl Finding<'_> {
     }
 }
 
-#[doc(hidden)]
+#[allow(missing_docs, reason = "it is exported only from a hidden path")]
 pub struct Recipe<'a> {
     pub scenario: Scenario,
     pub strategy: Option<(Strategy, Lessons)>,
