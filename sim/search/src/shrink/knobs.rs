@@ -5,14 +5,13 @@
 
 use super::envelope::Floor;
 use super::search::Search;
+use super::size::PRICE;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
 use scenario::internal::FaultEntry;
 use scenario::units::Bounds;
 
-/// How many events one fault, operation, node, knob or departure of timing is worth.
-pub const PRICE: u64 = 4;
 /// Divisors for the times of the faults: if a knob shortens the whole run, the faults have to move with it.
 const SCALES: [u32; 7] = [1, 2, 4, 8, 16, 64, 256];
 

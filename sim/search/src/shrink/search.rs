@@ -7,7 +7,7 @@
 use super::dimension::{self, AXES, Axis, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script, step_list};
+use super::{Progress, knobs, redraw, restart, script, size, step_list};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -213,7 +213,7 @@ impl<'a> Search<'a> {
         // A workload need not take its number of steps from the requests.
         let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
         let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING, dimension::CONDITIONS]);
-        super::size::cost((injections.count() + items) as u64, self.failing.events)
+        size::cost((injections.count() + items) as u64, self.failing.events)
     }
 
     /// Reduces drawn faults to a script. Returns whether it finished in time, so that no single removal still fails.
@@ -307,7 +307,7 @@ impl<'a> Search<'a> {
         let candidates = starts.step_by(chunk).map(without);
         if self.tuned && dimension.name == dimension::KNOBS.name {
             // The run may get longer only by less than a knob is worth, or the next tuning would set the knob again.
-            let longest = self.failing.events + knobs::PRICE - 1;
+            let longest = self.failing.events + size::PRICE - 1;
             return self.trials.first_within(longest, candidates);
         }
         self.trials.first(candidates)

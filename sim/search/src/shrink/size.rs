@@ -7,6 +7,9 @@ use scenario::verdict::Verdict;
 use scenario::verdict::seconds;
 use serde::Serialize;
 
+/// How many events one fault, operation, node, knob or departure of timing is worth.
+pub const PRICE: u64 = 4;
+
 /// The size of one run, up to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Size {
@@ -33,7 +36,7 @@ pub struct Size {
 
 /// Weighs what a reader has to understand against the length of the run.
 pub(super) fn cost(parts: u64, events: u64) -> u64 {
-    parts * super::knobs::PRICE + events
+    parts * PRICE + events
 }
 
 impl Size {
