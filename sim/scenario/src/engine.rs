@@ -9,8 +9,8 @@
 mod copies;
 mod steps;
 
+use crate::draw;
 use crate::draw::setup::RunSetup;
-use crate::draw::{self};
 use crate::file::{Fork, Model};
 use crate::judge::Judge;
 use crate::liveness::{AT_THE_END, Check};

@@ -4,7 +4,7 @@
 
 pub use crate::compat::write::*;
 
-use crate::file::keys::{self};
+use crate::file::keys;
 use crate::file::procedure::Procedure;
 use crate::file::settings::{
     BudgetOptions, DiskOptions, ExpectOptions, HostOptions, LimitsOptions, MachinesOptions, NetworkOptions,

@@ -10,7 +10,7 @@ use contract::knobs::Knob;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::draw::{self};
+use scenario::draw;
 use scenario::file::Hardware;
 use scenario::file::knob::reach;
 use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
