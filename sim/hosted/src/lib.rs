@@ -43,12 +43,10 @@ mod abi;
 mod addresses;
 mod cell;
 mod child;
-pub mod delivery;
 #[allow(unsafe_code, reason = "it implements functions of the C library")]
 mod guest;
 #[doc(hidden)]
 pub mod internal;
-mod lines;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks and handles signals")]
 mod machine;
 mod mounts;
@@ -66,8 +64,9 @@ mod volume;
 pub use child::fuzz_executable;
 pub use guest::handle::{choose, mark, node, nodes, report};
 pub use guest::steps::{Step, Steps, steps};
+pub use oracles::delivery;
 #[doc(hidden)]
-pub use lines::fuzz_fact;
+pub use oracles::internal::fuzz_fact;
 #[doc(hidden)]
 pub use machine::fuzz_instructions;
 #[doc(hidden)]

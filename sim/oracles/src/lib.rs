@@ -23,9 +23,13 @@ pub mod bounded_growth;
 pub mod causal;
 pub mod convergence;
 pub mod cycles;
+pub mod delivery;
 pub mod durability;
 pub mod edn;
 pub mod fold;
+mod import;
+#[doc(hidden)]
+pub mod internal;
 pub mod leadership;
 pub mod limits;
 pub mod linearizability;

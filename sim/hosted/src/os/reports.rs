@@ -33,7 +33,7 @@ impl Os {
             return;
         }
         self.facts_read += 1;
-        match crate::lines::parse(line) {
+        match oracles::internal::parse_fact(line) {
             Ok(mark) => {
                 if let Some(step) = self.undescribed_step.take() {
                     let words = match (mark.text("action"), mark.get("input")) {

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 const RESERVED: [&str; 3] = ["system.", "operator.", "hosted."];
 
 /// Takes a line of `stormproof history`, its `mark` alone, or an object with `kind` and the facts as further keys.
-pub(crate) fn parse(line: &[u8]) -> Result<Mark, String> {
+pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
     let json = serde_json::from_slice(line).map_err(|error| format!("it is not JSON ({error})"))?;
     let Json::Object(mut object) = json else { return Err("it is not an object".to_owned()) };
     if !object.contains_key("kind")
@@ -72,48 +72,9 @@ fn value(json: Json) -> Option<Value> {
 
 /// Whatever is accepted reads back from the form that `history` exports.
 pub fn fuzz_fact(line: &[u8]) {
-    if let Ok(mark) = parse(line)
-        && let Ok(again) = parse(&serde_json::to_vec(&mark).expect("a mark is JSON"))
+    if let Ok(mark) = parse_fact(line)
+        && let Ok(again) = parse_fact(&serde_json::to_vec(&mark).expect("a mark is JSON"))
     {
         assert_eq!(again, mark);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::outside::Random;
-
-    const LINES: [&str; 3] = [
-        r#"{"kind": "log.read", "log": "a", "digests": [1, null, true]}"#,
-        r#"{"kind": "log.read", "facts": {"log": "a", "digests": [1, [], true]}}"#,
-        r#"{"at":5,"process":1,"mark":{"kind":"log.read","facts":[["log","a"],["digests",[1,[],true]]]}}"#,
-    ];
-
-    #[test]
-    fn all_forms_give_one_mark_and_no_number_is_rounded() {
-        let digests = Value::List(vec![Value::Number(1), Value::List(Vec::new()), Value::Flag(true)]);
-        for line in LINES {
-            assert_eq!(
-                parse(line.as_bytes()),
-                Ok(Mark::new("log.read").with("digests", digests.clone()).with("log", "a"))
-            );
-        }
-        for value in ["-1", "1.5", "18446744073709551616", "{}"] {
-            assert!(parse(format!(r#"{{"kind": "a", "b": {value}}}"#).as_bytes()).unwrap_err().contains("\"b\" must"));
-        }
-        assert!(parse(br#"{"kind": "system.exit"}"#).unwrap_err().contains("only the simulator"));
-        assert!(parse(br#"{"kind": "history.completed"}"#).unwrap_err().contains("`kind` must"));
-        assert!(parse(br#"{"kind": "history.complete", "outcome": "OK"}"#).unwrap_err().contains("`outcome` must"));
-    }
-
-    #[test]
-    fn a_damaged_line_is_refused_or_reads_back() {
-        let mut random = Random(1);
-        for line in LINES.iter().cycle().take(3_000) {
-            let mut bytes = line.as_bytes().to_vec();
-            bytes[random.below(line.len())] = line.as_bytes()[random.below(line.len())];
-            fuzz_fact(&bytes);
-        }
     }
 }

@@ -1,0 +1,3 @@
+//! Reads facts that other programs wrote.
+
+pub(crate) mod json;
