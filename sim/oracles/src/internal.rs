@@ -1,3 +1,7 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
+pub use crate::import::jepsen::read_edn;
 pub use crate::import::json::{fuzz_fact, parse_fact};
+pub use crate::import::{ImportError, fuzz_history, read_facts};
+pub use crate::panel::announce_healing;
+pub use crate::spelling::check_spelling;

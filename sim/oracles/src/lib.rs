@@ -9,11 +9,12 @@
 //! |---|---|
 //! | write an oracle | [`component::Judge`], [`component::history`] (client facts), [`component::trial`] (testing) |
 //! | check registers and transactions | [`linearizability`], [`causal`], [`sessions`], [`cycles`] |
+//! | check queues, sets and counters | [`delivery`], [`set`], [`counter`] |
 //! | check logs and streams | [`agreement`], [`durability`], [`prefix`], [`fold`] |
 //! | check locks, leaders and sizes | [`mutual_exclusion`], [`leadership`], [`bounded_growth`] |
 //! | check children and their supervisors | [`supervision`] |
 //! | check reports of damage | [`alarms`] |
-//! | check a run | [`Panel`], [`all`] |
+//! | check a run | [`Panel`], [`all`], [`optional`] |
 //! | check a real cluster | [`log`] |
 //! | export a history for Jepsen's checkers | [`edn`] |
 
@@ -22,6 +23,7 @@ pub mod alarms;
 pub mod bounded_growth;
 pub mod causal;
 pub mod convergence;
+pub mod counter;
 pub mod cycles;
 pub mod delivery;
 pub mod durability;
@@ -30,6 +32,7 @@ pub mod fold;
 mod import;
 #[doc(hidden)]
 pub mod internal;
+mod keyed;
 pub mod leadership;
 pub mod limits;
 pub mod linearizability;
@@ -39,6 +42,8 @@ mod panel;
 pub mod prefix;
 mod registry;
 pub mod sessions;
+pub mod set;
+mod spelling;
 pub mod supervision;
 
 #[doc(hidden)]
@@ -52,4 +57,4 @@ pub use component::oracle::{Oracle, OracleKind, Violation};
 pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};
 pub use panel::{Panel, UnknownOracle};
-pub use registry::all;
+pub use registry::{all, optional};

@@ -1,8 +1,11 @@
 //! A set of oracles that check one run together.
 
 use component::oracle::{Oracle, OracleKind, Violation};
-use contract::{Observed, ProcessId};
+use contract::{Mark, Observed, ProcessId, Time};
 use std::fmt;
+
+/// The kind of the fact with which the simulator tells oracles that all faults have ended.
+pub(crate) const HEALED: &str = "system.healed";
 
 /// The oracles of one run. Clones judge independently, for clones of the world.
 #[derive(Clone, Default)]
@@ -47,6 +50,13 @@ impl Panel {
     #[doc(hidden)]
     pub fn readers(&self, kind: &str) -> Vec<usize> {
         (0..self.oracles.len()).filter(|place| self.oracles[*place].reads_kind(kind)).collect()
+    }
+
+    /// Like [`Panel::readers`], but without the oracles that take every mark, even one without a kind.
+    pub(crate) fn declared_readers(&self, kind: &str) -> Vec<usize> {
+        let mut readers = self.readers(kind);
+        readers.retain(|place| !self.oracles[*place].reads_kind(""));
+        readers
     }
 
     /// Like [`Panel::observe`], given the [`Panel::readers`] of the mark's kind.
@@ -110,6 +120,12 @@ impl Panel {
         let counted = self.oracles.iter().map(|oracle| (oracle.name(), oracle.undecided()));
         counted.filter(|(_, undecided)| *undecided > 0).collect()
     }
+}
+
+/// Tells the oracles that ask for it that all faults have ended. No process reports this, so it is not part of the run.
+pub fn announce_healing(panel: &mut Panel, at: Time) -> Result<(), Violation> {
+    let seen = Observed { at, process: ProcessId(u32::MAX), incarnation: 0, event: 0, mark: Mark::new(HEALED) };
+    panel.observe_with(&panel.declared_readers(HEALED), &seen)
 }
 
 impl fmt::Debug for Panel {

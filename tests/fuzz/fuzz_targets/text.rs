@@ -1,10 +1,12 @@
 //! Text input: decoding never panics, and does not depend on where a read ends.
+//! Nor does reading the text as a history of facts or in EDN panic.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use std::io::Read;
 
 fuzz_target!(|bytes: &[u8]| {
+    oracles::internal::fuzz_history(bytes);
     let Some((cut, bytes)) = bytes.split_first() else { return };
     let lines = |cut: usize| {
         let (first, second) = bytes.split_at(cut.min(bytes.len()));

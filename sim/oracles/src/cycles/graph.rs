@@ -15,15 +15,31 @@ pub(super) enum Kind {
     Reads,
     /// rw, the anti-dependency: the earlier one did not see what the later one appended.
     Misses,
+    /// ww, inferred: both appended to a key, and the earlier one read it without the later one's append.
+    Conflicts,
+    /// The earlier one committed before the later one began.
+    Precedes,
+    /// The edge leaves a junction, and continues the edge that led there.
+    Continues,
 }
 
-/// A dependency, with the key and the value that show it.
+/// A dependency.
 #[derive(Clone, Debug)]
 pub(super) struct Edge {
     pub(super) to: usize,
     pub(super) kind: Kind,
-    pub(super) key: Value,
-    pub(super) value: u64,
+    /// The key and the value that show the dependency.
+    pub(super) append: Option<(Value, u64)>,
+}
+
+impl Edge {
+    pub(super) fn on(to: usize, kind: Kind, key: &Value, value: u64) -> Self {
+        Edge { to, kind, append: Some((key.clone(), value)) }
+    }
+
+    pub(super) fn plain(to: usize, kind: Kind) -> Self {
+        Edge { to, kind, append: None }
+    }
 }
 
 /// A cycle: its first transaction, and the edges that lead back to it.
@@ -32,6 +48,22 @@ pub(super) struct Cycle {
     pub(super) invariant: &'static str,
     pub(super) first: usize,
     pub(super) edges: Vec<Edge>,
+}
+
+impl Cycle {
+    /// Makes a cycle of transactions from a closed path, which may begin at or pass through junctions.
+    fn new(invariant: &'static str, mut path: Vec<Edge>) -> Option<Self> {
+        let start = path.iter().position(|edge| edge.kind != Kind::Continues)?;
+        path.rotate_left(start);
+        let mut edges: Vec<Edge> = Vec::new();
+        for edge in path {
+            match edges.last_mut() {
+                Some(last) if edge.kind == Kind::Continues => *last = Edge { kind: last.kind, ..edge },
+                _ => edges.push(edge),
+            }
+        }
+        Some(Cycle { invariant, first: edges.last()?.to, edges })
+    }
 }
 
 /// Dependencies between transactions by number.
@@ -67,37 +99,69 @@ impl Graph {
         }
     }
 
-    /// A shortest cycle of the worst kind that exists.
-    pub(super) fn worst_cycle(&self) -> Option<Cycle> {
-        let named = |invariant, found: Option<(usize, Vec<Edge>)>| {
-            found.map(|(first, edges)| Cycle { invariant, first, edges })
-        };
-        named("G0", self.shortest(writes))
-            .or_else(|| named("G1c", self.shortest(flow)))
-            .or_else(|| named("G-single", self.shortest_single()))
-            .or_else(|| named("G2-item", self.shortest(any)))
+    /// Adds a node that is no transaction. It connects many transactions to many others without an edge for each pair.
+    pub(super) fn add_junction(&mut self) -> usize {
+        self.edges.push(Vec::new());
+        self.edges.len() - 1
+    }
+
+    /// A cycle of overwrites, or else one of overwrites and reads.
+    pub(super) fn cycle_of_flow(&self) -> Option<Cycle> {
+        match self.shortest(writes) {
+            Some(path) => Cycle::new("G0", path),
+            None => Cycle::new("G1c", self.shortest(flow)?),
+        }
+    }
+
+    pub(super) fn cycle_with_one_miss(&self) -> Option<Cycle> {
+        Cycle::new("G-single", self.shortest_single()?)
+    }
+
+    /// Snapshot isolation allows only cycles with two anti-dependencies in a row. To find the others, each node gets a
+    /// twin at which anti-dependencies arrive, and from which none leaves.
+    pub(super) fn cycle_without_adjacent_misses(&self) -> Option<Cycle> {
+        let count = self.edges.len();
+        let mut twins = Graph::new(2 * count);
+        for (from, edges) in self.edges.iter().enumerate() {
+            for edge in edges {
+                let to_twin = || Edge { to: edge.to + count, ..edge.clone() };
+                match edge.kind {
+                    Kind::Misses => twins.add(from, to_twin()),
+                    Kind::Continues => twins.add(from + count, to_twin()),
+                    _ => {
+                        twins.add(from, edge.clone());
+                        twins.add(from + count, edge.clone());
+                    }
+                }
+            }
+        }
+        let path = twins.shortest(any)?.into_iter().map(|edge| Edge { to: edge.to % count, ..edge });
+        Cycle::new("G-nonadjacent", path.collect())
+    }
+
+    pub(super) fn any_cycle(&self, invariant: &'static str) -> Option<Cycle> {
+        Cycle::new(invariant, self.shortest(any)?)
     }
 
     /// A shortest cycle over edges of these kinds.
-    fn shortest(&self, keep: Keep) -> Option<(usize, Vec<Edge>)> {
+    fn shortest(&self, keep: Keep) -> Option<Vec<Edge>> {
         let component = self.components(keep);
         let starts = (0..self.edges.len()).filter(|&start| component[start].is_some());
-        let cycles =
-            starts.take(STARTS_MAX).filter_map(|start| Some((start, self.path(start, start, keep, &component)?)));
-        cycles.min_by_key(|(_, edges)| edges.len())
+        let cycles = starts.take(STARTS_MAX).filter_map(|start| self.path(start, start, keep, &component));
+        cycles.min_by_key(Vec::len)
     }
 
     /// A shortest cycle with one anti-dependency.
-    fn shortest_single(&self) -> Option<(usize, Vec<Edge>)> {
+    fn shortest_single(&self) -> Option<Vec<Edge>> {
         let component = self.components(any);
         let inside = |from: usize, to: usize| component[from].is_some() && component[from] == component[to];
         let misses = self.edges.iter().enumerate().flat_map(|(from, edges)| edges.iter().map(move |edge| (from, edge)));
         let misses = misses.filter(|(from, edge)| edge.kind == Kind::Misses && inside(*from, edge.to));
         let cycles = misses.take(STARTS_MAX).filter_map(|(from, edge)| {
             let back = self.path(edge.to, from, flow, &component)?;
-            Some((from, [std::slice::from_ref(edge), &back[..]].concat()))
+            Some([std::slice::from_ref(edge), &back[..]].concat())
         });
-        cycles.min_by_key(|(_, edges)| edges.len())
+        cycles.min_by_key(Vec::len)
     }
 
     /// A shortest path of at least one edge, inside one component.

@@ -1,4 +1,4 @@
-//! Serializability of list-append transactions: there are no cycles in their dependencies.
+//! Isolation of list-append transactions: their dependencies have no cycle that the level forbids.
 //!
 //! A transaction is an operation `txn` of a history. Its input is a list of micro-operations
 //! `[append key value]` and `[r key []]`. If it committed, its output is the same list with the result of
@@ -9,17 +9,24 @@
 //! |---|---|
 //! | `PHANTOM` | a read of a value that nobody appended |
 //! | `DUPLICATE` | a read of one value twice |
-//! | `INTERNAL` | a transaction that does not see its own earlier reads and appends |
+//! | `INTERNAL` | a transaction that does not see its own earlier reads and appends, or sees its later ones |
 //! | `ORDER` | two reads of a key, neither a prefix of the other, or appends out of their transaction's order |
+//! | `LOST` | a commit that a key's final read lacks, after a crash or after healing |
 //! | `G1a` | a read of what an aborted transaction appended |
 //! | `G1b` | a read of what a transaction appended before its last append to that key |
 //! | `G0` | a cycle of overwrites (ww) |
 //! | `G1c` | a cycle of overwrites and reads (ww, wr) |
 //! | `G-single` | a cycle with one anti-dependency (rw): lost update, read skew |
+//! | `G-nonadjacent` | a cycle with several anti-dependencies, no two of them in a row: long fork |
 //! | `G2-item` | a cycle with several anti-dependencies: write skew |
+//! | `REALTIME` | a cycle in which a transaction began after another had committed: stale read |
+//!
+//! `read_committed` forbids the anomalies up to `G1c`, but lets a repeated read differ. `snapshot_isolation` forbids
+//! those up to `G-nonadjacent`, `serializable` and `cycles` those up to `G2-item`, and `strict_serializable` all.
 //!
 //! A transaction whose outcome is unknown is part of the graph if one of its appends was
-//! read. Real time is not checked: this is serializability, not strict serializability.
+//! read. Appends that nobody read come after the longest read of their key, in an unknown order. Only
+//! `snapshot_isolation` can miss an anomaly that depends on that order, and a final read of each key prevents that.
 //!
 //! Adya, "Weak Consistency" (1999), for the anomalies; Kingsbury and Alvaro, "Elle" (VLDB 2020,
 //! arXiv 2003.10554), for the inference. The first three anomalies are reported at once and the
@@ -28,6 +35,8 @@
 
 mod graph;
 mod infer;
+pub(crate) mod levels;
+mod lost;
 mod report;
 mod transaction;
 
@@ -36,25 +45,37 @@ use component::history::{History, Operations};
 use component::oracle::Violation;
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
-use std::collections::BTreeMap;
-use transaction::{Micro, Status, Transaction};
+use levels::Level;
+use std::collections::{BTreeMap, BTreeSet};
+use transaction::{Commit, Micro, Status, Transaction};
 
-/// The oracle; see the module documentation.
+/// The oracle for serializability; see the module documentation.
 #[derive(Clone, Debug, Default)]
 pub struct Cycles {
+    level: Level,
+    /// The transactions, in the order of their invocations.
     transactions: Vec<Transaction>,
     /// The transaction that appended each value, by key.
     writers: BTreeMap<Value, BTreeMap<u64, usize>>,
     /// Each open operation's transaction, if it is one.
     operations: Operations<Option<usize>>,
+    /// The number of recoveries so far. The end of a process that is not done counts as one, and so does healing.
+    recoveries: u64,
+    done: BTreeSet<ProcessId>,
+    excused: BTreeSet<ProcessId>,
 }
 
 impl Cycles {
+    fn note_recovery(&mut self) {
+        self.recoveries += 1;
+    }
+
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
         if action != "txn" {
             return self.operations.invoke(Self::NAME, op, None, seen);
         }
         let micros = Micro::list(input).map_err(|why| Self::invalid_mark(seen, why))?;
+        self.done.remove(&seen.process);
         let index = self.transactions.len();
         self.operations.invoke(Self::NAME, op, Some(index), seen)?;
         for micro in &micros {
@@ -70,12 +91,15 @@ impl Cycles {
             micros,
             invoked: seen.event,
             ended: 0,
+            recoveries: self.recoveries,
+            commit: None,
         });
         Ok(())
     }
 
     fn completed(&mut self, op: u64, outcome: Outcome, output: &Value, seen: &Observed) -> Result<(), Violation> {
         let Some(index) = self.operations.complete(Self::NAME, op, seen)?.note else { return Ok(()) };
+        let commit = Commit { precedes: self.transactions.len(), recoveries: self.recoveries };
         let transaction = &mut self.transactions[index];
         transaction.ended = seen.event;
         match outcome {
@@ -88,6 +112,7 @@ impl Cycles {
                 }
                 transaction.micros = micros;
                 transaction.status = Status::Committed;
+                transaction.commit = Some(commit);
                 return self.judge_alone(index);
             }
         }
@@ -109,11 +134,13 @@ impl Cycles {
                 return Err(report::alone("DUPLICATE", "read of one value twice", transaction, key, Some(value)));
             }
         }
-        match transaction.contradicts_itself() {
+        match transaction.contradicts_itself(self.level) {
             Some(key) => {
                 Err(report::alone("INTERNAL", "transaction does not see what it did before", transaction, key, None))
             }
-            None => Ok(()),
+            None => transaction.future_read().map_or(Ok(()), |(key, value)| {
+                Err(report::alone("INTERNAL", "transaction sees its own later append", transaction, key, Some(value)))
+            }),
         }
     }
 }
@@ -122,25 +149,16 @@ impl Judge for Cycles {
     type Fact = History;
     const NAME: &'static str = "cycles";
     const ABOUT: &'static str = "list-append transactions are serializable: their dependencies have no cycle";
-    const INVARIANTS: &'static [&'static str] = &[
-        "PHANTOM",
-        "DUPLICATE",
-        "INTERNAL",
-        "ORDER",
-        "G1a",
-        "G1b",
-        "G0",
-        "G1c",
-        "G-single",
-        "G2-item",
-        Violation::MARKS,
-    ];
+    const INVARIANTS: &'static [&'static str] = levels::SERIALIZABLE;
 
     fn see(&mut self, fact: History, seen: &Observed) -> Result<(), Violation> {
         match fact {
             History::Invoke { id, action, input } => self.invoked(id, &action, &input, seen),
             History::Complete { id, outcome, output } => self.completed(id, outcome, &output, seen),
-            History::Done {} => Ok(()),
+            History::Done {} => {
+                self.done.insert(seen.process);
+                Ok(())
+            }
         }
     }
 
@@ -151,10 +169,18 @@ impl Judge for Cycles {
 
     fn ended(&mut self, process: ProcessId) {
         self.operations.abandon(process);
+        if !self.done.contains(&process) {
+            self.note_recovery();
+        }
+    }
+
+    fn excuse(&mut self, process: ProcessId) {
+        self.excused.insert(process);
     }
 
     fn at_rest(&mut self) -> Result<(), Violation> {
-        let graph = infer::dependencies(&self.transactions, &self.writers)?;
-        graph.worst_cycle().map_or(Ok(()), |cycle| Err(report::cycle(&cycle, &self.transactions)))
+        let versions = infer::Versions::of(&self.transactions, &self.writers)?;
+        lost::check(self)?;
+        versions.worst_cycle(self.level).map_or(Ok(()), |cycle| Err(report::cycle(&cycle, &self.transactions)))
     }
 }

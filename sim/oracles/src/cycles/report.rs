@@ -42,12 +42,25 @@ pub(super) fn disordered(one: &Transaction, other: &Transaction, key: &Value) ->
         .seen_in(&[one.invoked, one.ended, other.invoked, other.ended])
 }
 
+/// A commit that a final read lacks.
+pub(super) fn lost(writer: &Transaction, reader: &Transaction, key: &Value, value: u64) -> Violation {
+    Violation::new(Cycles::NAME, "LOST", "committed append lost")
+        .because(format!(
+            "{} appended {value} to {key} and committed, but after recovery the final read, {}, lacks it",
+            name(writer),
+            name(reader)
+        ))
+        .of_loss()
+        .seen_in(&[writer.invoked, writer.ended, reader.invoked, reader.ended])
+}
+
 /// A cycle, edge by edge.
 pub(super) fn cycle(cycle: &Cycle, transactions: &[Transaction]) -> Violation {
     let shape = match cycle.invariant {
         "G0" => "cycle of overwrites",
         "G1c" => "cycle of overwrites and reads",
         "G-single" => "cycle with one anti-dependency",
+        "REALTIME" => "cycle with the order in real time",
         _ => "cycle with several anti-dependencies",
     };
     let mut from = cycle.first;
@@ -62,13 +75,16 @@ pub(super) fn cycle(cycle: &Cycle, transactions: &[Transaction]) -> Violation {
     violation.because(steps.join("; "))
 }
 
-fn step(from: &Transaction, to: &Transaction, Edge { kind, key, value, .. }: &Edge) -> String {
+fn step(from: &Transaction, to: &Transaction, Edge { kind, append, .. }: &Edge) -> String {
     let from = name(from);
     let to = name(to);
+    let Some((key, value)) = append else { return format!("{from} committed before {to} began") };
     match kind {
-        Kind::Overwrites => format!("{to} appended {value} to {key} right after {from} had appended"),
+        Kind::Overwrites => format!("{to} appended {value} to {key} after {from} had appended"),
         Kind::Reads => format!("{to} read {value} of {key}, which {from} appended"),
         Kind::Misses => format!("{from} did not see {value} of {key}, which {to} appended"),
+        Kind::Conflicts => format!("{from} appended to {key} without seeing {value}, which {to} appended"),
+        Kind::Precedes | Kind::Continues => unreachable!("real time has no key, and a cycle has no junctions"),
     }
 }
 

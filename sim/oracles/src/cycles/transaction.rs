@@ -1,5 +1,6 @@
 //! A transaction: its steps, what its reads returned, and whether it contradicts itself.
 
+use super::levels::Level;
 use contract::{ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,18 @@ pub(super) struct Transaction {
     pub(super) invoked: u64,
     /// The event of its completion; 0 for none.
     pub(super) ended: u64,
+    /// The number of recoveries before its invocation.
+    pub(super) recoveries: u64,
+    pub(super) commit: Option<Commit>,
+}
+
+/// When a client learnt that its transaction had committed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Commit {
+    /// The index of the first transaction that began afterwards.
+    pub(super) precedes: usize,
+    /// The number of recoveries until then.
+    pub(super) recoveries: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +88,7 @@ pub(super) fn repeated(values: &[u64]) -> Option<u64> {
 
 impl Transaction {
     /// A key whose read contradicts the transaction's own earlier steps.
-    pub(super) fn contradicts_itself(&self) -> Option<&Value> {
+    pub(super) fn contradicts_itself(&self, level: Level) -> Option<&Value> {
         // What is known about a key: all of it after a read, before that only the end that was appended here.
         let mut known: BTreeMap<&Value, (bool, Vec<u64>)> = BTreeMap::new();
         for micro in &self.micros {
@@ -87,39 +100,56 @@ impl Transaction {
                     if !agrees {
                         return Some(key);
                     }
-                    *whole = true;
-                    expected.clone_from(values);
+                    if level > Level::ReadCommitted {
+                        *whole = true;
+                        expected.clone_from(values);
+                    }
                 }
             }
         }
         None
     }
 
-    /// The state in which the transaction found each key: its first read, without its own appends.
-    pub(super) fn found(&self) -> BTreeMap<&Value, &[u64]> {
+    /// A key and a value that the transaction read before it appended that value itself.
+    pub(super) fn future_read(&self) -> Option<(&Value, u64)> {
+        let mut later: BTreeMap<&Value, BTreeSet<u64>> = BTreeMap::new();
+        for micro in self.micros.iter().rev() {
+            match micro {
+                Micro::Append { key, value } => _ = later.entry(key).or_default().insert(*value),
+                Micro::Read { key, values } => {
+                    if let Some(value) = later.get(key).and_then(|own| values.iter().find(|value| own.contains(value)))
+                    {
+                        return Some((key, *value));
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    /// What each read found, without the transaction's own appends.
+    pub(super) fn found(&self) -> Vec<(&Value, &[u64])> {
         let mut appended: BTreeMap<&Value, usize> = BTreeMap::new();
-        let mut found = BTreeMap::new();
+        let mut found = Vec::new();
         for micro in &self.micros {
             match micro {
                 Micro::Append { key, .. } => *appended.entry(key).or_default() += 1,
                 Micro::Read { key, values } => {
                     let own = appended.get(key).copied().unwrap_or(0);
                     assert!(own <= values.len(), "a transaction that agrees with itself sees its own appends");
-                    found.entry(key).or_insert(&values[..values.len() - own]);
+                    found.push((key, &values[..values.len() - own]));
                 }
             }
         }
         found
     }
 
-    /// Whether it appended `first` to the key before it appended `second`.
-    pub(super) fn appended_before(&self, to: &Value, first: u64, second: u64) -> bool {
-        let place = |wanted: u64| {
-            self.micros
-                .iter()
-                .position(|micro| matches!(micro, Micro::Append { key, value } if key == to && *value == wanted))
-        };
-        place(first) < place(second)
+    /// The key and the value of each append, in order.
+    pub(super) fn appends(&self) -> impl Iterator<Item = (&Value, u64)> {
+        self.micros.iter().filter_map(|micro| match micro {
+            Micro::Append { key, value } => Some((key, *value)),
+            Micro::Read { .. } => None,
+        })
     }
 
     /// The last value that it appended to the key.

@@ -18,10 +18,12 @@
 //! [`Linearizability`] searches for an order, key by key, because a history is linearizable if and only
 //! if that of each key is (Herlihy and Wing's locality; Horn and Kroening, "Faster linearizability
 //! checking via P-compositionality", FORTE 2015). The problem is NP-complete, so the search for each
-//! return has a limit. A key that reaches it is *undecided* from then on: neither accepted nor rejected,
+//! return has a limit. A key that reaches it is left to a second search at the end of the run, which can look ahead.
+//! Until then, or if that search reaches its limit too, the key is *undecided*: neither accepted nor rejected,
 //! and [`Oracle::undecided`] counts each of its returns. [`LinearizationPoints`] gets the order from the
 //! system and checks it in linear time. The two are independent, and the tests compare their verdicts.
 
+mod backtrack;
 pub(crate) mod register;
 mod search;
 mod timeline;
@@ -29,14 +31,14 @@ mod witness;
 
 pub use witness::LinearizationPoints;
 
-use component::facts::read;
+use component::facts::{Facts, read};
 use component::history::{History, Operations};
 use component::oracle::{Oracle, Violation};
 use contract::history::Outcome;
 use contract::{Observed, Value};
 use register::{Action, Request};
 use std::collections::BTreeMap;
-use timeline::{Operation, Return, Timeline};
+use timeline::{Operation, Progress, Return, Timeline};
 
 /// The oracle that searches for an order; see the module documentation.
 #[derive(Clone, Debug)]
@@ -47,7 +49,6 @@ pub struct Linearizability {
     serial: u64,
     steps_max: u64,
     judged: u64,
-    undecided: u64,
 }
 
 /// An open operation on a register.
@@ -63,7 +64,7 @@ impl Linearizability {
     pub const NAME: &'static str = "linearizability";
     /// The invariants that it may report.
     pub const INVARIANTS: &'static [&'static str] = &["C1", Violation::MARKS];
-    /// How many configurations the search visits for the return of one operation before it gives up on the key.
+    /// How many configurations the search visits for the return of one operation before it postpones the key.
     pub const STEPS_MAX: u64 = 50_000;
 
     /// An oracle with the usual limit.
@@ -71,16 +72,9 @@ impl Linearizability {
         Self::with_limit(Self::STEPS_MAX)
     }
 
-    /// An oracle that gives up on a key when one return takes more than `steps_max` configurations.
+    /// An oracle that postpones a key to the end when one return takes more than `steps_max` configurations.
     pub fn with_limit(steps_max: u64) -> Self {
-        Linearizability {
-            keys: BTreeMap::new(),
-            operations: Operations::default(),
-            serial: 0,
-            steps_max,
-            judged: 0,
-            undecided: 0,
-        }
+        Linearizability { keys: BTreeMap::new(), operations: Operations::default(), serial: 0, steps_max, judged: 0 }
     }
 
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
@@ -125,22 +119,27 @@ impl Linearizability {
     fn advance(&mut self, key: &Value) -> Result<(), Violation> {
         let Some(timeline) = self.keys.get_mut(key) else { return Ok(()) };
         let progress = timeline.advance(self.steps_max);
+        self.record(progress)
+    }
+
+    fn record(&mut self, progress: Progress) -> Result<(), Violation> {
         self.judged += progress.explained;
-        self.undecided += progress.undecided;
         match progress.impossible {
             None => Ok(()),
-            Some((operation, before)) => Err(unexplained(&operation, &before)),
+            Some((operation, before)) => Err(unexplained(&operation, before)),
         }
     }
 }
 
-fn unexplained(operation: &Operation, before: &str) -> Violation {
+fn unexplained(operation: &Operation, before: Option<String>) -> Violation {
+    let before =
+        before.map(|values| format!(" (just before that return the key could hold {values})")).unwrap_or_default();
     let Operation { request, since, invoked, returned, .. } = operation;
     let Some(Return { at, event, output }) = returned else { unreachable!("only a return can be impossible") };
     Violation::new(Linearizability::NAME, "C1", format!("no order explains a {}", request.action.word()))
         .because(format!(
             "{request}, from {since} to {at}, returned {output}, and no order of the operations on that key \
-             explains it (just before that return the key could hold {before})"
+             explains it{before}"
         ))
         .seen_in(&[*invoked, *event])
 }
@@ -167,11 +166,17 @@ impl Oracle for Linearizability {
         }
     }
 
+    fn reads_kind(&self, kind: &str) -> bool {
+        History::may_have_kind(kind) || kind == "system.exit"
+    }
+
     fn finish(&mut self) -> Result<(), Violation> {
         let keys: Vec<Value> = self.keys.keys().cloned().collect();
         for key in keys {
             self.keys.entry(key.clone()).or_default().close();
             self.advance(&key)?;
+            let progress = self.keys.entry(key).or_default().decide_rest();
+            self.record(progress)?;
         }
         Ok(())
     }
@@ -181,7 +186,7 @@ impl Oracle for Linearizability {
     }
 
     fn undecided(&self) -> u64 {
-        self.undecided
+        self.keys.values().map(Timeline::undecided).sum()
     }
 
     fn clone_box(&self) -> Box<dyn Oracle> {

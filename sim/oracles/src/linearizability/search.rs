@@ -29,7 +29,7 @@ pub(super) struct Search {
 }
 
 /// The effect of an operation with a known result. Values are given by number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
     Write(u32),
     /// A `cas` that swapped.
@@ -201,11 +201,27 @@ impl Search {
 }
 
 impl Step {
-    fn changes(self) -> bool {
+    /// The value that the register has after the step, if the step sets one.
+    pub(super) fn written(self) -> Option<u32> {
+        match self {
+            Step::Write(new) | Step::Swap { new, .. } => Some(new),
+            Step::Sees(_) | Step::Differs(_) => None,
+        }
+    }
+
+    /// The value that the register must have before the step, if only one fits.
+    pub(super) fn needed(self) -> Option<u32> {
+        match self {
+            Step::Sees(expected) | Step::Swap { expected, .. } => Some(expected),
+            Step::Write(_) | Step::Differs(_) => None,
+        }
+    }
+
+    pub(super) fn changes(self) -> bool {
         matches!(self, Step::Write(_) | Step::Swap { .. })
     }
 
-    fn fits(self, state: u32) -> bool {
+    pub(super) fn fits(self, state: u32) -> bool {
         match self {
             Step::Write(_) => true,
             Step::Swap { expected, .. } | Step::Sees(expected) => state == expected,

@@ -4,6 +4,7 @@
 //! here until its operation has returned or never will. A violation may therefore be found some
 //! time after the return that causes it: when the last operation that overlaps it has ended.
 
+use super::backtrack::{self, NEVER, Span};
 use super::register::{Action, Request};
 use super::search::{Search, Step, Verdict};
 use contract::history::Outcome;
@@ -17,6 +18,12 @@ pub(super) struct Timeline {
     waiting: VecDeque<Entry>,
     /// Operations whose invocation and return have not both gone to the search yet.
     operations: BTreeMap<u64, Operation>,
+    /// Everything that has gone to the search, in case it gives up.
+    history: Vec<Span>,
+    /// The number of entries that have left `waiting`.
+    position: u64,
+    /// The operations that have returned since the search gave up, in that order.
+    undecided: Vec<Operation>,
 }
 
 /// An operation, for the search and for the report.
@@ -27,6 +34,8 @@ pub(super) struct Operation {
     pub(super) invoked: u64,
     pub(super) returned: Option<Return>,
     result: Option<Outcome>,
+    /// The index in [`Timeline::history`], once the operation has gone to the search.
+    span: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -46,14 +55,14 @@ enum Entry {
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub(super) explained: u64,
-    pub(super) undecided: u64,
-    /// The operation whose return no order explains, and the values that the key may have had before it.
-    pub(super) impossible: Option<(Operation, String)>,
+    /// The operation whose return no order explains, and the values that the key may have had before it, if known.
+    pub(super) impossible: Option<(Operation, Option<String>)>,
 }
 
 impl Timeline {
     pub(super) fn invoke(&mut self, serial: u64, request: Request, seen: &Observed) {
-        let operation = Operation { request, since: seen.at, invoked: seen.event, returned: None, result: None };
+        let operation =
+            Operation { request, since: seen.at, invoked: seen.event, returned: None, result: None, span: 0 };
         self.operations.insert(serial, operation);
         self.waiting.push_back(Entry::Begin(serial));
     }
@@ -92,18 +101,43 @@ impl Timeline {
                 }
                 Entry::End(serial) => {
                     let Some(operation) = self.operations.remove(&serial) else { unreachable!("it began") };
+                    self.history[operation.span].end = self.position;
                     match self.search.end(serial, steps_max) {
                         Verdict::Explained => progress.explained += 1,
-                        Verdict::Undecided => progress.undecided += 1,
+                        Verdict::Undecided => self.undecided.push(operation),
                         Verdict::Impossible => {
-                            progress.impossible = Some((operation, self.search.states()));
+                            progress.impossible = Some((operation, Some(self.search.states())));
                             break;
                         }
                     }
                 }
             }
             self.waiting.pop_front();
+            self.position += 1;
         }
+        progress
+    }
+
+    /// The number of returns that are neither explained nor rejected.
+    pub(super) fn undecided(&self) -> u64 {
+        self.undecided.len() as u64
+    }
+
+    /// Decides the returns on which the search gave up, now that the whole history is known.
+    pub(super) fn decide_rest(&mut self) -> Progress {
+        let decide = |last: &Operation| backtrack::decide(&self.history, self.history[last.span].end);
+        let mut progress = Progress::default();
+        let Some((last, earlier)) = self.undecided.split_last() else { return progress };
+        match decide(last) {
+            Verdict::Undecided => return progress,
+            Verdict::Explained => progress.explained = self.undecided(),
+            Verdict::Impossible => {
+                let first = earlier.partition_point(|operation| decide(operation) != Verdict::Impossible);
+                progress.explained = first as u64;
+                progress.impossible = Some((self.undecided.swap_remove(first), None));
+            }
+        }
+        self.undecided.clear();
         progress
     }
 
@@ -111,6 +145,8 @@ impl Timeline {
         let step = self.step(serial, result);
         if let Some(step) = step {
             self.search.begin(serial, step, result == Outcome::Unknown);
+            self.operations.entry(serial).and_modify(|operation| operation.span = self.history.len());
+            self.history.push(Span { step, begin: self.position, end: NEVER });
         }
         if result != Outcome::Ok {
             self.operations.remove(&serial);

@@ -1,5 +1,8 @@
 //! What the oracles for queues must reject and accept.
 
+use crate::kind;
+use component::trial::{check, each_case, observed, verdict};
+
 #[test]
 fn only_a_duplicate_a_phantom_and_a_loss_are_rejected() {
     let start = "a delivery.sent message=1
@@ -14,6 +17,56 @@ fn only_a_duplicate_a_phantom_and_a_loss_are_rejected() {
         "b delivery.received consumer=b message=3 <- E2",
         "b delivery.draining consumer=b\nb delivery.drained consumer=b <- E3",
     ] {
-        component::trial::check(component::judge::<oracles::delivery::Delivery>(), &format!("{start}\n{end}"));
+        check(kind("delivery"), &format!("{start}\n{end}"));
     }
+}
+
+#[test]
+fn a_redelivery_is_neither_a_loss_nor_out_of_order() {
+    let start = "a delivery.sent message=1 key=k
+        a delivery.acked message=1
+        a delivery.sent message=2 key=k
+        b delivery.received consumer=b message=1
+        b delivery.received consumer=b message=2
+        b delivery.received consumer=b message=1
+        c delivery.received consumer=c message=2";
+    for (oracle, end) in [
+        ("at_least_once", "c delivery.draining consumer=c\nc delivery.drained consumer=c <- E3"),
+        ("at_least_once", "c delivery.received consumer=c message=3 <- E2"),
+        ("delivery_order", "c delivery.received consumer=c message=1 <- E4"),
+        ("delivery_order", "a delivery.sent message=2 key=l <- MARKS"),
+        ("delivery_order", "a delivery.acked message=3 <- MARKS"),
+    ] {
+        check(kind(oracle), &format!("{start}\n{end}"));
+    }
+}
+
+#[test]
+fn each_guarantee_agrees_with_its_definition_over_all_pairs_of_messages() {
+    let mut rejected = [0; 3];
+    each_case(1_000, 24, |steps, _| {
+        let mut events = Vec::new();
+        for &(what, message, _) in steps {
+            let is_sent = events.contains(&("sent", message % 4));
+            let event = ["sent", "acked", "acked", "received", "received"][usize::from(what % 5)];
+            events.push((if is_sent { event } else { "sent" }, message % 4));
+        }
+        events.insert(events.len() / 2, ("draining", 0));
+        events.push(("drained", 0));
+        let first = |event| events.iter().position(|other| *other == event);
+        let before = |one, other| first(one).is_some() && first(one) < first(other);
+        let lost = (0..4).any(|m| before(("acked", m), ("draining", 0)) && first(("received", m)).is_none());
+        let repeated = (0..4).any(|m| events.iter().filter(|event| **event == ("received", m)).count() > 1);
+        let overtakes = |a, b| before(("acked", a), ("sent", b)) && before(("received", b), ("received", a));
+        let reordered = (0..3).any(|a| (0..3).any(|b| overtakes(a, b)));
+        let line = |(event, m): &(&str, u8)| format!("a delivery.{event} consumer=c message={m} key={}\n", m / 3);
+        let story: String = events.iter().map(line).collect();
+        let facts = observed(&story);
+        let expected = [("delivery", lost || repeated), ("at_least_once", lost), ("delivery_order", reordered)];
+        for ((oracle, is_bad), count) in expected.into_iter().zip(&mut rejected) {
+            assert_eq!(verdict(kind(oracle), &facts).0.is_some(), is_bad, "{oracle}\n{story}");
+            *count += usize::from(is_bad);
+        }
+    });
+    assert!(rejected.iter().all(|count| (20..900).contains(count)), "{rejected:?}");
 }

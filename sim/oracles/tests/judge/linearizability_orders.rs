@@ -6,6 +6,7 @@
 
 use crate::kind;
 use crate::linearizability::{apply, complete, generate, invoke};
+use crate::linearizability_crowds::POSTPONING;
 use component::trial::{Teller, each_case, set, told, verdict};
 use contract::history::Outcome;
 use contract::{Observed, Value};
@@ -136,6 +137,8 @@ fn search_and_witness_agree_with_brute_force_on_ten_thousand_small_histories() {
         let (operations, events) = claim(choices);
         let plain = tell(&operations, &events, &[], &[]);
         let searched = verdict(kind("linearizability"), &plain).0;
+        let postponed = verdict(POSTPONING, &plain).0;
+        assert_eq!(postponed.is_none(), searched.is_none(), "{postponed:?}\n{}", told(&plain));
         let mut witness = None;
         orders(&operations, &mut Vec::new(), &mut |order| {
             let (versions, fits) = run(&operations, order);

@@ -14,17 +14,27 @@ mod durability;
 mod edn;
 mod fold;
 mod import;
+mod isolation;
 mod leadership;
 mod limits;
 mod linearizability;
+mod linearizability_crowds;
 mod linearizability_orders;
 mod logs;
 mod mutual_exclusion;
 mod prefix;
+mod published;
 mod sessions;
+mod sets_and_counters;
+mod spelling;
 mod supervision;
 
 /// The oracle with that name.
 fn kind(name: &str) -> oracles::OracleKind {
-    oracles::all().into_iter().find(|kind| kind.name == name).expect("the test's oracle exists")
+    oracles::all()
+        .iter()
+        .chain(oracles::optional())
+        .copied()
+        .find(|kind| kind.name == name)
+        .expect("the test's oracle exists")
 }

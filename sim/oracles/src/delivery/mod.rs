@@ -1,4 +1,6 @@
-//! The oracle for queues and streams whose messages have identities.
+//! The oracles for queues and streams whose messages have identities.
+
+pub mod order;
 
 use component::Judge;
 use component::oracle::Violation;
@@ -28,7 +30,7 @@ component::facts! {
 #[non_exhaustive]
 pub struct Delivery {
     sent: BTreeSet<Value>,
-    /// In order, each with its event.
+    /// The acknowledged messages in order, each with its event.
     acked: Vec<(Value, u64)>,
     consumers: BTreeMap<Value, Consumer>,
 }
@@ -52,13 +54,13 @@ impl Judge for Delivery {
             Fact::Sent { message } => _ = self.sent.insert(message),
             Fact::Acked { message } => self.acked.push((message, seen.event)),
             Fact::Received { consumer, message } => {
-                let facts = format!("consumer {consumer} got message {message}");
                 if !self.sent.contains(&message) {
-                    return Err(Self::broken("E2", "message that nobody sent", facts + ", which nobody sent"));
-                } else if let Some(first) =
-                    self.consumers.entry(consumer).or_default().received.insert(message, seen.event)
-                {
-                    return Err(Self::broken("E1", "message delivered twice", facts + " twice").seen_in(&[first]));
+                    return Err(never_sent(Self::NAME, &consumer, &message));
+                }
+                let received = &mut self.consumers.entry(consumer.clone()).or_default().received;
+                if let Some(first) = received.insert(message.clone(), seen.event) {
+                    let facts = format!("consumer {consumer} got message {message} twice");
+                    return Err(Self::broken("E1", "message delivered twice", facts).seen_in(&[first]));
                 }
             }
             Fact::Draining { consumer } => self.consumers.entry(consumer).or_default().due = Some(self.acked.len()),
@@ -78,4 +80,33 @@ impl Judge for Delivery {
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Received { .. } | Fact::Drained { .. })
     }
+}
+
+/// The oracle `at_least_once`: like [`Delivery`], but a consumer may get a message again.
+#[derive(Clone, Debug, Default)]
+pub struct AtLeastOnce(Delivery);
+
+impl Judge for AtLeastOnce {
+    type Fact = Fact;
+    const NAME: &'static str = "at_least_once";
+    const ABOUT: &'static str = "each consumer gets every acknowledged message, perhaps repeatedly; only if named";
+    const INVARIANTS: &'static [&'static str] = &["E2", "E3", Violation::MARKS];
+
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        if let Fact::Received { consumer, message } = &fact
+            && self.0.consumers.get(consumer).is_some_and(|known| known.received.contains_key(message))
+        {
+            return Ok(());
+        }
+        self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })
+    }
+
+    fn counts(&self, fact: &Fact) -> bool {
+        self.0.counts(fact)
+    }
+}
+
+fn never_sent(oracle: &'static str, consumer: &Value, message: &Value) -> Violation {
+    Violation::new(oracle, "E2", "message that nobody sent")
+        .because(format!("consumer {consumer} got message {message}, which nobody sent"))
 }

@@ -1,0 +1,81 @@
+//! Recognises a misspelt kind of fact, which would otherwise hide every promise from its oracle.
+//!
+//! Programs may report kinds of their own, also with an oracle's prefix. So a kind counts as misspelt only if no oracle
+//! declares it, it resembles a kind that an oracle of the run reads, and the fact has that kind's fields.
+
+use crate::{Panel, Violation};
+use contract::Observed;
+
+/// The kinds that programs report to the general oracles, each with the fields that identify it.
+const KINDS: &[(&str, &[&str])] = &[
+    ("delivery.acked", &["message"]),
+    ("delivery.drained", &["consumer"]),
+    ("delivery.draining", &["consumer"]),
+    ("delivery.received", &["consumer", "message"]),
+    ("delivery.sent", &["message"]),
+    ("fold.applied", &["machine", "lsn"]),
+    ("fold.loaded", &["machine", "lsn"]),
+    ("gauge", &["name", "value"]),
+    ("gauge.limit", &["name"]),
+    ("history.complete", &["id", "outcome"]),
+    ("history.invoke", &["id", "action"]),
+    ("leader.elected", &["group", "epoch"]),
+    ("lock.acquired", &["lock", "holder"]),
+    ("lock.released", &["lock", "holder"]),
+    ("log.acked", &["log", "index", "digest"]),
+    ("log.committed", &["log", "index", "digest"]),
+    ("log.read", &["log", "digests"]),
+    ("log.trimmed", &["log", "until"]),
+    ("resource.write", &["resource", "token"]),
+    ("session.read", &["session", "version"]),
+    ("session.wrote", &["session", "version"]),
+    ("stream.delivered", &["stream", "consumer"]),
+    ("stream.published", &["stream", "lsn"]),
+    ("stream.subscribed", &["stream", "consumer"]),
+];
+
+/// Other words for an event that are neither a typing error nor an abbreviation of it.
+const VARIANTS: &[(&str, &str)] =
+    &[("acknowledged", "acked"), ("acknowledge", "acked"), ("acks", "acked"), ("recv", "received")];
+/// A shorter beginning of a word is not taken for its abbreviation.
+const STEM_MIN: usize = 3;
+
+/// Reports a fact that was meant for an oracle of the panel, but whose kind is misspelt.
+pub fn check_spelling(panel: &Panel, seen: &Observed) -> Result<(), Violation> {
+    let written = &*seen.mark.kind;
+    for (kind, fields) in KINDS {
+        if fields.iter().all(|field| seen.mark.get(field).is_some())
+            && KINDS.iter().all(|(known, _)| *known != written)
+            && resembles(&written.to_ascii_lowercase(), kind)
+            && panel.declared_readers(written).is_empty()
+            && let Some(&reader) = panel.declared_readers(kind).first()
+        {
+            let why = format!("no oracle reads this kind; did you mean `{kind}`?");
+            return Err(Violation::invalid_mark(panel.names()[reader], seen, &why));
+        }
+    }
+    Ok(())
+}
+
+fn resembles(written: &str, kind: &str) -> bool {
+    if let Some(((prefix, word), (family, event))) = written.split_once(['.', '_', '-']).zip(kind.split_once('.'))
+        && prefix == family
+    {
+        let is_abbreviation = word.len() >= STEM_MIN && event.starts_with(word);
+        // A negative acknowledgement is an event of its own, although only one letter differs.
+        return word != "nacked" && (is_abbreviation || VARIANTS.contains(&(word, event)) || is_typo(word, event));
+    }
+    is_typo(written, kind)
+}
+
+/// Whether the words differ by at most one inserted, deleted or replaced letter, or by two swapped neighbours.
+fn is_typo(one: &str, other: &str) -> bool {
+    let common = one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+    match (&one.as_bytes()[common..], &other.as_bytes()[common..]) {
+        ([a, b, one @ ..], [c, d, other @ ..]) if (a, b, one) == (d, c, other) => true,
+        (one @ [_, one_rest @ ..], other @ [_, other_rest @ ..]) => {
+            one_rest == other_rest || one_rest == other || one == other_rest
+        }
+        (one, other) => one.len() + other.len() <= 1,
+    }
+}

@@ -1,0 +1,33 @@
+//! Misspelt kinds of facts are reported, and a program's own kinds are not.
+
+use crate::kind;
+use component::trial::observed;
+use oracles::Panel;
+use oracles::internal::check_spelling;
+
+fn complaint(oracle: &str, fact: &str) -> Option<String> {
+    let seen = &observed(&format!("client {fact}"))[0];
+    check_spelling(&Panel::new(&[kind("causal"), kind(oracle)]), seen).err().map(|violation| violation.signature())
+}
+
+#[test]
+fn a_misspelt_kind_gets_a_suggestion() {
+    for wrong in "log.ack log.akced log.aked log.ackedd logs.acked log_acked Log.Acked log.acknowledged".split(' ') {
+        let expected = format!("durability/MARKS: {wrong}: no oracle reads this kind; did you mean `log.acked`?");
+        assert_eq!(complaint("durability", &format!("{wrong} log=a index=0 digest=1")), Some(expected));
+    }
+    assert!(complaint("at_least_once", "delivery.recieved consumer=a message=1").is_some());
+}
+
+#[test]
+fn a_program_may_have_similar_kinds_of_its_own() {
+    for (oracle, fact) in [
+        ("durability", "log.ready log=a"),
+        ("durability", "log.added log=a index=0 digest=1"),
+        ("durability", "delivery.ack message=1"),
+        ("delivery", "delivery.nacked message=1"),
+        ("delivery", "delivery.resent message=1"),
+    ] {
+        assert_eq!(complaint(oracle, fact), None);
+    }
+}
