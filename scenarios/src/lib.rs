@@ -89,7 +89,7 @@ fn cluster_commands() -> Vec<runner::Extra> {
         },
         runner::Extra {
             name: "judge",
-            about: "Runs oracles on the recorded history of a real cluster",
+            about: "Runs oracles on a history in a file, or on a real cluster",
             main: |args| stormproof::real::judge::main(&registry(), &services(), args),
         },
     ]

@@ -94,8 +94,8 @@ pub mod general {
     pub use contract::history;
     #[doc(inline)]
     pub use oracles::{
-        agreement, bounded_growth, causal, cycles, durability, fold, leadership, linearizability, mutual_exclusion,
-        prefix, sessions,
+        agreement, bounded_growth, causal, counter, cycles, delivery, durability, fold, leadership, linearizability,
+        mutual_exclusion, prefix, sessions, set,
     };
 }
 
@@ -117,6 +117,8 @@ pub mod testing {
     pub use kit::{Explorer, FakeDisk, FakeHost, Stepper, population};
     #[doc(inline)]
     pub use oracles::all as general_oracles;
+    #[doc(inline)]
+    pub use oracles::optional as optional_oracles;
     #[doc(inline)]
     pub use runner::scenario::LoadError;
     #[doc(inline)]

@@ -13,6 +13,8 @@ mod debugger;
 mod defects;
 mod files;
 mod folder;
+#[cfg(all(feature = "real", feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod histories;
 #[path = "../program/mod.rs"]
 mod program;
 mod quick_start;

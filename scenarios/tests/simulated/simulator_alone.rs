@@ -37,7 +37,8 @@ fn it_lists_exactly_the_shipped_roles() {
 
 #[test]
 fn each_shipped_command_says_how_to_install_the_whole_program() {
-    for name in scenarios::registry().extras.iter().map(|extra| extra.name).chain(["examples", "cover"]) {
+    let shipped = scenarios::registry().extras.into_iter().map(|extra| extra.name);
+    for name in shipped.filter(|name| *name != parts::JUDGE.name).chain(["examples", "cover"]) {
         needs_the_whole_program(&[name, "--help"]);
         needs_the_whole_program(&["help", name]);
     }

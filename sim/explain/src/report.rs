@@ -116,7 +116,7 @@ impl Report {
         } else {
             Vec::new()
         };
-        let oracle = registry.oracles.iter().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
+        let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
         let title = scenario.title.clone();
         let sentence = sentence(&failing, &drawn.plan);
         Report {

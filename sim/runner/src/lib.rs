@@ -9,6 +9,7 @@ pub mod cli;
 mod console;
 #[doc(hidden)]
 pub mod internal;
+mod judge;
 pub mod outputs;
 mod real;
 mod show;

@@ -471,6 +471,7 @@ impl Engine {
         for process in self.world.lost() {
             self.judge.excuse(process);
         }
+        self.judge.note_healing(self.world.now());
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
     }

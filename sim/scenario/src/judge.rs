@@ -11,9 +11,10 @@ use crate::setup_warnings::SetupWarnings;
 use crate::work::Work;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
-use contract::{Observed, ProcessId};
+use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
+use oracles::internal::{announce_healing, check_spelling};
 use oracles::{Oracle, OracleKind, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,6 +23,8 @@ use std::sync::Arc;
 const DONE: &str = "workload.done";
 /// The mark that a host emits when a process starts.
 const BOOT: &str = "system.boot";
+/// The one optional oracle that checks executables even if their scenario names none.
+const DELIVERY: &str = "delivery";
 
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
@@ -60,11 +63,16 @@ struct Kind {
 }
 
 impl Judge {
-    /// Uses the oracles that the scenario names, or all if it names none.
+    /// Uses the oracles that the scenario names, or the registered ones if it names none.
     pub fn new(scenario: &Scenario, plan: &Plan, registry: &Registry) -> Judge {
         let named = !scenario.expect.oracles.is_empty();
-        let wanted = |kind: &&OracleKind| !named || scenario.expect.oracles.contains(&kind.name);
-        let mut kinds: Vec<OracleKind> = registry.oracles.iter().filter(wanted).copied().collect();
+        let mut kinds = registry.oracles.clone();
+        if named {
+            kinds =
+                registry.known_oracles().filter(|kind| scenario.expect.oracles.contains(&kind.name)).copied().collect();
+        } else if scenario.has_executables() && kinds.iter().all(|kind| kind.name != DELIVERY) {
+            kinds.extend(registry.oracle(DELIVERY));
+        }
         // A program may have an oracle of its own by that name.
         let alarms = oracles::alarms::kind();
         kinds.retain(|kind| kind.name != alarms.name || kind.about != alarms.about);
@@ -130,6 +138,9 @@ impl Judge {
             self.alarms.see(seen);
         }
         self.violation = self.panel.observe_with(&kind.readers, seen).err();
+        if kind.count == 1 && self.violation.is_none() {
+            self.violation = check_spelling(&self.panel, seen).err();
+        }
         self.violation.is_none()
     }
 
@@ -152,6 +163,13 @@ impl Judge {
             return at - 1;
         }
         at
+    }
+
+    /// Tells the oracles that the faults have ended, so that they can demand what was promised before.
+    pub(crate) fn note_healing(&mut self, at: Time) {
+        if self.violation.is_none() {
+            self.violation = announce_healing(&mut self.panel, at).err();
+        }
     }
 
     /// Excuses a process that stays broken for good: nothing waits for it any more.

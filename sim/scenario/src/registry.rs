@@ -36,7 +36,7 @@ pub struct Extra {
 pub struct Registry {
     /// Systems and workloads.
     pub roles: Vec<Role>,
-    /// The oracles.
+    /// The oracles that run unless a scenario names some. See also [`Registry::known_oracles`].
     pub oracles: Vec<OracleKind>,
     /// Planted defects that this build contains.
     pub defects: Vec<DefectInfo>,
@@ -78,7 +78,14 @@ impl Registry {
 
     /// The oracle of that name.
     pub fn oracle(&self, name: &str) -> Option<&OracleKind> {
-        self.oracles.iter().find(|oracle| oracle.name == name)
+        self.known_oracles().find(|oracle| oracle.name == name)
+    }
+
+    /// Every oracle that a scenario may name: the registered ones, then the optional general ones. A registered oracle
+    /// hides an optional one of the same name.
+    pub fn known_oracles(&self) -> impl Iterator<Item = &OracleKind> {
+        let is_visible = |optional: &&OracleKind| self.oracles.iter().all(|own| own.name != optional.name);
+        self.oracles.iter().chain(oracles::optional().iter().filter(is_visible))
     }
 
     /// The defect of that id.

@@ -16,7 +16,7 @@ const START_JITTER: Duration = Duration::from_millis(10);
 pub(crate) struct SetupWarnings {
     /// The node of each process.
     names: Arc<[String]>,
-    /// `expect.oracles`; empty for all.
+    /// `expect.oracles`; empty for the default ones.
     oracles: Vec<&'static str>,
     first: Option<String>,
     /// By process.
@@ -75,8 +75,8 @@ impl SetupWarnings {
             self.first = match &*seen.mark.kind {
                 "system.exit" if seen.at < self.quiet_until => self.early_exit(seen),
                 "log.acked" => self.unread(seen, "durability"),
-                "delivery.acked" => self.unread(seen, "delivery"),
-                INVOKE if self.asks("linearizability") => misnamed_action(seen),
+                "delivery.acked" if !self.asks("at_least_once") => self.unread(seen, "delivery"),
+                INVOKE => self.unchecked_action(seen),
                 _ => None,
             };
         }
@@ -111,6 +111,16 @@ impl SetupWarnings {
     fn early_exit(&self, seen: &Observed) -> Option<String> {
         let why = failure(seen)?;
         Some(format!("{} failed before any fault, with {why}", self.names.get(seen.process.0 as usize)?))
+    }
+
+    fn unchecked_action(&self, seen: &Observed) -> Option<String> {
+        let (action, oracle) = match seen.mark.text("action")? {
+            action @ "members" => (action, "set"),
+            action @ "sum" => (action, "counter"),
+            _ => return misnamed_action(seen).filter(|_| self.asks("linearizability")),
+        };
+        let warning = || format!("the action \"{action}\" is not checked: add \"{oracle}\" to `expect.oracles`");
+        (!self.oracles.contains(&oracle)).then(warning)
     }
 
     fn unread(&self, seen: &Observed, oracle: &str) -> Option<String> {

@@ -11,9 +11,13 @@ const FRAMEWORK: &str = include_str!(concat!(env!("OUT_DIR"), "/framework.toml")
 fn main() -> ExitCode {
     runner::cli::set_version(concat!(env!("CARGO_PKG_VERSION"), " (", env!("STORMPROOF_COMMIT"), "), simulator only"));
     runner::cli::carry_framework(FRAMEWORK);
+    let args: Vec<_> = std::env::args_os().collect();
+    if args.get(1).is_some_and(|name| name == parts::JUDGE.name) {
+        return (parts::JUDGE.main)(&args);
+    }
     let omitted = parts::omitted(install_command);
     runner::internal::on_standard_streams(|console| {
-        runner::internal::execute(&parts::registry(), omitted, std::env::args_os().collect(), console)
+        runner::internal::execute(&parts::registry(), omitted, args, console)
     })
 }
 

@@ -2,18 +2,18 @@
 //!
 //! `scenarios/tests/simulated/simulator_alone.rs` compares these lists with the whole program.
 
-use runner::Registry;
-use runner::internal::Omitted;
+use runner::internal::{JUDGE_ABOUT, Omitted, judge_command};
+use runner::{Extra, Registry};
+
+/// The command `judge` for files. Real clusters need the whole program.
+pub const JUDGE: Extra = Extra { name: "judge", about: JUDGE_ABOUT, main: |args| judge_command(&registry(), args) };
 
 /// Executables and the general oracles, in the order that they have in the whole program.
 pub fn registry() -> Registry {
-    let registry = Registry { example: Some("scenarios/example.toml"), ..Registry::of(Vec::new(), []) };
+    let registry =
+        Registry { extras: vec![JUDGE], example: Some("scenarios/example.toml"), ..Registry::of(Vec::new(), []) };
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    let registry = Registry {
-        roles: vec![hosted::executable()],
-        oracles: [registry.oracles, vec![component::judge::<hosted::delivery::Delivery>()]].concat(),
-        ..registry
-    };
+    let registry = Registry { roles: vec![hosted::executable()], ..registry };
     registry
 }
 
@@ -27,7 +27,7 @@ const COMMANDS: &[&str] = &[
     // These tools need real processes, Rust code to examine, or a terminal library.
     "compare", "completions", "cover", "defects", "exhaust", "mutants", "worker",
     // These belong to the shipped systems.
-    "archive", "atproto", "certs", "cluster", "edge", "examples", "judge", "log", "node", "outbound", "rcs",
+    "archive", "atproto", "certs", "cluster", "edge", "examples", "log", "node", "outbound", "rcs",
     "snapshot", "territory", "top", "workspace",
 ];
 

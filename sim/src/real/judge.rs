@@ -3,10 +3,11 @@
 //! Oracles need a whole history in order. So every start of every process must have been recorded, and marks are judged only
 //! when they are old enough for all earlier ones to have arrived. A violation is checked again from the start before it is told.
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
 use contract::{Duration, Observed, Time};
 use oracles::{OracleKind, Panel, Violation};
+use runner::internal::{is_history, judge_history, oracles_named};
 use runner::{Exit, Registry};
 use serde_json::json;
 use service::{Catalog, Cluster, recordings};
@@ -18,15 +19,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// The command's description in the help.
-pub const ABOUT: &str = "Checks the invariants of a real cluster whose nodes run with --record.";
+pub const ABOUT: &str = "Checks a history in a file, or a real cluster whose nodes run with --record.";
 
 const AFTER: &str = "Examples:
+  stormproof judge history.edn --oracles snapshot_isolation
   stormproof judge --oracles leadership,agreement
   stormproof judge secure.toml --oracles custody --follow
-Choose oracles that need no marks of clients; the book's chapter \"Test on real processes\" names them.
+For a cluster, choose oracles that need no marks of clients; the book's chapter \"Test on real processes\" names them.
 
 Exit codes:
-  0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 an oracle had nothing to check";
+  0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 inconclusive";
 
 /// How old a mark is when it is judged, and the time between two looks.
 const LAG: Duration = Duration::from_secs(1);
@@ -34,7 +36,7 @@ const LAG: Duration = Duration::from_secs(1);
 #[derive(Parser)]
 #[command(bin_name = "stormproof judge", about = ABOUT, max_term_width = 110, after_help = AFTER)]
 struct Arguments {
-    /// The cluster file.
+    /// The cluster file, facts (.jsonl) or a Jepsen history (.edn).
     #[arg(default_value = "cluster.toml")]
     file: PathBuf,
     /// The oracles; `stormproof list` shows all.
@@ -63,11 +65,12 @@ pub fn main(registry: &Registry, catalog: &Catalog, args: &[OsString]) -> ExitCo
 }
 
 fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Result<Exit> {
+    if is_history(&arguments.file) {
+        ensure!(!arguments.follow, "--follow needs a cluster file: leave it out to judge a history");
+        return Ok(judge_history(registry, &arguments.file, &arguments.oracles, arguments.json));
+    }
     let cluster = Cluster::load(&arguments.file, catalog)?;
-    let find = |name: &String| {
-        registry.oracle(name).copied().with_context(|| format!("no oracle `{name}`: `stormproof list` shows all"))
-    };
-    let kinds: Vec<OracleKind> = arguments.oracles.iter().map(find).collect::<Result<_, _>>()?;
+    let kinds = oracles_named(registry, &arguments.oracles).map_err(anyhow::Error::msg)?;
     let mut reading = Reading::new(&kinds);
     let mut told = None;
     loop {
@@ -86,7 +89,11 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
             Some(_) => return Ok(Exit::Violated),
             None if arguments.follow && can_print => {}
             None if judged.values().any(|count| *count == 0) => return Ok(Exit::Vacuous),
-            None => return Ok(Exit::Passed),
+            None if reading.panel.undecided().is_empty() => return Ok(Exit::Passed),
+            None => {
+                eprintln!("inconclusive: some operations are undecided; spread the clients over more keys");
+                return Ok(Exit::Vacuous);
+            }
         }
     }
 }

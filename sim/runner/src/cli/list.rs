@@ -88,8 +88,8 @@ fn print(console: &mut Console<'_>, registry: &Registry, only: Option<Subject>) 
     }
     if shows(Subject::Oracles) {
         console.say_as(Tone::Strong, "oracles");
-        for oracle in &registry.oracles {
-            console.say(format!("  {:<18} {} ({})", oracle.name, oracle.about, oracle.invariants.join(" ")));
+        for oracle in registry.known_oracles() {
+            console.say(format!("  {:<19} {} ({})", oracle.name, oracle.about, oracle.invariants.join(" ")));
         }
     }
     if shows(Subject::Defects) {
@@ -152,7 +152,7 @@ fn object(registry: &Registry) -> Value {
         "workloads": roles(RoleKind::Workload),
         "faults": FaultKind::ALL.map(fault).to_vec(),
         "actions": Procedure::ALL.iter().map(|(name, action)| json!({ "name": name, "about": action.about() })).collect::<Vec<_>>(),
-        "oracles": registry.oracles.iter().map(oracle).collect::<Vec<_>>(),
+        "oracles": registry.known_oracles().map(oracle).collect::<Vec<_>>(),
         "defects": registry.defects.iter().map(defect).collect::<Vec<_>>(),
     })
 }

@@ -5,13 +5,13 @@ use clap::Command;
 /// The groups in their order, each with the names of its commands. All other commands go into [`OTHERS`].
 const GROUPS: [Group; 5] = [
     Group { heading: "Get started", names: &["examples", "new", "check", "list", "schema", "completions", "help"] },
-    Group { heading: "Find bugs", names: &["run", "sweep", "worker", "crash-points", "exhaust", "compare"] },
+    Group { heading: "Find bugs", names: &["run", "sweep", "worker", "crash-points", "exhaust", "compare", "judge"] },
     Group { heading: "See what sweeps miss", names: &["cover", "mutants", "defects"] },
     Group {
         heading: "Understand a failure",
         names: &["replay", "shrink", "explain", "debug", "history", "bisect", "prove"],
     },
-    Group { heading: "Operate a cluster", names: &["cluster", "node", "top", "certs", "judge"] },
+    Group { heading: "Operate a cluster", names: &["cluster", "node", "top", "certs"] },
 ];
 const OTHERS: &str = "Shipped with this program";
 

@@ -444,7 +444,7 @@ impl Vocabulary {
         match self {
             Vocabulary::Fault => FaultKind::ALL.iter().map(|kind| kind.name()).collect(),
             Vocabulary::Action => Procedure::ALL.iter().map(|(word, _)| *word).collect(),
-            Vocabulary::Oracle => registry.oracles.iter().map(|oracle| oracle.name).collect(),
+            Vocabulary::Oracle => registry.known_oracles().map(|oracle| oracle.name).collect(),
             Vocabulary::Workload => registry.role_names(RoleKind::Workload),
             Vocabulary::Defect => registry.defects.iter().map(|defect| defect.id).collect(),
             Vocabulary::Scope => Scope::ALL.iter().map(|(word, _)| *word).collect(),
