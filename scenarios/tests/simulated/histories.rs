@@ -34,8 +34,8 @@ fn a_file_passes_only_if_it_was_checked() {
 #[test]
 fn a_mistake_in_a_file_or_a_name_is_no_violation() {
     check("judge a.edn --oracles read-committed", WRITE_SKEW, 2, "did you mean `read_committed`");
-    check("judge a.edn --oracles cycles", "\n{:type", 2, "a.edn:2");
-    check("judge a.jsonl --oracles delivery", MISSPELT, 2, "a.jsonl:1");
+    check("judge a.edn --oracles cycles", "\n{:type", 2, "a.edn, line 2");
+    check("judge a.jsonl --oracles delivery", MISSPELT, 2, "a.jsonl, line 1");
 }
 
 /// A scenario whose client reports some facts at once, and others after healing.

@@ -17,6 +17,7 @@ mod folder;
 mod histories;
 #[path = "../program/mod.rs"]
 mod program;
+mod published_histories;
 mod quick_start;
 mod reference;
 #[cfg(feature = "executables")]

@@ -63,11 +63,11 @@ pub use backend::function::runtime::handle::{choose, mark, node, nodes, report};
 pub use backend::function::runtime::steps::{Step, Steps, steps};
 #[doc(hidden)]
 pub use backend::x86::fuzz_instructions;
+#[doc(hidden)]
+pub use linux::net::fuzz::fuzz_packets;
 pub use oracles::delivery;
 #[doc(hidden)]
 pub use oracles::internal::fuzz_fact;
-#[doc(hidden)]
-pub use linux::net::fuzz::fuzz_packets;
 pub use role::{Main, Outcome, client, executable, system};
 pub use sim::Sim;
 

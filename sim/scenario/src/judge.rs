@@ -15,7 +15,7 @@ use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::internal::{announce_healing, check_spelling};
-use oracles::{Oracle, OracleKind, Panel, Violation};
+use oracles::{Oracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -132,6 +132,7 @@ const BANS: [Ban; 7] = [
             ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
+            ("sim/oracles/src/registry.rs", "makes the constant list of optional oracles once"),
             ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),
             ("actors/outbound/src/placeholder.rs", "builds two constant searchers once"),
         ],

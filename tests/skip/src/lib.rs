@@ -27,6 +27,10 @@ pub fn because(reason: impl Display) {
 fn report(reason: &str, detail: &str) {
     let in_ci = var_os("CI").is_some_and(|value| !value.is_empty());
     assert!(!in_ci, "no test may be skipped when CI is set: {reason}\n{detail}");
+    record(reason, detail);
+}
+
+fn record(reason: &str, detail: &str) {
     let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
     // The harness names each thread after its test.
     let line = format!("{package} {}\t{reason}\t{detail}\n", std::thread::current().name().unwrap_or_default());
@@ -56,8 +60,7 @@ pub fn lacks(program: &str) -> bool {
 /// The data is in `STORMPROOF_SHARED`, or else in `../shared`. Relative paths start at the top of the checkout.
 #[track_caller]
 pub fn public_data(name: &str) -> Option<PathBuf> {
-    let top = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in tests/skip");
-    let path = top.join(var_os("STORMPROOF_SHARED").unwrap_or_else(|| "../shared".into())).join(name);
+    let path = data_path(name);
     if !path.exists() {
         report(
             "the public test data is missing; run `tests/scripts/fetch-data.sh`",
@@ -66,4 +69,19 @@ pub fn public_data(name: &str) -> Option<PathBuf> {
         return None;
     }
     Some(path)
+}
+
+/// Like [`public_data`], for data that no script can fetch. Its absence is reported, but does not fail CI.
+pub fn optional_data(name: &str) -> Option<PathBuf> {
+    let path = data_path(name);
+    if !path.exists() {
+        record("optional test data is missing; see CONTRIBUTING.md", &format!("{} is missing", path.display()));
+        return None;
+    }
+    Some(path)
+}
+
+fn data_path(name: &str) -> PathBuf {
+    let top = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in tests/skip");
+    top.join(var_os("STORMPROOF_SHARED").unwrap_or_else(|| "../shared".into())).join(name)
 }

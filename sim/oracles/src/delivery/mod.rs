@@ -1,6 +1,9 @@
 //! The oracles for queues and streams whose messages have identities.
 
+mod at_least_once;
 pub mod order;
+
+pub use at_least_once::AtLeastOnce;
 
 use component::Judge;
 use component::oracle::Violation;
@@ -79,30 +82,6 @@ impl Judge for Delivery {
 
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Received { .. } | Fact::Drained { .. })
-    }
-}
-
-/// The oracle `at_least_once`: like [`Delivery`], but a consumer may get a message again.
-#[derive(Clone, Debug, Default)]
-pub struct AtLeastOnce(Delivery);
-
-impl Judge for AtLeastOnce {
-    type Fact = Fact;
-    const NAME: &'static str = "at_least_once";
-    const ABOUT: &'static str = "each consumer gets every acknowledged message, perhaps repeatedly; only if named";
-    const INVARIANTS: &'static [&'static str] = &["E2", "E3", Violation::MARKS];
-
-    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        if let Fact::Received { consumer, message } = &fact
-            && self.0.consumers.get(consumer).is_some_and(|known| known.received.contains_key(message))
-        {
-            return Ok(());
-        }
-        self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })
-    }
-
-    fn counts(&self, fact: &Fact) -> bool {
-        self.0.counts(fact)
     }
 }
 

@@ -31,13 +31,13 @@ fn a_redelivery_is_neither_a_loss_nor_out_of_order() {
         b delivery.received consumer=b message=1
         c delivery.received consumer=c message=2";
     for (oracle, end) in [
-        ("at_least_once", "c delivery.draining consumer=c\nc delivery.drained consumer=c <- E3"),
-        ("at_least_once", "c delivery.received consumer=c message=3 <- E2"),
-        ("delivery_order", "c delivery.received consumer=c message=1 <- E4"),
-        ("delivery_order", "a delivery.sent message=2 key=l <- MARKS"),
-        ("delivery_order", "a delivery.acked message=3 <- MARKS"),
+        (kind("at_least_once"), "c delivery.draining consumer=c\nc delivery.drained consumer=c <- E3"),
+        (kind("at_least_once"), "c delivery.received consumer=c message=3 <- E2"),
+        (kind("delivery_order"), "c delivery.received consumer=c message=1 <- E4"),
+        (kind("delivery_order"), "a delivery.sent message=2 key=l <- MARKS"),
+        (kind("delivery_order"), "a delivery.acked message=3 <- MARKS"),
     ] {
-        check(kind(oracle), &format!("{start}\n{end}"));
+        check(oracle, &format!("{start}\n{end}"));
     }
 }
 

@@ -23,7 +23,6 @@ mod linearizability_orders;
 mod logs;
 mod mutual_exclusion;
 mod prefix;
-mod published;
 mod sessions;
 mod sets_and_counters;
 mod spelling;

@@ -9,8 +9,13 @@ use contract::history::Outcome;
 #[test]
 fn each_anomaly_is_rejected_by_its_name() {
     for (oracle, update, read, outputs) in [
-        ("set", "insert", "members", ["[2]", "[] <- LOST", "[2 3] <- PHANTOM", "[2 2] <- DUPLICATE", "2 <- MARKS"]),
-        ("counter", "add", "sum", ["2", "[] <- LOW", "-1 <- LOW", "4 <- HIGH", "two <- MARKS"]),
+        (
+            kind("set"),
+            "insert",
+            "members",
+            ["[2]", "[] <- LOST", "[2 3] <- PHANTOM", "[2 2] <- DUPLICATE", "2 <- MARKS"],
+        ),
+        (kind("counter"), "add", "sum", ["2", "[] <- LOW", "-1 <- LOW", "4 <- HIGH", "two <- MARKS"]),
     ] {
         let start = format!(
             "a history.invoke id=1 action={update} input=[k 2]
@@ -19,9 +24,9 @@ fn each_anomaly_is_rejected_by_its_name() {
              a history.invoke id=3 action={read} input=k"
         );
         for output in outputs {
-            check(kind(oracle), &format!("{start}\na history.complete id=3 outcome=ok output={output}"));
+            check(oracle, &format!("{start}\na history.complete id=3 outcome=ok output={output}"));
         }
-        check(kind(oracle), &format!("a history.invoke id=1 action={update} input=2 <- MARKS"));
+        check(oracle, &format!("a history.invoke id=1 action={update} input=2 <- MARKS"));
     }
 }
 

@@ -196,7 +196,7 @@ settings! {
          nodes for its first start.";
 
     [expect: ExpectOptions, EXPECT]
-    oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; every known one if left out.";
+    oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; the default ones if left out.";
     reached: Form::Marks, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";

@@ -1,22 +1,23 @@
 //! The oracles agree with the verdicts of Knossos, Elle and elle-cli on those checkers' own test data.
-#![allow(clippy::disallowed_methods, reason = "reads the public test data")]
 
-use crate::kind;
 use component::trial::{observed, set};
 use contract::{Observed, Value};
-use oracles::Panel;
 use oracles::internal::read_edn;
+use oracles::linearizability::Linearizability;
+use oracles::{OracleKind, Panel};
 use std::process::Command;
 
 #[test]
-#[ignore = "needs the folder `histories` of the public data, which no script fetches; see CONTRIBUTING.md"]
 fn each_public_history_gets_its_listed_verdict() {
-    let Some(folder) = skip::public_data("histories") else { return };
+    let Some(folder) = skip::optional_data("histories") else { return };
+    let registry = runner::Registry::of(Vec::new(), []);
+    let kind = |name: &str| *registry.oracle(name).unwrap();
+    let postponing = OracleKind { make: || Box::new(Linearizability::with_limit(0)), ..kind("linearizability") };
     let mut checked = 0;
     for row in std::fs::read_to_string(folder.join("verdicts.tsv")).unwrap().lines().skip(1) {
         let [file, model, expected] = row.split('\t').collect::<Vec<_>>()[..] else { panic!("{row}") };
         let oracles = match model {
-            "register-from-0" | "mutex" => vec![kind("linearizability"), crate::linearizability_crowds::POSTPONING],
+            "register-from-0" | "mutex" => vec![kind("linearizability"), postponing],
             "set" | "set-full" => vec![kind("set")],
             "counter" | "read-committed" | "snapshot-isolation" | "serializable" | "strict-serializable" => {
                 vec![kind(&model.replace('-', "_"))]
