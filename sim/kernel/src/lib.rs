@@ -11,6 +11,7 @@
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
+//! | what reports learn about a run | `narration.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
 mod behaviour;
@@ -35,6 +36,8 @@ mod lowered;
 mod machine;
 mod manual;
 mod marks;
+#[doc(hidden)]
+mod narration;
 mod narrator;
 mod net;
 pub mod note;
