@@ -155,7 +155,7 @@ fn tell(all: &[Transaction]) -> Vec<Observed> {
     };
     let mut teller = Teller::default();
     for time in 0..2 * all.len() {
-        let (id, it) = (0..).zip(all).find(|(_, it)| it.begin == time || it.end == time).unwrap();
+        let (id, it) = (0..).zip(all).find(|(_, it)| it.begin == time || it.end == time).expect("all are used");
         let micros = Value::List(it.micros.iter().map(micro).collect());
         teller.tell(1, if it.begin == time { invoke(id, "txn", micros) } else { complete(id, it.outcome, micros) });
     }

@@ -70,8 +70,8 @@ fn confuse_reads(facts: &mut [Observed], random: &mut Random) {
         })
     };
     let Some(to) = read_in(0..usize::MAX) else { return };
-    let from = read_in(to.saturating_sub(150)..to + 10).unwrap();
-    let value = facts[from].mark.number("output").unwrap();
+    let from = read_in(to.saturating_sub(150)..to + 10).expect("the read itself is in range");
+    let value = facts[from].mark.number("output").expect("the read returned a number");
     set(&mut facts[to], "output", value);
 }
 

@@ -71,7 +71,7 @@ fn reads(all: &[Operation]) -> impl Iterator<Item = &Operation> {
 fn compare([oracle, update, read]: [&'static str; 3], all: &[Operation], output: fn(i64) -> Value, is_valid: bool) {
     let mut teller = Teller::default();
     for time in 0..2 * all.len() {
-        let (id, it) = (0..).zip(all).find(|(_, it)| it.begin == time || it.end == time).unwrap();
+        let (id, it) = (0..).zip(all).find(|(_, it)| it.begin == time || it.end == time).expect("all are used");
         let mark = match (it.begin == time, it.is_read) {
             (true, true) => invoke(id, read, "k"),
             (true, false) => invoke(id, update, vec!["k".into(), text(it.number)]),
