@@ -200,6 +200,76 @@ fn a_stall_shows_the_timer_that_did_nothing_for_the_awaited_key() {
     assert_eq!(idle.map(|line| screen[line + 1].trim()), Some("> nothing"), "{screen:#?}");
 }
 
+/// An actor whose types resemble the framework's, and whose requests are never answered.
+mod lookalike {
+    use super::{Add, AdderConfig, Arc, Ctx, Delayer, Duration, Halt, Log, Service, To};
+    use contract::calls::Retry;
+
+    #[derive(Clone, Debug)]
+    struct Time(u64);
+
+    #[derive(Clone, Debug)]
+    struct Impatient {
+        counter: To<Add>,
+        own: Time,
+        ours: contract::Time,
+        log: Log<u64>,
+    }
+
+    const SECOND: Duration = Duration::from_secs(1);
+    const RETRY: Retry = Retry { first: Duration::from_millis(600), longest: SECOND, deadline: Some(SECOND) };
+
+    impl Service for Impatient {
+        type Config = AdderConfig;
+        type Heard = component::Answer<Add>;
+        type Timer = ();
+
+        fn boot(config: &Arc<AdderConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+            ctx.request(config.counter, Add { key: 7 }, RETRY);
+            let log = Log::open("log", ctx, |_| {})?;
+            Ok(Impatient { counter: config.counter, own: Time(5), ours: contract::Time::ZERO, log })
+        }
+
+        fn hear(&mut self, _: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+            assert_eq!(self.own.0, 5, "the story ends at the second deadline");
+            self.own.0 += 1;
+            self.ours = self.ours + SECOND;
+            self.log.append(&0, ctx)?;
+            self.log.cut_before(2, &mut ctx.disk())?;
+            ctx.request(self.counter, Add { key: 7 }, RETRY);
+            Ok(())
+        }
+    }
+
+    component::roles! {
+        system "counter": "never replies" { "main" => Delayer }
+        client "adder": "asks again" { "main" => Impatient }
+    }
+}
+
+fn story_of_the_lookalike() -> String {
+    let registry = Registry::of(lookalike::roles(), [judge::<AwaitsSeven>()]);
+    let text = text("", "").replace("knobs.counter.is_wrong = true", "");
+    let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
+    let drawn = draw(&scenario, 1, Keep::ALL.trace, true).unwrap();
+    let report = Report::without_passing(&scenario, &registry, &drawn);
+    Story::new(&report, &scenario, &registry, &drawn).lines(&report).join("\n")
+}
+
+#[test]
+fn a_deadline_is_told_as_one_even_if_its_handler_asks_again_or_panics() {
+    let story = story_of_the_lookalike();
+    assert_eq!(story.matches("adder-0 gives a request up at its deadline").count(), 2, "{story}");
+}
+
+#[test]
+fn only_the_types_of_the_framework_are_rewritten_or_hidden() {
+    let story = story_of_the_lookalike();
+    assert!(story.contains("~ own: Time(5) -> Time(6)") && story.contains("~ ours: 0.000000s -> 1.000000s"), "{story}");
+    let of_log: Vec<&str> = story.lines().map(str::trim).filter(|line| line.starts_with("~ log")).collect();
+    assert!(of_log == ["~ log.start: 1 -> 2"] && story.is_ascii(), "{story}");
+}
+
 component::roles! {
     system "counter": "counts" { "main" => Counter }
     client "adder": "adds" { "main" => Driver<Adder> }

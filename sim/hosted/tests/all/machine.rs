@@ -247,3 +247,57 @@ fn shrinking_keeps_the_conditions_that_a_failure_needs_and_the_story_has_the_pre
     let line = 1 + include_str!("machine.rs").lines().position(|line| line.contains("host.narrate")).unwrap();
     assert!(screen.contains(&format!("machine.rs:{line}\n         ! preempted: thread 2 is")), "{screen}");
 }
+
+fn story(sim: &Sim, seed: u64) -> String {
+    let registry = sim.registry();
+    let scenario = Scenario::parse("a.toml", &sim.scenario(), &registry).unwrap();
+    let drawn = draw::draw(&scenario, seed, 1_000, true).unwrap();
+    let report = Report::without_passing(&scenario, &registry, &drawn);
+    Story::new(&report, &scenario, &registry, &drawn).lines(&report).join("\n")
+}
+
+/// Appends to two files and syncs the first. After a restart it says whether the second is intact, and fails.
+fn syncs_only_a_dot_file(input: Input, host: &mut dyn Host) -> Result<(), Halt> {
+    set_timer(host, 100);
+    if input != Input::Boot {
+        // A crash may wait for its victim's next effect.
+        return Ok(host.storage().sync_dir(".")?);
+    }
+    let disk = host.storage();
+    let synced = disk.open(".synced", Open::Create)?;
+    let unsynced = disk.open("unsynced", Open::Create)?;
+    if disk.len(synced)? > 0 {
+        let mut bytes = [0; 4];
+        disk.read_at(unsynced, 0, &mut bytes)?;
+        say(host, if bytes == *b"data" { "intact" } else { "damaged" });
+        panic!("the story ends here");
+    }
+    disk.append(synced, b"data")?;
+    disk.append(unsynced, b"data")?;
+    Ok(disk.sync(synced)?)
+}
+
+#[test]
+fn a_story_lists_exactly_what_a_power_loss_discarded() {
+    let sim = scripted!(syncs_only_a_dot_file).with("[[fault]]\nkind = 'power_loss'\nat = '1s'\nlasts = '1s'");
+    let mut outcomes = BTreeSet::new();
+    for seed in 0..10 {
+        let story = story(&sim, seed);
+        let is_damaged = story.contains("damaged");
+        assert!(is_damaged || story.contains("intact"), "{story}");
+        assert_eq!(story.matches("not synced").count(), usize::from(is_damaged), "{story}");
+        assert_eq!(story.contains("! not synced: append /unsynced 4 bytes, of event"), is_damaged, "{story}");
+        outcomes.insert(is_damaged);
+    }
+    assert_eq!(outcomes.len(), 2);
+}
+
+#[test]
+fn a_notice_is_the_heading_of_its_step() {
+    let sim = scripted!(|input, _| {
+        assert_eq!(input, Input::Boot);
+        Ok(())
+    });
+    let story = story(&sim.with("[[fault]]\nkind = 'process_crash'\nvariant = 'sigterm'\nat = '1s'"), 0);
+    assert!(story.contains("node-0 is asked to stop (SIGTERM)"), "{story}");
+}

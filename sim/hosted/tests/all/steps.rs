@@ -94,6 +94,30 @@ fn the_list_goes_on_after_a_crash_and_a_loss_shows_the_write() {
 }
 
 #[test]
+fn shown_output_has_the_time_of_the_run_after_a_power_loss() {
+    if std::env::var_os("STORMPROOF_OUTPUT").is_some() {
+        let server = || -> hosted::Result {
+            writeln!(std::io::stdout(), "started")?;
+            loop {
+                std::fs::write("/beat", ".")?;
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        };
+        let sim =
+            Sim::new().servers("server", 1, server).clients("client", 1, || std::thread::sleep(Duration::from_secs(5)));
+        let fault = "[[fault]]\nkind = 'power_loss'\nat = '1s'\nlasts = '1s'";
+        ended(&sim.with(&format!("swarm.safety = false\nswarm.liveness = false\n{fault}")), 0);
+        return;
+    }
+    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = child.args(["--nocapture", "shown_output_has"]).env("STORMPROOF_OUTPUT", "1").output().unwrap();
+    let shown = String::from_utf8(output.stderr).unwrap();
+    let times: Vec<f64> =
+        shown.lines().filter_map(|line| line.strip_suffix("s server-0 | started")?.parse().ok()).collect();
+    assert!(matches!(times[..], [first, second] if first < 1.0 && second >= 2.0), "{shown}");
+}
+
+#[test]
 fn a_stall_shows_where_each_thread_waits() {
     fn wait() {
         std::thread::sleep(Duration::from_secs(100_000)); // waits here
