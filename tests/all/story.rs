@@ -247,10 +247,25 @@ mod lookalike {
     }
 }
 
-fn story_of_the_lookalike() -> String {
+fn with_lookalike() -> (Scenario, Registry) {
     let registry = Registry::of(lookalike::roles(), [judge::<AwaitsSeven>()]);
     let text = text("", "").replace("knobs.counter.is_wrong = true", "");
     let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
+    (scenario, registry)
+}
+
+#[test]
+fn a_view_has_the_open_requests_apart_from_the_state() {
+    let (scenario, registry) = with_lookalike();
+    let mut engine = run::checked(&scenario, &registry, &draw(&scenario, 1, 1, false).unwrap());
+    engine.run_to(contract::Time(500_000_000));
+    let adder = kernel::internal::cell(engine.world(), contract::ProcessId(1)).unwrap();
+    let view = adder.view(contract::internal::Style::Pretty);
+    assert!(view.requests.concat().contains("key: 7") && !view.state.contains("key: 7"), "{view:?}");
+}
+
+fn story_of_the_lookalike() -> String {
+    let (scenario, registry) = with_lookalike();
     let drawn = draw(&scenario, 1, Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(&scenario, &registry, &drawn);
     Story::new(&report, &scenario, &registry, &drawn).lines(&report).join("\n")
@@ -357,6 +372,7 @@ fn the_story_has_who_heard_what_the_changes_and_the_line() {
     ] {
         assert!(screen.contains(part), "no `{part}` in\n{screen}");
     }
+    assert_eq!(screen.matches("adder-0: 1 (reply").count(), 3, "the last reply arrives after the violation:\n{screen}");
     let line = |code: &str| 1 + include_str!("story.rs").lines().position(|line| line.contains(code)).unwrap();
     assert!(screen.contains(&format!("story.rs:{}", line("self.log.append(&key, ctx)"))), "{screen}");
     let wake = screen.lines().find(|it| it.contains("wakes for")).unwrap();

@@ -5,8 +5,8 @@ use super::state::{self, Change};
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
-use contract::ProcessId;
 use contract::internal::{Style, TimerView, View, Wait};
+use contract::{ProcessId, Time};
 use kernel::internal::{cell, keep_narration, take_narration};
 use kernel::{What, World};
 use scenario::draw::Drawn;
@@ -94,9 +94,20 @@ pub(super) fn watch(
             pasts[process].last = view(engine.world(), process).filter(|_| event.what != What::Boot);
         }
         engine.follow(course.check(), event.number);
-        events::push(&mut typed, run, &drawn.plan, take_narration(engine.world_mut(), event.number));
+        if engine.world().events() >= event.number {
+            events::push(&mut typed, run, &drawn.plan, take_narration(engine.world_mut(), event.number));
+        }
         let watched = actor.map(|process| pasts[process].advance(event, view(engine.world(), process)));
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
+    }
+    // The engine has stopped at the violation, but the record covers the rest of its slice, where the last messages arrive.
+    for event in &run.events[typed.len()..] {
+        let world = engine.world_mut();
+        if world.events() < event.number {
+            // If a handler panics there, the record ends with it.
+            _ = scenario::panics::caught(|| world.step_until(Time(event.at)));
+        }
+        events::push(&mut typed, run, &drawn.plan, take_narration(world, event.number));
     }
     put_rare_changes_first(&mut all);
     events::drop_routine_preemptions(&mut typed);

@@ -90,6 +90,8 @@ mod tests {
         let text = format!("{store:#?}");
         let expected = [("note", 4), ("image", 7), ("seen", 3), ("sessions", 2), ("sessions.replies", 4)];
         assert_eq!(sizes(&text), expected.map(|(path, size)| (path.to_owned(), size)).into());
+        let of_a_map = sizes(&format!("{:#?}", store.sessions));
+        assert_eq!(of_a_map, [(String::new(), 2), ("replies".to_owned(), 4)].into(), "open requests are such a map");
     }
 
     proptest::proptest! {
