@@ -9,8 +9,8 @@ use contract::internal::{Style, TimerView, View, Wait};
 use contract::{ProcessId, Time};
 use kernel::internal::{cell, keep_narration, take_narration};
 use kernel::{What, World};
-use scenario::draw::Drawn;
-use scenario::{Registry, Scenario, run};
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -73,15 +73,15 @@ pub(super) fn first_event(course: &Course, run: &Run) -> u64 {
 /// An entry for each event of `run`. Those before the number `first` have no states.
 pub(super) fn watch(
     course: &Course,
-    scenario: &Scenario,
+    scenario: &Model,
     registry: &Registry,
-    drawn: &Drawn,
+    drawn: &RunSetup,
     run: &Run,
     first: u64,
 ) -> Vec<Watched> {
     let mut drawn = crate::nearest::quiet(drawn);
     drawn.settings.narrate = true;
-    let mut engine = run::checked(scenario, registry, &drawn);
+    let mut engine = scenario.checked_engine(registry, &drawn);
     keep_narration(engine.world_mut(), run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
     let mut pasts = vec![Past::default(); run.processes.len()];
     let mut all = Vec::new();
