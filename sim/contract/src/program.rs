@@ -22,7 +22,7 @@ pub struct ProgramSpec {
 
 /// What the nodes of a role run. Relative paths count from the current folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "the keys of the same names say it")]
 #[non_exhaustive]
 pub struct Executable {
     pub kind: RoleKind,

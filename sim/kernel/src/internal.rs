@@ -4,7 +4,8 @@ pub use crate::behaviour::Behaviour;
 pub use crate::compat::slots_of;
 pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
 pub use crate::disk::discarded::{Discarded, Exposure};
-pub use crate::narration::{Narrated, describe_notice, keep_narration, take_narration};
+pub use crate::narration::{Narrated, describe_notice};
+pub use crate::narrator::{keep_narration, take_narration};
 pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 

@@ -2,9 +2,11 @@
 //! and the [`ProcessHost`] that does the work, so that other runs pay nothing for it.
 
 use crate::disk::call::{DiskCall, Operation, Target, Transfer};
-use crate::narration::Narrated;
+use crate::event::Message;
+use crate::narration::{Narrated, Narration};
 use crate::note::Note;
 use crate::syscall::ProcessHost;
+use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
 use contract::internal::ProcessEvent;
@@ -12,7 +14,53 @@ use contract::machine::{Conditions, DiskTiming, Machine, PREEMPTED};
 use contract::step::Steps;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use std::collections::BTreeMap;
 use std::ops::Range;
+
+/// Makes a narrated world keep typed values in place of notes, for the events with these numbers.
+pub fn keep_narration(world: &mut World, events: Range<u64>) {
+    world.narration = Some(Box::new(Narration { wanted: events, by_event: BTreeMap::new() }));
+}
+
+/// Removes and returns the values of an event, in the order in which they happened.
+pub fn take_narration(world: &mut World, event: u64) -> Vec<Narrated> {
+    world.narration.as_mut().and_then(|kept| kept.by_event.remove(&event)).unwrap_or_default()
+}
+
+impl World {
+    /// Adds a value to an event, and returns its position there unless it is not kept.
+    #[cold]
+    pub(crate) fn narrate(&mut self, event: u64, what: Narrated) -> Option<usize> {
+        let Some(kept) = &mut self.narration else {
+            self.trace.note(event, what.into_note()?);
+            return self.trace.notes(event).len().checked_sub(1);
+        };
+        let all = kept.wanted.contains(&event).then(|| kept.by_event.entry(event).or_default())?;
+        all.push(what);
+        Some(all.len() - 1)
+    }
+
+    /// Replaces the value at a position, once its outcome is known.
+    pub(crate) fn amend(&mut self, event: u64, position: usize, what: Narrated) -> Option<()> {
+        match &mut self.narration {
+            Some(kept) => *kept.by_event.get_mut(&event)?.get_mut(position)? = what,
+            None => *self.trace.note_mut(event, position)? = what.into_note()?,
+        }
+        Some(())
+    }
+
+    #[cold]
+    pub(crate) fn narrate_message(&mut self, event: u64, message: &Message) {
+        let payload = message.payload.clone();
+        self.narrate(event, Narrated::Message { identity: message.identity.0, sent: Time(message.sent), payload });
+    }
+
+    /// Adds a sentence to the latest event.
+    #[cold]
+    pub(crate) fn remark(&mut self, sentence: String) {
+        self.narrate(self.trace.events(), Narrated::Process(ProcessEvent::Remark(sentence)));
+    }
+}
 
 impl ProcessHost<'_> {
     /// Runs a handler on this host, through a narrator if the run is narrated.

@@ -5,6 +5,7 @@ use contract::{DiskError, File, Open, Time};
 use std::ops::Range;
 
 /// A disk call with its outcome.
+/// Internal.
 #[derive(Clone, Debug)]
 pub struct DiskCall {
     /// When the call began, in true time.
@@ -43,6 +44,7 @@ pub enum Operation {
 }
 
 /// The bytes of a read or a write.
+/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transfer {
     pub offset: Option<u64>,
@@ -52,6 +54,7 @@ pub struct Transfer {
 }
 
 /// The file or directory of a disk call.
+/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     Path(String),

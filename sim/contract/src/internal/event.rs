@@ -1,0 +1,42 @@
+//! What happens inside a process, and what its packets are for.
+
+use crate::machine::PREEMPTED;
+use std::fmt::{self, Display, Formatter};
+
+/// Something that happened inside a process, where its host cannot see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ProcessEvent {
+    /// A program wrote these bytes to its standard output or error.
+    Output(Vec<u8>),
+    /// A workload began a step, which it describes in its own words.
+    Step { id: u64, description: String },
+    /// A thread was preempted. The text names the thread and the point.
+    Preempted(String),
+    /// A request reached its deadline without a reply.
+    RequestExpired,
+    /// Reports print this sentence, and draw no conclusion from it.
+    Remark(String),
+}
+
+impl Display for ProcessEvent {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            ProcessEvent::Output(bytes) => write!(f, "prints: {}", String::from_utf8_lossy(bytes)),
+            ProcessEvent::Step { id, description } => write!(f, "step {id}: {description}"),
+            ProcessEvent::Preempted(text) => write!(f, "{PREEMPTED}{text}"),
+            ProcessEvent::RequestExpired => f.write_str("gives a request up at its deadline"),
+            ProcessEvent::Remark(text) => f.write_str(text),
+        }
+    }
+}
+
+/// The kinds of packet that a story abridges.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PacketKind {
+    /// The packet only opens a connection or keeps it going: SYN, ACK or a window probe.
+    Control,
+    /// The packet carries data of the TCP stream between these ports.
+    Stream { from: u16, to: u16 },
+}
