@@ -243,10 +243,72 @@ fn skip_blocks(bytes: &[u8]) -> usize {
     skipped
 }
 
-/// Decodes any bytes, for the fuzzer.
+/// Remembers the lengths of ordinary instructions, so that a scan of a whole program decodes only a few in a hundred.
+///
+/// The index is the opcode and the next byte, then one bit for the escape `0f` and one for REX.W. The entry is the length
+/// from the opcode on, or 0 if the instruction must be decoded.
+pub struct Lengths(Vec<u8>);
+
+impl Default for Lengths {
+    fn default() -> Lengths {
+        Lengths(vec![0; 1 << 18])
+    }
+}
+
+impl Lengths {
+    /// Remembers the instruction of `len` bytes at `start`, if its index determines its length and it is never intercepted.
+    /// A plain store counts as ordinary.
+    pub fn learn(&mut self, code: &[u8], start: usize, len: usize) {
+        let mut at = start + usize::from(code[start] >> 4 == 4);
+        let is_escaped = code[at] == 0x0f;
+        at += usize::from(is_escaped);
+        let (opcode, next) = (code[at] as usize, code[at + 1] as usize);
+        match (is_escaped, opcode, if is_escaped { TWO_BYTES[opcode] } else { ONE_BYTE[opcode] }) {
+            (false, 0x86 | 0x87, _) | (true, 0x01 | 0x31 | 0xa2 | 0xc7, _) | (_, _, b'p' | b'r' | b'E' | b'x') => {}
+            // After this ModRM byte, the SIB byte says whether a displacement follows.
+            (_, _, b'm' | b'B' | b'Z' | b'g') if next & 0xc7 == 4 => {}
+            _ => {
+                let prefixes = usize::from(is_escaped) | usize::from(code[start] & 0xf8 == 0x48) << 1;
+                self.0[opcode | next << 8 | prefixes << 16] = (start + len - at) as u8;
+            }
+        }
+    }
+
+    /// Skips remembered instructions from `at` on. Returns the start of the first one that is unknown or not before `end`.
+    #[allow(unsafe_code, reason = "only assembly is fast in a build without optimisation")]
+    pub fn skip(&self, code: &[u8], mut at: usize, end: usize) -> usize {
+        // SAFETY: the loop reads four bytes at least a window before the end of the code, and an index has 18 bits.
+        unsafe {
+            std::arch::asm!(
+                "2: cmp rax, rsi; jae 5f",
+                "mov ecx, [rdi + rax]; mov r8, rax; xor r9d, r9d",
+                "lea r10d, [rcx - 0x40]; cmp r10b, 0x0f; ja 3f", // A REX prefix gives bit 17.
+                "mov r9d, ecx; and r9d, 8; shl r9d, 14; shr ecx, 8; inc r8",
+                "3: cmp cl, 0x0f; jne 4f", // The escape gives bit 16.
+                "bts r9d, 16; shr ecx, 8; inc r8",
+                "4: mov r9w, cx; movzx ecx, byte ptr [rdx + r9]; test ecx, ecx; jz 5f",
+                "lea rax, [r8 + rcx]; jmp 2b",
+                "5:",
+                inout("rax") at, in("rdi") code.as_ptr(), in("rdx") self.0.as_ptr(),
+                in("rsi") end.min(code.len().saturating_sub(WINDOW)),
+                clobber_abi("C"), options(nostack, readonly),
+            );
+        }
+        at
+    }
+}
+
+/// Decodes any bytes, and checks the remembered lengths against the decoder.
 pub fn fuzz_instructions(code: &[u8]) {
+    let mut lengths = Lengths::default();
     for start in 0..code.len() {
-        classify(&code[start..start + length(code, start)]);
+        let len = length(code, start);
+        let is_ordinary = matches!(classify(&code[start..start + len]), None | Some(Instruction::Store(_)));
+        match lengths.skip(code, start, start + 1) - start {
+            0 if len > 0 => lengths.learn(code, start, len),
+            0 => {}
+            skipped => assert!(skipped == len && is_ordinary, "{:02x?} is skipped wrongly", &code[start..][..WINDOW]),
+        }
     }
 }
 
@@ -265,6 +327,14 @@ mod tests {
                 assert_eq!(find_opcodes(&bytes), [at]);
             }
         }
+    }
+
+    #[test]
+    fn remembered_lengths_agree_with_the_decoder() {
+        let mut random = Random(1);
+        let common = [0x0f, 0x48, 0x41, 0x66, 0x04, 0x05, 0xf9];
+        let byte = |_| common.get(random.below(2 * common.len())).copied().unwrap_or(random.bits() as u8);
+        fuzz_instructions(&(0..200_000).map(byte).collect::<Vec<u8>>());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "it maps the program's own file")]
 
 use crate::backend::region;
-use crate::backend::x86::{self, Instruction, LOCK, TRAP, find_opcodes};
+use crate::backend::x86::{self, Instruction, LOCK, Lengths, TRAP, find_opcodes};
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -79,8 +79,9 @@ impl Code {
         let mut code = Code { offset, bytes, traps: Vec::new(), functions, armed: OnceLock::new() };
         let mut suspects: Vec<_> = find_opcodes(bytes).into_iter().map(|at| code.functions.around(at)).collect();
         suspects.dedup();
+        let mut lengths = Lengths::default();
         for function in suspects {
-            for Site { at, instruction } in code.sites(function, false) {
+            for Site { at, instruction } in code.sites(function, Some(&mut lengths)) {
                 if !matches!(instruction, Instruction::Locked | Instruction::Exchange(_)) {
                     code.traps.push(at);
                 }
@@ -103,15 +104,16 @@ impl Code {
 
     fn arm(&self) -> File {
         let mut bytes = self.bytes.to_vec();
+        let mut lengths = Lengths::default();
         for entry in self.functions.entries {
             let function = self.functions.range(entry);
-            let mut sites = self.sites(function.clone(), false);
+            let mut sites = self.sites(function.clone(), Some(&mut lengths));
             if let [Site { instruction: Instruction::Exchange(exchange), .. }] = sites[..]
                 && exchange.is_through_pointer()
                 && function.len() <= STORE_FUNCTION_MAX
             {
                 // A store with a weaker ordering is a plain `mov` beside the `xchg`.
-                sites = self.sites(function, true);
+                sites = self.sites(function, None);
                 sites.retain(
                     |site| !matches!(site.instruction, Instruction::Store(store) if !store.is_through_pointer()),
                 );
@@ -126,7 +128,9 @@ impl Code {
     }
 
     /// Finds nothing in a function that cannot be decoded to its very end, because that may hold data.
-    fn sites(&self, function: Range<usize>, has_stores: bool) -> Vec<Site> {
+    /// Plain stores are found only without `skipping`.
+    fn sites(&self, function: Range<usize>, mut skipping: Option<&mut Lengths>) -> Vec<Site> {
+        let has_stores = skipping.is_none();
         let bytes = self.bytes;
         let mut sites = Vec::new();
         let mut at = function.start;
@@ -143,7 +147,13 @@ impl Code {
                     None => {}
                 }
             }
-            at += len;
+            at = match &mut skipping {
+                Some(lengths) => {
+                    lengths.learn(bytes, at, len);
+                    lengths.skip(bytes, at + len, function.end)
+                }
+                None => at + len,
+            };
         }
         if at == function.end { sites } else { Vec::new() }
     }
