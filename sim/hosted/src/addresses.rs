@@ -1,6 +1,7 @@
 //! The IP addresses of nodes. Process `n` of a plan has `10.0.0.0` and `fd00::`, each plus `n + 1`.
 
 use contract::ProcessId;
+use std::ffi::CStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
 const V4: u32 = Ipv4Addr::new(10, 0, 0, 1).to_bits();
@@ -11,6 +12,9 @@ pub const BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
 /// The indices of a node's two interfaces.
 pub const LOOPBACK_INDEX: u32 = 1;
 pub const ETHERNET_INDEX: u32 = 2;
+pub const LOOPBACK: &CStr = c"lo";
+pub const ETHERNET: &CStr = c"eth0";
+const INTERFACES: [(u32, &CStr); 2] = [(LOOPBACK_INDEX, LOOPBACK), (ETHERNET_INDEX, ETHERNET)];
 
 /// Whether it is an address for multicast or broadcast.
 pub fn is_group(address: IpAddr) -> bool {
@@ -53,4 +57,12 @@ pub fn decode(bytes: &[u8]) -> Option<SocketAddr> {
         libc::AF_INET6 => Some(SocketAddrV6::new((*rest.get(4..)?.first_chunk::<16>()?).into(), port, 0, 0).into()),
         _ => None,
     }
+}
+
+pub fn interface_index(name: &[u8]) -> Option<u32> {
+    INTERFACES.into_iter().find_map(|(index, known)| (known.to_bytes() == name).then_some(index))
+}
+
+pub fn interface_name(index: u32) -> Option<&'static CStr> {
+    INTERFACES.into_iter().find_map(|(known, name)| (known == index).then_some(name))
 }

@@ -70,7 +70,7 @@ impl Boot {
         let mut outside = Outside::new(self.seed, self.message_bytes, tape);
         outside.conditions = self.conditions.unwrap_or_default();
         outside.is_simulated = self.conditions.is_some();
-        outside.has_tmpfs = outside.is_simulated && self.setup.executable().is_some();
+        outside.has_tmpfs = outside.is_simulated && self.setup.capabilities.has_tmpfs;
         let mut os = Os::new(&self.setup, outside);
         os.threads.is_varied = self.varies_threads;
         os

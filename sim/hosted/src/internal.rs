@@ -1,13 +1,7 @@
-//! Lists the system calls for the book's reference, by asking the code that dispatches them. It may change in any release.
+//! Lists the system calls for the book's reference, from the table that dispatches them. This module may change in any release.
 
-use crate::abi::syscall::{DataCall, MetadataCall, Syscall};
-use crate::abi::{decode_sample, process};
-use crate::backend::executable::OWN_CALLS;
-use crate::backend::mapping::is_mapping;
-use crate::linux::OtherCall;
-
-/// The numbers from here on belong to the x32 ABI.
-const NUMBERS_END: i64 = 512;
+use crate::abi::table::{self, Level};
+use crate::backend::{executable, function};
 
 /// What happens when a program makes a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,27 +28,21 @@ pub struct SystemCall {
 
 /// Every system call whose name the simulator knows.
 pub fn system_calls() -> impl Iterator<Item = SystemCall> {
-    (0..NUMBERS_END).filter_map(|number| {
-        let name = process::name(number)?;
-        Some(SystemCall { name, in_executable: support(number, true), in_function: support(number, false) })
+    table::numbers().filter_map(|number| {
+        let [in_executable, in_function] =
+            [executable::CAPABILITIES, function::CAPABILITIES].map(|it| support(it.level(number)));
+        Some(SystemCall { name: table::name(number)?, in_executable, in_function })
     })
 }
 
-fn support(number: i64, is_executable: bool) -> Support {
-    if is_mapping(number) || is_executable && OWN_CALLS.contains(&number) {
-        return Support::Simulated;
+fn support(level: Level) -> Support {
+    match level {
+        Level::Simulated | Level::Mapping | Level::NeedsProcesses => Support::Simulated,
+        Level::Ignored => Support::Ignored,
+        Level::Probe | Level::Fails(libc::ENOSYS) => Support::Fails("ENOSYS"),
+        Level::Fails(libc::ENOTSUP) => Support::Fails("ENOTSUP"),
+        Level::Fails(libc::EPERM) => Support::Fails("EPERM"),
+        Level::Fails(error) => panic!("add the name of the error {error}"),
+        Level::Refused => Support::Refused,
     }
-    decode_sample(number, |syscall| match syscall {
-        Syscall::Data { operation: DataCall::Hint, .. } => Support::Ignored,
-        Syscall::Metadata { operation: MetadataCall::Attribute, .. } => Support::Fails("ENOTSUP"),
-        Syscall::Other => match OtherCall::of(number, is_executable) {
-            OtherCall::Handled(_) => Support::Simulated,
-            OtherCall::Ignored => Support::Ignored,
-            OtherCall::Fails(libc::ENOSYS) => Support::Fails("ENOSYS"),
-            OtherCall::Fails(libc::EPERM) => Support::Fails("EPERM"),
-            OtherCall::Fails(error) => panic!("add the name of the error {error}, which the call {number} returns"),
-            OtherCall::Refused => Support::Refused,
-        },
-        _ => Support::Simulated,
-    })
 }

@@ -1,5 +1,6 @@
 //! Roles whose nodes run a function or an executable.
 
+use crate::backend::{executable, function};
 use crate::cell::Program;
 use crate::mounts::Mounts;
 use crate::setup::{Code, Executable, Setup};
@@ -47,14 +48,14 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     let spec = spec.ok_or_else(|| format!("`{role}` has nothing to run: add [program.{role}] with a `path`"))?;
     let source = spec.other_path.as_ref().filter(|_| is_other).unwrap_or(&spec.path);
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());
-    crate::backend::executable::check(source).map_err(|why| refusal(&why))?;
+    executable::check(source).map_err(|why| refusal(&why))?;
     let mut mounts = Mounts::new();
     let path = mounts.add_executable(source, role).map_err(|error| refusal(&error))?;
     for (target, source) in &spec.mounts {
         mounts.add(target, source).map_err(|error| refusal(&error))?;
     }
     let code = Code::Executable(Executable { path, mounts, draws: spec.draws.clone() });
-    Ok(Arc::new(Program(Arc::new(Setup::new(site, spec.kind, code)?))))
+    Ok(Arc::new(Program(Arc::new(Setup::new(site, spec.kind, code, executable::CAPABILITIES)?))))
 }
 
 fn role<F: Main<K>, K>(name: &'static str, about: &'static str, kind: RoleKind, _: F) -> Role {
@@ -153,10 +154,10 @@ fn block_on(main: impl Future<Output: Outcome>) -> Result<(), String> {
 }
 
 fn build<F: Main<K>, K>(site: &Site<'_>, kind: RoleKind) -> Result<Arc<dyn Blueprint>, PlanError> {
-    crate::backend::function::check().map_err(|why| PlanError(format!("cannot host a program: {}", why.0)))?;
+    function::check().map_err(|why| PlanError(format!("cannot host a program: {}", why.0)))?;
     let role = site.directory.entries()[site.me.0 as usize].role;
     F::Config::read(&Place { site, role, number: 0, each: 1 })?;
-    let setup = Setup::new(site, kind, Code::Function(enter::<F, K>)).map_err(PlanError)?;
+    let setup = Setup::new(site, kind, Code::Function(enter::<F, K>), function::CAPABILITIES).map_err(PlanError)?;
     Ok(Arc::new(Program(Arc::new(setup))))
 }
 
@@ -177,6 +178,6 @@ fn enter<F: Main<K>, K>(setup: &Setup) -> Result<(), String> {
     #[allow(unsafe_code, reason = "`Role::build` is a plain function, which cannot capture the main function")]
     // SAFETY: only `role` leads here. It was given a value of `F`, which is `Copy`, and has checked that it has no bytes.
     let main: F = unsafe { std::mem::zeroed() };
-    crate::backend::function::runtime::start::scrub_stack();
+    function::runtime::start::scrub_stack();
     main.run(config)
 }

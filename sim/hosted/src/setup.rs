@@ -1,6 +1,7 @@
 //! The plan of one hosted process.
 
 use crate::addresses;
+use crate::linux::capabilities::Capabilities;
 use crate::mounts::Mounts;
 use crate::volume::Volume;
 use contract::disk::Disk;
@@ -41,6 +42,7 @@ pub(crate) struct Command {
 /// All that the plan says about a process. The process reads it across copies, and so must keep no part of it.
 pub(crate) struct Setup {
     pub code: Code,
+    pub capabilities: Capabilities,
     pub kind: RoleKind,
     pub me: ProcessId,
     pub role: &'static str,
@@ -59,12 +61,13 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    pub fn new(site: &plan::Site<'_>, kind: RoleKind, code: Code) -> Result<Setup, String> {
+    pub fn new(site: &plan::Site<'_>, kind: RoleKind, code: Code, capabilities: Capabilities) -> Result<Setup, String> {
         let role = site.directory.entries()[site.me.0 as usize].role;
         let name = format!("{role}-{}", site.index);
         let mut setup = Setup {
             args: vec![c_string(if let Code::Executable(executable) = &code { &executable.path } else { &name })?],
             code,
+            capabilities,
             kind,
             me: site.me,
             role,
@@ -83,9 +86,17 @@ impl Setup {
         Ok(setup)
     }
 
-    /// `None` for a function.
-    #[inline]
-    pub fn executable(&self) -> Option<&Executable> {
+    /// The files of this machine that the node can read.
+    pub fn mounts(&self) -> Option<&Mounts> {
+        Some(&self.executable()?.mounts)
+    }
+
+    /// The names and bounds of the numbers that `/dev/steps` draws for each step.
+    pub fn draws(&self) -> impl Iterator<Item = (&String, &u64)> {
+        self.executable().into_iter().flat_map(|executable| &executable.draws)
+    }
+
+    fn executable(&self) -> Option<&Executable> {
         if let Code::Executable(executable) = &self.code { Some(executable) } else { None }
     }
 
@@ -123,7 +134,7 @@ impl Setup {
             self.env.push(c_string(&format!("{name}={value}"))?);
         }
         for (path, contents) in &program.files {
-            if self.executable().is_some() && Volume::of_path(path) == Volume::Memory {
+            if self.capabilities.has_tmpfs && Volume::of_path(path) == Volume::Memory {
                 return Err(format!("/{path} would be lost at each boot: put the file outside /dev/shm"));
             }
             let bytes = match contents {

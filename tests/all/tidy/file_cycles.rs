@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 const CYCLE_FILES_MAX: usize = 5;
 
 /// The paths in a file's code, with groups expanded: `a::{b, c}` gives `a::b` and `a::c`.
-fn paths(file: &TextFile) -> Vec<String> {
+pub fn paths(file: &TextFile) -> Vec<String> {
     let source = Source::read(&file.text);
     let mut paths = Vec::new();
     let mut prefixes = vec![String::new()];

@@ -9,6 +9,7 @@ mod cycles;
 mod deployment;
 mod exhaustive;
 mod file_cycles;
+mod hosted;
 mod house;
 mod layering;
 mod layout;

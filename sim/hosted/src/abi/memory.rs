@@ -51,9 +51,9 @@ impl<T: Plain> In<'_, T> {
         Ok(value)
     }
 
-    /// `None` for a null pointer.
-    pub fn read_optional(self) -> Option<T> {
-        self.read().ok()
+    /// Returns `None` for a null pointer. Any other bad address is an error.
+    pub fn read_optional(self) -> Result<Option<T>, Errno> {
+        if self.at.is_null() { Ok(None) } else { self.read().map(Some) }
     }
 
     pub fn to_vec(self) -> Result<Vec<T>, Errno> {
@@ -107,10 +107,10 @@ impl<T: Plain> Out<'_, T> {
         self.write_at(0, &[value])
     }
 
-    /// Does nothing for a null pointer.
+    /// Does nothing for a null pointer. Any other bad address is an error.
     #[inline]
-    pub fn write_optional(self, value: T) {
-        let _ = self.write(value);
+    pub fn write_optional(self, value: T) -> Result<(), Errno> {
+        if self.is_null() { Ok(()) } else { self.write(value) }
     }
 
     #[inline]

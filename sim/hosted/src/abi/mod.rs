@@ -9,8 +9,7 @@
 //! An executable has [its own memory](remote), so nothing about its pointers is trusted.
 //! A hosted function shares the simulator's address space: this is no sandbox. It must keep these promises, as safe Rust does:
 //!
-//! 1. No pointer argument points to the simulator's own memory. One that points to nothing gives `EFAULT`, or counts
-//!    as absent if the argument is optional.
+//! 1. No pointer argument points to the simulator's own memory. One that points to nothing gives `EFAULT`.
 //! 2. An array of `iovec` does not change during its call, neither by another thread nor as the call's own output.
 //! 3. It makes no [`private`] call itself, and calls the C library with the documented preconditions.
 //! 4. It does not write to memory that it does not own, or change its thread pointer.
@@ -18,6 +17,7 @@
 //! The program in turn trusts the results of `linux`, as it would trust a kernel: that `read` has stored as many bytes as it
 //! reports, or that a thread starts once. Types cannot ensure that; the conformance tests compare the results with Linux.
 
+mod arguments;
 pub mod copy;
 mod decode;
 pub mod library;
@@ -28,8 +28,9 @@ pub mod process;
 pub mod remote;
 pub mod signal;
 pub mod syscall;
+pub mod table;
 
-pub use decode::{decode, decode_remote, decode_sample};
+pub use decode::{decode, decode_remote};
 
 /// Seconds of processor time that a thread may compute without a system call.
 pub const SPIN_SECONDS: u8 = 5;
@@ -51,6 +52,8 @@ pub const SERVE: usize = PAGE - 16;
 pub const THREAD_ID: usize = 0x2d0;
 /// The id of the main thread, and so of the process.
 pub const MAIN_THREAD: u32 = 100;
+/// The id of the user who starts the program and owns all files, and of that user's group.
+pub const USER: u32 = 1000;
 
 /// An error number of Linux.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

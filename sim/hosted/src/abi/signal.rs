@@ -1,6 +1,5 @@
-//! The system calls on signals, with their signatures.
+//! The system calls on signals, and their structures.
 
-use super::Registers;
 use super::memory::{In, Out};
 use super::plain::Plain;
 use libc::{timespec, timeval};
@@ -25,104 +24,58 @@ pub(crate) struct SignalStack {
     pub len: usize,
 }
 
+/// `siginfo_t`, with the fields of a signal that a process sends or causes.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C)]
+pub(crate) struct SignalInfo {
+    pub signal: i32,
+    pub error: i32,
+    pub code: i32,
+    pub gap: u32,
+    pub process: u32,
+    pub user: u32,
+    /// The status of a child, or the value that was given to `sigqueue`.
+    pub value: u64,
+    pub rest: [u64; 12],
+}
+
+const _: () = assert!(size_of::<SignalInfo>() == size_of::<libc::siginfo_t>());
+
+impl SignalInfo {
+    /// The first four words of the structure, for a signal frame.
+    pub fn words(&self) -> [usize; 4] {
+        let pair = |low: u32, high: u32| low as usize | (high as usize) << 32;
+        let first = pair(self.signal as u32, self.error as u32);
+        [first, pair(self.code as u32, 0), pair(self.process, self.user), self.value as usize]
+    }
+}
+
+// SAFETY: it consists of integers, and has a field for its gap.
+unsafe impl Plain for SignalInfo {}
 // SAFETY: it consists of integers of one size.
 unsafe impl Plain for Action {}
 // SAFETY: it consists of integers, and has a field for its gap.
 unsafe impl Plain for SignalStack {}
 
+/// Who gets a signal. `Processes` has the first argument of `kill`.
+#[derive(Clone, Copy)]
+pub(crate) enum Receiver {
+    Processes(i32),
+    Thread { process: Option<u32>, thread: u32 },
+}
+
+/// `Watch` is `signalfd`. Each pair of `Timer` is an interval and the time until the next expiry.
 #[derive(Clone, Copy)]
 pub(crate) enum SignalCall<'c> {
-    Action {
-        signal: i32,
-        new: In<'c, Action>,
-        old: Out<'c, Action>,
-    },
-    Mask {
-        how: i32,
-        new: In<'c, u64>,
-        old: Out<'c, u64>,
-    },
-    Stack {
-        new: In<'c, SignalStack>,
-        old: Out<'c, SignalStack>,
-    },
-    Pending {
-        into: Out<'c, u64>,
-    },
-    Kill {
-        process: i32,
-        signal: i32,
-    },
-    KillThread {
-        thread: i32,
-        signal: i32,
-    },
-    Alarm {
-        seconds: u32,
-    },
-    /// Each pair is an interval and a time.
-    Timer {
-        which: i32,
-        new: In<'c, [timeval; 2]>,
-        old: Out<'c, [timeval; 2]>,
-    },
-    /// `signalfd`.
-    Watch {
-        descriptor: i32,
-        set: In<'c, u64>,
-        flags: i32,
-    },
-    Suspend {
-        mask: In<'c, u64>,
-    },
-    Wait {
-        set: In<'c, u64>,
-        info: Out<'c, [i32; 32]>,
-        timeout: In<'c, timespec>,
-    },
-}
-
-/// # Safety
-/// As for [`super::decode()`].
-pub(super) unsafe fn decode(&[number, a, b, c, d, ..]: &Registers) -> Option<SignalCall<'_>> {
-    use SignalCall as Call;
-    // SAFETY: each pointer is to one value of the field's type. For Linux a set has one word, and `siginfo_t` 128 bytes.
-    Some(unsafe {
-        match number as i64 {
-            libc::SYS_rt_sigaction => Call::Action { signal: a as i32, new: In::new(b, 1), old: Out::new(c, 1) },
-            libc::SYS_rt_sigprocmask => Call::Mask { how: a as i32, new: In::new(b, 1), old: Out::new(c, 1) },
-            libc::SYS_sigaltstack => Call::Stack { new: In::new(a, 1), old: Out::new(b, 1) },
-            libc::SYS_rt_sigpending => Call::Pending { into: Out::new(a, 1) },
-            libc::SYS_kill => Call::Kill { process: a as i32, signal: b as i32 },
-            libc::SYS_tkill => Call::KillThread { thread: a as i32, signal: b as i32 },
-            libc::SYS_tgkill => Call::KillThread { thread: b as i32, signal: c as i32 },
-            libc::SYS_alarm => Call::Alarm { seconds: a as u32 },
-            libc::SYS_setitimer => Call::Timer { which: a as i32, new: In::new(b, 1), old: Out::new(c, 1) },
-            libc::SYS_getitimer => Call::Timer { which: a as i32, new: In::new(0, 1), old: Out::new(b, 1) },
-            libc::SYS_signalfd4 => Call::Watch { descriptor: a as i32, set: In::new(b, 1), flags: d as i32 },
-            libc::SYS_rt_sigsuspend => Call::Suspend { mask: In::new(a, 1) },
-            libc::SYS_rt_sigtimedwait => {
-                Call::Wait { set: In::new(a, 1), info: Out::new(b, 1), timeout: In::new(c, 1) }
-            }
-            _ => return None,
-        }
-    })
-}
-
-/// The signal mask of `ppoll`, `pselect6` or `epoll_pwait`.
-///
-/// # Safety
-/// As for [`super::decode()`].
-#[inline]
-pub unsafe fn mask_of_wait(&[number, .., d, e, f]: &Registers) -> Option<u64> {
-    // SAFETY: each pointer is null or to a set. `pselect6` has a pointer to that pointer.
-    unsafe {
-        let at = match number as i64 {
-            libc::SYS_ppoll => d,
-            libc::SYS_epoll_pwait => e,
-            libc::SYS_pselect6 => In::new(f, 1).read_optional()?,
-            _ => return None,
-        };
-        In::new(at, 1).read_optional()
-    }
+    Action { signal: i32, new: In<'c, Action>, old: Out<'c, Action> },
+    Mask { how: i32, new: In<'c, u64>, old: Out<'c, u64> },
+    Stack { new: In<'c, SignalStack>, old: Out<'c, SignalStack> },
+    Pending { into: Out<'c, u64> },
+    Send { to: Receiver, signal: i32, info: Option<In<'c, SignalInfo>> },
+    Pause,
+    Alarm { seconds: u32 },
+    Timer { which: i32, new: In<'c, [timeval; 2]>, old: Out<'c, [timeval; 2]> },
+    Watch { descriptor: i32, set: In<'c, u64>, flags: i32 },
+    Suspend { mask: In<'c, u64> },
+    Wait { set: In<'c, u64>, info: Out<'c, SignalInfo>, timeout: In<'c, timespec> },
 }

@@ -16,7 +16,7 @@ pub(crate) enum Syscall<'c> {
     Socket { descriptor: i32, operation: SocketCall<'c> },
     NewSocket(NewSocket<'c>),
     Library(LibraryCall),
-    Poll(PollCall<'c>),
+    Poll { operation: PollCall<'c>, mask: Result<Option<u64>, Errno> },
     Thread(ThreadCall<'c>),
     Time(TimeCall<'c>),
     Name(NameCall<'c>),
@@ -29,6 +29,7 @@ pub(crate) enum Syscall<'c> {
     Waker(WakerCall),
     Signal(super::signal::SignalCall<'c>),
     Process(super::process::ProcessCall<'c>),
+    Privilege(super::process::PrivilegeCall<'c>),
     Answered(Result<usize, Errno>),
     Other,
 }
@@ -69,6 +70,8 @@ pub(crate) enum DescriptorCall<'c> {
     Fcntl { command: i32, argument: i32 },
     SetNonblocking { flag: In<'c, i32> },
     CountUnread { into: Out<'c, i32> },
+    InterfaceIndex { name: Text<'c>, into: Out<'c, u32> },
+    InterfaceName { index: In<'c, u32>, into: Out<'c, u8> },
     Ioctl { request: libc::Ioctl },
 }
 
@@ -139,6 +142,7 @@ pub(crate) struct Select<'c> {
 
 #[derive(Clone, Copy)]
 pub(crate) enum ThreadCall<'c> {
+    Id,
     Spawn(Start),
     Rename { name: Text<'c> },
     Wait(FutexWait<'c>),
@@ -186,7 +190,7 @@ impl Start {
 pub(crate) enum TimeCall<'c> {
     Read { clock: i32, into: Out<'c, timespec> },
     Resolution { into: Out<'c, timespec> },
-    TimeOfDay { into: Out<'c, libc::timeval> },
+    TimeOfDay { into: Out<'c, libc::timeval>, zone: Out<'c, [i32; 2]> },
     Seconds { into: Out<'c, u64> },
     Sleep { clock: i32, flags: i32, time: In<'c, timespec>, left: Out<'c, timespec> },
     CreateTimer { clock: i32, flags: i32 },
@@ -204,7 +208,7 @@ pub(crate) struct PathAt<'c> {
 #[derive(Clone, Copy)]
 pub(crate) enum NameCall<'c> {
     Open { path: PathAt<'c>, flags: i32, mode: i32 },
-    MakeFifo { path: PathAt<'c>, mode: i32 },
+    MakeNode { path: PathAt<'c>, mode: i32 },
     MakeDirectory { path: PathAt<'c>, mode: i32 },
     Remove { path: PathAt<'c>, flags: i32 },
     Rename { old: PathAt<'c>, new: PathAt<'c>, flags: u32 },
@@ -256,20 +260,14 @@ pub(crate) enum MetadataCall<'c> {
 pub(crate) enum SystemCall<'c> {
     Random { into: Out<'c, u8> },
     EventFd { value: u32, flags: i32 },
-    SetNiceness { value: i32 },
-    SetPolicy { policy: i32 },
-    Priority { into: Out<'c, i32> },
-    PriorityBound { policy: i32, of_real_time: usize },
-    Groups { into: Out<'c, u32> },
-    Owners { into: [Out<'c, u32>; 3] },
-    SetOwner { id: u32 },
+    CreateEpoll,
+    Sync,
     Times { into: Out<'c, [u64; 4]> },
     Uname { into: Out<'c, libc::utsname> },
     Affinity { into: Out<'c, u8> },
     Processor { processor: Out<'c, u32>, node: Out<'c, u32> },
     Usage { into: Out<'c, libc::rusage> },
     Info { into: Out<'c, SystemInfo> },
-    Limit { resource: u32, new: In<'c, libc::rlimit>, old: Out<'c, libc::rlimit> },
     AuxiliaryVector { into: Sink<'c> },
 }
 

@@ -3,13 +3,7 @@
 use super::layout::{Backing, Layout};
 use crate::abi::{Errno, PAGE, Registers};
 use crate::linux::Os;
-use libc::{EINVAL, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_msync, SYS_munmap};
-
-#[inline(always)]
-#[allow(non_upper_case_globals, reason = "they are the names of Linux")]
-pub fn is_mapping(number: i64) -> bool {
-    matches!(number, SYS_mmap | SYS_munmap | SYS_mremap | SYS_mprotect | SYS_madvise | SYS_msync)
-}
+use libc::EINVAL;
 
 /// `msync`.
 pub fn sync(layout: &Layout, os: &mut Os, &[_, at, len, flags, ..]: &Registers) -> Result<usize, Errno> {

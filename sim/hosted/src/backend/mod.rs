@@ -6,7 +6,7 @@ pub mod executable;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks, handles signals and implements a C library")]
 pub mod function;
 mod layout;
-pub mod mapping;
+mod mapping;
 #[allow(unsafe_code, reason = "it maps memory")]
 mod region;
 mod spin;

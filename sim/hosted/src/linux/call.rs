@@ -1,8 +1,8 @@
 //! A system call and its outcomes.
 
 use super::ids::Handle;
-use crate::abi::Errno;
 use crate::abi::memory::In;
+use crate::abi::{Errno, Registers, table};
 use contract::{Duration, Time};
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
@@ -23,6 +23,8 @@ pub(crate) struct Call {
     pub mask: Option<u64>,
     /// When its wait ends without a cause.
     pub spurious_at: Option<Time>,
+    /// Whether the descriptors that the call opens stay open after `execve`.
+    pub opens_inheritable: bool,
     pub(super) timeout: Option<Duration>,
 }
 
@@ -38,14 +40,21 @@ impl Call {
             is_prepaid: false,
             mask: None,
             spurious_at: None,
+            opens_inheritable: false,
             timeout: None,
         }
+    }
+
+    /// The call that a program makes with these registers.
+    #[inline]
+    pub fn of(registers: &Registers) -> Call {
+        Call { opens_inheritable: table::opens_inheritable(registers), ..Call::new(registers[0] as i64) }
     }
 
     /// Reads its optional timeout. Like Linux, it does so only once.
     pub fn timeout(&mut self, argument: In<'_, libc::timespec>) -> Result<Option<Duration>, Stop> {
         if !self.has_waited {
-            self.timeout = argument.read_optional().map(duration).transpose()?;
+            self.timeout = argument.read_optional()?.map(duration).transpose()?;
         }
         Ok(self.timeout)
     }

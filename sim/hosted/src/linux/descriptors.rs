@@ -8,10 +8,9 @@ use super::{Os, UNLISTED};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::plain::Flock;
 use crate::abi::syscall::DescriptorCall;
+use crate::addresses;
 use std::collections::BTreeSet;
 
-/// The usual soft limit of Linux.
-const DESCRIPTORS_USUAL: usize = 1024;
 /// An `eventfd` never counts further.
 const COUNT_MAX: u64 = u64::MAX - 1;
 /// From linux/fcntl.h.
@@ -65,25 +64,27 @@ pub struct Description {
     pub interests: Vec<Interest>,
 }
 
-#[derive(Debug)]
+/// The open file descriptions of a node, which the descriptors of its processes refer to.
+#[derive(Debug, Default)]
 pub struct Descriptors {
-    /// Every descriptor is below this: the soft `RLIMIT_NOFILE`.
-    pub limit: usize,
     /// Whether the descriptors of the running call stay open after `execve`.
     pub opens_inheritable: bool,
-    /// That of the current process.
-    pub(super) table: Table,
     descriptions: Vec<Option<Description>>,
 }
 
 /// The descriptors of a process.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Table {
+pub struct Table {
     numbers: Vec<Option<Handle>>,
     inheritable: BTreeSet<usize>,
 }
 
 impl Table {
+    /// The open descriptors, in order.
+    pub fn all(&self) -> impl Iterator<Item = (usize, Handle)> {
+        self.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, (*handle)?)))
+    }
+
     fn set_inheritable(&mut self, descriptor: usize, is_inheritable: bool) {
         if is_inheritable {
             self.inheritable.insert(descriptor);
@@ -106,51 +107,13 @@ fn vacancy<T>(slots: &mut Vec<Option<T>>, least: usize) -> usize {
     free
 }
 
-impl Default for Descriptors {
-    fn default() -> Descriptors {
-        Descriptors {
-            limit: DESCRIPTORS_USUAL,
-            opens_inheritable: false,
-            table: Table::default(),
-            descriptions: Vec::new(),
-        }
-    }
-}
-
 impl Descriptors {
-    /// Fails with `EMFILE` unless `count` more can be opened. Call it before making their objects.
-    pub fn check_room(&self, count: usize) -> Result<(), Stop> {
-        let is_full = self.table.numbers.len() + count > self.limit
-            && self.table.numbers.iter().take(self.limit).flatten().count() + count > self.limit;
-        if is_full { errno(libc::EMFILE) } else { Ok(()) }
-    }
-
     /// Makes a description without a descriptor. The caller has its only reference.
     pub(super) fn describe(&mut self, object: Object, flags: i32) -> Handle {
         let handle = Handle(vacancy(&mut self.descriptions, 0));
         let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND | libc::O_SYNC | libc::O_DIRECT);
         self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
         handle
-    }
-
-    pub fn open(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
-        self.check_room(1)?;
-        let descriptor = vacancy(&mut self.table.numbers, 0);
-        let handle = self.describe(object, flags);
-        self.table.numbers[descriptor] = Some(handle);
-        self.table.set_inheritable(descriptor, self.opens_inheritable);
-        Ok(Opened { descriptor, handle })
-    }
-
-    #[inline]
-    pub fn handle(&self, descriptor: i32) -> Result<Handle, Stop> {
-        self.table.numbers.get(descriptor as usize).copied().flatten().ok_or(Stop::Errno(libc::EBADF))
-    }
-
-    /// The description that a call is about. One that has waited keeps it, even if its descriptor was closed meanwhile.
-    #[inline]
-    pub fn handle_for(&self, call: &Call, descriptor: i32) -> Result<Handle, Stop> {
-        call.held.map_or_else(|| self.handle(descriptor), Ok)
     }
 
     /// `None` if it has been closed.
@@ -164,37 +127,11 @@ impl Descriptors {
         self.descriptions.get(handle.0)?.as_ref()
     }
 
-    /// The open descriptors, in order.
-    pub fn all(&self) -> impl Iterator<Item = (usize, Handle)> {
-        self.table.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, (*handle)?)))
-    }
-
     /// Adds a reference to each.
     pub(super) fn retain(&mut self, handles: &[Handle]) {
         for handle in handles {
             self[*handle].references += 1;
         }
-    }
-
-    /// For a child process.
-    pub(super) fn copy_table(&mut self) -> Table {
-        let table = self.table.clone();
-        for handle in table.numbers.iter().flatten() {
-            self[*handle].references += 1;
-        }
-        table
-    }
-
-    pub(super) fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
-        self.check_room(1)?;
-        if least >= self.limit {
-            return errno(libc::EINVAL);
-        }
-        let descriptor = vacancy(&mut self.table.numbers, least);
-        self.table.numbers[descriptor] = Some(handle);
-        self.table.set_inheritable(descriptor, self.opens_inheritable);
-        self[handle].references += 1;
-        Ok(descriptor)
     }
 }
 
@@ -214,19 +151,66 @@ impl std::ops::IndexMut<Handle> for Descriptors {
 }
 
 impl Os {
+    /// Fails with `EMFILE` unless `count` more descriptors can be opened. Call it before making their objects.
+    pub(super) fn check_room(&self, count: usize) -> Result<(), Stop> {
+        let (numbers, limit) = (&self.process().descriptors.numbers, self.process().descriptor_limit());
+        let is_full = numbers.len() + count > limit && numbers.iter().take(limit).flatten().count() + count > limit;
+        if is_full { errno(libc::EMFILE) } else { Ok(()) }
+    }
+
+    pub(super) fn open_object(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
+        self.check_room(1)?;
+        let handle = self.descriptors.describe(object, flags);
+        Ok(Opened { descriptor: self.install(handle, 0), handle })
+    }
+
+    pub(super) fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
+        let limit = self.process().descriptor_limit();
+        if least >= limit.max(1) {
+            return errno(libc::EINVAL);
+        } else if (least..limit).all(|descriptor| self.handle(descriptor as i32).is_ok()) {
+            return errno(libc::EMFILE);
+        }
+        self.descriptors[handle].references += 1;
+        Ok(self.install(handle, least))
+    }
+
+    /// Gives a description the lowest free descriptor from `least` on.
+    fn install(&mut self, handle: Handle, least: usize) -> usize {
+        let is_inheritable = self.descriptors.opens_inheritable;
+        let table = &mut self.process_mut().descriptors;
+        let descriptor = vacancy(&mut table.numbers, least);
+        table.numbers[descriptor] = Some(handle);
+        table.set_inheritable(descriptor, is_inheritable);
+        descriptor
+    }
+
+    #[inline]
+    pub(super) fn handle(&self, descriptor: i32) -> Result<Handle, Stop> {
+        self.process().descriptors.numbers.get(descriptor as usize).copied().flatten().ok_or(Stop::Errno(libc::EBADF))
+    }
+
+    /// The description that a call is about. A call that has waited keeps it, even if the descriptor was closed meanwhile.
+    #[inline]
+    pub(super) fn handle_for(&self, call: &Call, descriptor: i32) -> Result<Handle, Stop> {
+        call.held.map_or_else(|| self.handle(descriptor), Ok)
+    }
+
     pub(super) fn descriptor_call(&mut self, call: &mut Call, descriptor: i32, operation: DescriptorCall<'_>) -> Reply {
-        let handle = self.descriptors.handle_for(call, descriptor)?;
+        let handle = self.handle_for(call, descriptor)?;
+        let limit = self.process().descriptor_limit();
         let description = &mut self.descriptors[handle];
         match operation {
             DescriptorCall::Read { into } => self.read(call, handle, into?),
             DescriptorCall::Write { from } => self.write(call, handle, from?),
             DescriptorCall::Close => self.close(descriptor),
-            DescriptorCall::Duplicate => self.descriptors.duplicate(handle, 0),
+            DescriptorCall::Duplicate => self.duplicate(handle, 0),
             DescriptorCall::DuplicateTo { new, must_differ: true } if new == descriptor => errno(libc::EINVAL),
             DescriptorCall::DuplicateTo { new, .. } if new == descriptor => Ok(new as usize),
+            DescriptorCall::DuplicateTo { new, .. } if new as usize >= limit => errno(libc::EBADF),
             DescriptorCall::DuplicateTo { new, .. } => {
                 let _ = self.close(new);
-                self.descriptors.duplicate(handle, new as usize)
+                self.duplicate(handle, new as usize)
             }
             DescriptorCall::Lock { command, request, conflict } => match description.object {
                 Object::File(_) => self.lock_range(descriptor, command, request, conflict),
@@ -238,10 +222,10 @@ impl Os {
                 _ => refuse_fcntl(command),
             },
             DescriptorCall::Fcntl { command: libc::F_GETFD, .. } => {
-                Ok((!self.descriptors.table.inheritable.contains(&(descriptor as usize))).into())
+                Ok((!self.process().descriptors.inheritable.contains(&(descriptor as usize))).into())
             }
             DescriptorCall::Fcntl { command: libc::F_SETFD, argument } => {
-                self.descriptors.table.set_inheritable(descriptor as usize, argument & libc::FD_CLOEXEC == 0);
+                self.process_mut().descriptors.set_inheritable(descriptor as usize, argument & libc::FD_CLOEXEC == 0);
                 Ok(0)
             }
             DescriptorCall::Fcntl { command, argument } => self.fcntl(handle, command, argument),
@@ -255,27 +239,36 @@ impl Os {
                 Ok(0)
             }
             DescriptorCall::Ioctl { request: request @ (libc::FIOCLEX | libc::FIONCLEX) } => {
-                self.descriptors.table.set_inheritable(descriptor as usize, request == libc::FIONCLEX);
+                self.process_mut().descriptors.set_inheritable(descriptor as usize, request == libc::FIONCLEX);
                 Ok(0)
             }
+            DescriptorCall::Ioctl { request } => self.ioctl(handle, request),
+            DescriptorCall::InterfaceIndex { name, into } => {
+                let name = name.to_vec()?;
+                into.write(addresses::interface_index(&name).ok_or(Stop::Errno(libc::ENODEV))?)?;
+                Ok(0)
+            }
+            DescriptorCall::InterfaceName { index, into } => {
+                let name = addresses::interface_name(index.read()?).ok_or(Stop::Errno(libc::ENODEV))?;
+                into.write_at(0, name.to_bytes_with_nul())?;
+                Ok(0)
+            }
+        }
+    }
+
+    fn ioctl(&self, handle: Handle, request: libc::Ioctl) -> Reply {
+        match request {
             // C and Python pass each line to a terminal at once, and a fact that waited in a buffer would have the wrong time.
-            DescriptorCall::Ioctl { request: libc::TCGETS | libc::TCGETS2 }
-                if matches!(description.object, Object::Facts(_)) =>
-            {
-                Ok(0)
-            }
+            libc::TCGETS | libc::TCGETS2 if matches!(self.descriptors[handle].object, Object::Facts(_)) => Ok(0),
             // Nothing else is a terminal or a block device, and the file system has neither flags nor shared extents.
-            DescriptorCall::Ioctl {
-                request:
-                    libc::TCGETS..=libc::TIOCSPGRP
-                    | libc::TCGETS2
-                    | libc::TIOCGWINSZ
-                    | libc::BLKSSZGET
-                    | libc::FS_IOC_GETFLAGS
-                    | libc::FS_IOC_SETFLAGS,
-            } => errno(libc::ENOTTY),
-            DescriptorCall::Ioctl { request: libc::FICLONE | libc::FICLONERANGE } => errno(libc::EOPNOTSUPP),
-            DescriptorCall::Ioctl { request } => refuse_ioctl(request),
+            libc::TCGETS..=libc::TIOCSPGRP
+            | libc::TCGETS2
+            | libc::TIOCGWINSZ
+            | libc::BLKSSZGET
+            | libc::FS_IOC_GETFLAGS
+            | libc::FS_IOC_SETFLAGS => errno(libc::ENOTTY),
+            libc::FICLONE | libc::FICLONERANGE => errno(libc::EOPNOTSUPP),
+            _ => refuse_ioctl(request),
         }
     }
 
@@ -356,8 +349,8 @@ impl Os {
     }
 
     pub(super) fn close(&mut self, descriptor: i32) -> Reply {
-        let handle = self.descriptors.handle(descriptor)?;
-        self.descriptors.table.numbers[descriptor as usize] = None;
+        let handle = self.handle(descriptor)?;
+        self.process_mut().descriptors.numbers[descriptor as usize] = None;
         if let Object::File(file) = self.descriptors[handle].object {
             self.release_process_locks(file);
         }
@@ -368,21 +361,21 @@ impl Os {
     /// Keeps the description of a call that begins to wait.
     #[inline]
     pub(super) fn hold(&mut self, call: &mut Call, descriptor: i32) {
-        if let (None, Ok(handle)) = (call.held, self.descriptors.handle(descriptor)) {
+        if let (None, Ok(handle)) = (call.held, self.handle(descriptor)) {
             self.descriptors[handle].references += 1;
             call.held = Some(handle);
         }
     }
 
     pub(super) fn close_table(&mut self) {
-        for descriptor in 0..self.descriptors.table.numbers.len() {
+        for descriptor in 0..self.process().descriptors.numbers.len() {
             let _ = self.close(descriptor as i32);
         }
     }
 
     pub(super) fn close_on_exec(&mut self) {
-        for descriptor in 0..self.descriptors.table.numbers.len() {
-            if !self.descriptors.table.inheritable.contains(&descriptor) {
+        for descriptor in 0..self.process().descriptors.numbers.len() {
+            if !self.process().descriptors.inheritable.contains(&descriptor) {
                 let _ = self.close(descriptor as i32);
             }
         }
@@ -427,7 +420,7 @@ impl Os {
         const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT;
         let description = &mut self.descriptors[handle];
         match command {
-            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.descriptors.duplicate(handle, argument as usize),
+            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.duplicate(handle, argument as usize),
             libc::F_GETFL => Ok(description.flags as usize),
             libc::F_SETFL => {
                 description.flags = description.flags & !CHANGEABLE | argument & CHANGEABLE;

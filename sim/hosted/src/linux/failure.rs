@@ -3,12 +3,11 @@
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
-use super::processes::Exit;
+use super::process::Exit;
 use super::threads::ThreadId;
-use super::{Next, Os, system};
+use super::{Next, Os};
 use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
-use crate::backend::function::runtime::imports::STUBS;
 use crate::outside::HISTORY_MAX;
 use kernel::Origin;
 use scenario::panics::Caught;
@@ -80,9 +79,12 @@ impl Os {
 
     /// Fails at the innermost line of the program itself.
     pub fn fail_here(&mut self, message: String) {
-        let place = caller().unwrap_or_else(|| match self.setup.executable() {
-            Some(executable) => executable.path.clone(),
-            None => format!("a library in {}", self.threads.name(self.threads.current)),
+        let place = caller().unwrap_or_else(|| {
+            if self.setup.capabilities.has_loader {
+                self.setup.command().path
+            } else {
+                format!("a library in {}", self.threads.name(self.threads.current))
+            }
         });
         self.fail(Caught { message, place, caller: None });
     }
@@ -101,7 +103,7 @@ impl Os {
     pub(super) fn end_call(&mut self, operation: EndCall<'_>) -> Reply {
         match operation {
             EndCall::ExitThread
-                if self.setup.executable().is_some() && self.threads.of(self.threads.process).count() == 1 =>
+                if self.setup.capabilities.has_processes && self.threads.of(self.process().id).count() == 1 =>
             {
                 self.exit(Exit::Code(0));
             }
@@ -125,10 +127,10 @@ impl Os {
             EndCall::Unwind => self.fail_here(self.with_last_output("a panic went to the program's own hook")),
             EndCall::Abort => self.abort(),
             EndCall::Refuse { stub } => {
-                let name = self.refused.get(stub).filter(|_| stub < STUBS - 1);
+                let name = self.refused.get(stub);
                 let what =
                     name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
-                return refuse(what, system::remedy(name.map_or("", |name| name)));
+                return refuse(what, (self.setup.capabilities.remedy)(name.map_or("", |name| name)));
             }
             EndCall::Crash { signal, is_overflow, is_null } => self.crash_by(signal, is_overflow, is_null),
             EndCall::Spin => self.fail_here(format!(
@@ -168,9 +170,9 @@ impl Os {
         self.crash(signal, cause);
     }
 
-    /// An executable that is expected to die in this way only exits.
+    /// Fails the run, unless the scenario expects this death and the back end can end a single process.
     fn die(&mut self, signal: i32, message: String) {
-        if self.setup.executable().is_some() && self.outside.expects_panic(&message) {
+        if self.setup.capabilities.delivers_faults && self.outside.expects_panic(&message) {
             return self.exit(Exit::Signal(signal));
         }
         self.fail_here(message);

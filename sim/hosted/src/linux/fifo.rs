@@ -58,7 +58,7 @@ impl Os {
         if is_unmatched && self.descriptors[handle].flags & O_NONBLOCK == 0 {
             return self.block(handle);
         }
-        self.descriptors.duplicate(handle, 0)
+        self.duplicate(handle, 0)
     }
 
     pub(super) fn fifo_read(&mut self, handle: Handle, inode: u64, into: Sink<'_>) -> Reply {

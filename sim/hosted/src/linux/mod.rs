@@ -1,17 +1,22 @@
 //! The Linux of one node: its processes, descriptors, sockets, files, threads and clocks.
 //!
 //! It has no `unsafe` code, and reaches the program's memory only through the arguments that [`crate::abi`] has decoded.
+//! It imports no back end: each one declares its [`capabilities`].
 
 pub mod call;
+pub mod capabilities;
 mod descriptors;
 mod failure;
 mod fifo;
 mod files;
 mod ids;
+mod lifecycle;
 pub mod net;
+mod pending;
 mod poll;
 mod preemption;
-mod processes;
+mod privileges;
+mod process;
 mod reports;
 mod signalfd;
 pub mod signals;
@@ -37,9 +42,9 @@ use threads::{ThreadId, Threads};
 
 pub use failure::End;
 pub use files::{mapped, mounted, robust};
-pub(crate) use system::OtherCall;
 
-const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
+/// The remedy for something that is not simulated and has no substitute.
+pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
 const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
@@ -80,14 +85,12 @@ pub struct Os {
     /// Whether a planned stop has begun.
     pub is_terminating: bool,
     quirks: waiting::Quirks,
-    processes: processes::Processes,
-    /// Those of the current process.
-    signals: signals::Signals,
+    processes: process::Processes,
     views: Vec<Arc<mapped::View>>,
     /// Whether anything has ever waited for a date.
     has_wall_deadlines: bool,
     last_counter: u64,
-    pub descriptors: Descriptors,
+    descriptors: Descriptors,
     /// Descriptions whose readiness may have grown, until they are announced.
     changed: Vec<Handle>,
     timers: Vec<Handle>,
@@ -97,7 +100,6 @@ pub struct Os {
     fifos: BTreeMap<u64, fifo::Fifo>,
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
-    limits: system::Limits,
     failure: failure::Evidence,
     facts_read: u64,
     /// A step from `/dev/steps`, until its first fact says what it does.
@@ -117,25 +119,18 @@ pub struct Os {
 
 impl Os {
     pub fn new(setup: &Arc<Setup>, mut outside: Outside) -> Os {
-        let mut descriptors = Descriptors::default();
-        descriptors.opens_inheritable = setup.executable().is_some();
-        for object in [Object::Null, Object::Output, Object::Output] {
-            descriptors.open(object, libc::O_RDWR).expect("there is room");
-        }
         // These streams take nothing from the main one, on which the runs of older shrunk files depend.
         let mut seeds = Random(!outside.random.0);
         let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
         let mut threads = Threads::default();
-        threads.process = crate::abi::MAIN_THREAD;
         threads.has_priorities = preemption.has_priorities();
-        Os {
+        let mut os = Os {
             setup: Arc::clone(setup),
             threads,
             preemption,
             is_terminating: false,
             quirks: waiting::Quirks::draw(Random(seeds.bits())),
-            processes: processes::Processes::new(setup.command()),
-            signals: signals::Signals::default(),
+            processes: process::Processes::new(setup),
             views: Vec::new(),
             has_wall_deadlines: false,
             last_counter: 0,
@@ -143,7 +138,7 @@ impl Os {
             end: None,
             waits: Vec::new(),
             tasks: tasks::Tasks::default(),
-            descriptors,
+            descriptors: Descriptors::default(),
             changed: Vec::new(),
             timers: Vec::new(),
             busy_for: Duration::from_micros(BUSY_MICROS[outside.random.clone().below(BUSY_MICROS.len())]),
@@ -153,7 +148,6 @@ impl Os {
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
             fifos: BTreeMap::new(),
-            limits: system::Limits::default(),
             failure: failure::Evidence::default(),
             facts_read: 0,
             undescribed_step: None,
@@ -164,7 +158,12 @@ impl Os {
             full_turns: 0,
             backoff: FIRST_BACKOFF,
             outside,
+        };
+        os.descriptors.opens_inheritable = true;
+        for object in [Object::Null, Object::Output, Object::Output] {
+            os.open_object(object, libc::O_RDWR).expect("there is room");
         }
+        os
     }
 
     /// Begins a turn.
@@ -205,7 +204,7 @@ impl Os {
             return None;
         }
         let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
-        self.switch_to(self.threads[thread].process);
+        self.processes.switch_to(self.threads[thread].process);
         if self.threads.count() > 1 {
             self.preemption.offer();
             self.threads.stir_spinners(self.outside.now);
@@ -230,8 +229,9 @@ impl Os {
         }
         if self.end.is_some() {
             self.threads.end_all();
-            self.processes.end_all();
-            self.signals.alarm = None;
+            for process in self.processes.iter_mut() {
+                process.signals.alarm = None;
+            }
             self.views.clear();
         }
         self.end.is_some()
@@ -353,6 +353,7 @@ impl Os {
         if call.is_prepaid {
             self.outside.timing = DiskTiming::Prepaid;
         }
+        self.descriptors.opens_inheritable = call.opens_inheritable;
         let reply = self.dispatch(call, syscall);
         self.outside.timing = self.disk_timing();
         if self.outside.touched.is_some() {
@@ -377,12 +378,8 @@ impl Os {
     fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
         let is_clock =
             matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time | private::COUNTER);
-        let is_poll = matches!(call.number, libc::SYS_sched_yield | libc::SYS_epoll_wait | libc::SYS_poll);
-        // Older shrunk files of functions rely on the shorter list.
-        let is_poll = is_poll
-            || matches!(call.number, libc::SYS_epoll_pwait | libc::SYS_ppoll | libc::SYS_pselect6 | libc::SYS_wait4)
-                && self.setup.executable().is_some();
-        let is_idle = is_clock || is_poll && result == 0 || result == -(libc::EAGAIN as isize);
+        let is_empty_poll = result == 0 && self.setup.capabilities.polling_calls.contains(&call.number);
+        let is_idle = is_clock || is_empty_poll || result == -(libc::EAGAIN as isize);
         self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
         self.turn_calls += 1;
         if !is_clock && self.threads.count() > 1 {
@@ -422,7 +419,10 @@ impl Os {
             Syscall::Socket { descriptor, operation } => self.socket_call(call, descriptor, operation),
             Syscall::Library(_) => unreachable!("`attempt` answers it"),
             Syscall::NewSocket(operation) => self.new_socket(operation),
-            Syscall::Poll(operation) => self.poll_call(call, operation),
+            Syscall::Poll { operation, mask } => {
+                call.mask = mask?;
+                self.poll_call(call, operation)
+            }
             Syscall::Thread(operation) => self.thread_call(call, operation),
             Syscall::Time(operation) => self.time_call(call, operation),
             Syscall::Name(operation) => self.name_call(call, operation),
@@ -438,6 +438,7 @@ impl Os {
             Syscall::Answered(result) => Ok(result?),
             Syscall::Signal(operation) => self.signal_call(call, operation),
             Syscall::Process(operation) => self.process_call(operation),
+            Syscall::Privilege(operation) => self.privilege_call(operation),
             Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
             Syscall::Other => self.other_call(call.number),
         }

@@ -48,7 +48,7 @@ impl Os {
             PollCall::Poll { requests, into, millis } => self.poll(requests, into, after_millis(call.began, millis)),
             PollCall::Select(select) => self.select(call, &select),
             PollCall::Ppoll { requests, into, timeout } => {
-                let timeout = timeout.read_optional().map(duration).transpose()?;
+                let timeout = timeout.read_optional()?.map(duration).transpose()?;
                 self.poll(requests, into, timeout.map(|span| call.began + span))
             }
         }
@@ -92,12 +92,12 @@ impl Os {
     }
 
     fn epoll(&self, descriptor: i32) -> Result<Handle, Stop> {
-        let handle = self.descriptors.handle(descriptor)?;
+        let handle = self.handle(descriptor)?;
         if let Object::Epoll(_) = self.descriptors[handle].object { Ok(handle) } else { errno(libc::EINVAL) }
     }
 
     fn epoll_ctl(&mut self, epoll: Handle, operation: i32, descriptor: i32, event: In<'_, epoll_event>) -> Reply {
-        let handle = self.descriptors.handle(descriptor)?;
+        let handle = self.handle(descriptor)?;
         if operation == libc::EPOLL_CTL_ADD && self.watches(handle, epoll) {
             return errno(libc::ELOOP);
         }
@@ -176,13 +176,13 @@ impl Os {
     }
 
     fn poll(&mut self, requests: In<'_, pollfd>, into: Out<'_, pollfd>, until: Option<Time>) -> Reply {
-        if requests.len() > self.descriptors.limit {
+        if requests.len() > self.process().descriptor_limit() {
             return errno(libc::EINVAL);
         }
         let mut count = 0;
         for (nth, asked) in requests.to_vec()?.into_iter().enumerate() {
-            let revents = match self.descriptors.handle(asked.fd) {
-                Ok(handle) => (self.readiness(handle) & (u32::from(asked.events as u16) | ALWAYS)) as i16,
+            let revents = match self.handle(asked.fd) {
+                Ok(handle) => (self.readiness_for_caller(handle) & (u32::from(asked.events as u16) | ALWAYS)) as i16,
                 Err(_) if asked.fd < 0 => 0,
                 Err(_) => libc::POLLNVAL,
             };
@@ -196,21 +196,21 @@ impl Os {
         const EVENTS: [i32; 3] =
             [libc::EPOLLIN | libc::EPOLLHUP | libc::EPOLLERR, libc::EPOLLOUT | libc::EPOLLERR, libc::EPOLLPRI];
         let Ok(count) = usize::try_from(select.count) else { return errno(libc::EINVAL) };
-        let until = match select.timeout.read_optional() {
+        let until = match select.timeout.read_optional()? {
             Some([seconds, fraction]) if (seconds | fraction) >> 63 != 0 => return errno(libc::EINVAL),
             Some([seconds, fraction]) => {
                 Some(call.began + (Duration::from_secs(seconds) + Duration::from_nanos(fraction) * select.unit_nanos))
             }
             None => None,
         };
-        let count = count.min(self.descriptors.limit);
+        let count = count.min(self.process().descriptor_limit());
         let mut found = 0;
         let mut results = Vec::new();
         for (set, events) in select.sets.into_iter().zip(EVENTS) {
             let asked = set.truncated(count.div_ceil(64)).to_vec()?;
             let mut ready = vec![0; asked.len()];
             for descriptor in (0..count.min(64 * asked.len())).filter(|nth| asked[nth / 64] >> (nth % 64) & 1 == 1) {
-                if self.readiness(self.descriptors.handle(descriptor as i32)?) & events as u32 != 0 {
+                if self.readiness_for_caller(self.handle(descriptor as i32)?) & events as u32 != 0 {
                     ready[descriptor / 64] |= 1 << (descriptor % 64);
                     found += 1;
                 }

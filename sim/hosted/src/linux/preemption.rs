@@ -68,7 +68,7 @@ impl Preemption {
             _ => allowed,
         };
         let mut burst_random = Random(!random.0);
-        let counts_all = setup.executable().is_some();
+        let counts_all = setup.capabilities.preempts_anywhere;
         let has_burst = !counts_all && setup.kind == RoleKind::Workload && allowed >> 1 != 0;
         let burst = if !has_burst {
             Burst::default()
@@ -185,7 +185,7 @@ impl Os {
     #[cold]
     pub(super) fn spin(&mut self, is_cycle: bool) -> Next {
         self.preemption.spins += 1;
-        let is_alone = self.threads.count() == 1 && !self.signals.has_handlers();
+        let is_alone = self.threads.count() == 1 && !self.process().signals.has_handlers();
         if self.preemption.spins > SPINS_MAX || is_cycle && is_alone {
             self.fail_here("a thread loops without a system call, and nothing ends that loop".to_owned());
             return Next::Retry;

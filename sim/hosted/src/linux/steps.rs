@@ -59,7 +59,7 @@ impl Os {
         self.undescribed_step = Some(step);
         let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
         let mut line = format!("{{\"id\": {id}");
-        for (name, bound) in setup.executable().into_iter().flat_map(|executable| &executable.draws) {
+        for (name, bound) in setup.draws() {
             let drawn = self.entropy.below(*bound as usize) as u64;
             line += &format!(", {}: {}", serde_json::json!(name), self.draw(drawn, *bound));
         }

@@ -2,7 +2,7 @@
 
 use super::call::{Call, Reply, Stop, Wait, errno, refuse};
 use super::ids::Handle;
-use super::signals::ThreadSignals;
+use super::pending::ThreadSignals;
 use super::{Os, UNLISTED};
 use crate::abi::syscall::{FutexWait, Start, ThreadCall};
 use crate::outside::Random;
@@ -56,6 +56,9 @@ pub struct Thread {
     pub atomics: u64,
     pub repeats_atomic: bool,
     pub signals: ThreadSignals,
+    /// The program sets and reads these two, but the seed alone schedules threads.
+    pub niceness: i32,
+    pub policy: i32,
 }
 
 #[derive(Default)]
@@ -63,8 +66,6 @@ pub struct Threads {
     all: Vec<Thread>,
     ready: Vec<ThreadId>,
     pub current: ThreadId,
-    /// The id of the current process.
-    pub process: u32,
     started: u32,
     /// How many have ended so far.
     pub ended: u64,
@@ -93,11 +94,11 @@ impl std::ops::IndexMut<ThreadId> for Threads {
 
 impl Threads {
     /// Only the thread of a function has a `start`. Its number is used again, unlike those that may name a process.
-    pub fn spawn(&mut self, start: Option<Start>) -> ThreadId {
+    pub fn spawn(&mut self, start: Option<Start>, process: u32) -> ThreadId {
         let id = ThreadId(self.all.iter().position(|it| it.state == State::Ended).unwrap_or(self.all.len()));
         let thread = Thread {
             number: crate::abi::MAIN_THREAD + if start.is_some() { id.0 as u32 } else { self.started },
-            process: self.process,
+            process,
             state: State::Ready,
             name: String::new(),
             start,
@@ -108,6 +109,8 @@ impl Threads {
             atomics: 0,
             repeats_atomic: false,
             signals: ThreadSignals::default(),
+            niceness: 0,
+            policy: libc::SCHED_OTHER,
         };
         self.count += 1;
         self.started += 1;
@@ -137,6 +140,12 @@ impl Threads {
 
     pub fn living(&self) -> impl Iterator<Item = ThreadId> {
         (0..self.all.len()).map(ThreadId).filter(|thread| !self.has_ended(*thread))
+    }
+
+    /// Finds a thread as a system call does: 0 is the caller, and an unknown number gives `ESRCH`.
+    pub fn find(&self, number: u32) -> Result<ThreadId, Stop> {
+        let found = if number == 0 { Some(self.current) } else { self.living().find(|it| self[*it].number == number) };
+        found.ok_or(Stop::Errno(libc::ESRCH))
     }
 
     pub fn of(&self, process: u32) -> impl Iterator<Item = ThreadId> {
@@ -229,7 +238,7 @@ impl Threads {
     }
 
     pub fn end_all(&mut self) {
-        *self = Threads { process: self.process, ..Threads::default() };
+        *self = Threads::default();
     }
 
     pub fn name(&self, thread: ThreadId) -> String {
@@ -311,6 +320,7 @@ impl fmt::Debug for Threads {
 impl Os {
     pub(super) fn thread_call(&mut self, call: &mut Call, operation: ThreadCall<'_>) -> Reply {
         match operation {
+            ThreadCall::Id => Ok(self.threads.running_mut().number as usize),
             ThreadCall::Spawn(start) => self.spawn(Some(start)).map(|thread| self.threads[thread].number as usize),
             ThreadCall::Rename { name } => {
                 self.threads.all[self.threads.current.0].name = name.to_string_lossy()?;
@@ -326,7 +336,9 @@ impl Os {
         if self.threads.count() >= THREADS_MAX {
             return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
         }
-        let thread = self.threads.spawn(start);
+        let thread = self.threads.spawn(start, self.process().id);
+        self.threads[thread].niceness = self.threads.running_mut().niceness;
+        self.threads[thread].policy = self.threads.running_mut().policy;
         self.threads[thread].signals.blocked = self.threads.running_mut().signals.blocked;
         if self.threads.has_priorities {
             self.threads[thread].priority = self.outside.random.below(PRIORITIES) as i64;
@@ -343,7 +355,7 @@ impl Os {
             return errno(libc::EAGAIN);
         }
         // glibc waits for a semaphore in this way, and std for nothing.
-        self.signals.may_post |= clock == Some(libc::CLOCK_REALTIME);
+        self.process_mut().signals.may_post |= clock == Some(libc::CLOCK_REALTIME);
         let timeout = call.timeout(timeout)?;
         let until = timeout.map(|time| match clock {
             Some(clock) => self.when(clock, time),

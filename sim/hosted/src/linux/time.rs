@@ -11,8 +11,6 @@ use contract::{Duration, Time};
 
 /// What the monotonic clock shows when the node starts. Programs subtract from an `Instant`.
 const UPTIME: Duration = Duration::from_secs(1_000_000);
-/// Linux may let any sleep last longer. Go's runtime would otherwise poll every 20 µs, with a fifth of all its calls.
-const SHORTEST_SLEEP: Duration = Duration::from_micros(250);
 /// The first number that names no clock.
 const UNKNOWN_CLOCKS: i32 = libc::CLOCK_TAI + 1;
 
@@ -57,14 +55,15 @@ impl Os {
         match operation {
             TimeCall::Read { clock: UNKNOWN_CLOCKS.., .. } => return errno(libc::EINVAL),
             TimeCall::Read { clock, into } => into.write(timespec(self.clock(clock)))?,
-            TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1))),
-            TimeCall::TimeOfDay { into } => {
+            TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1)))?,
+            TimeCall::TimeOfDay { into, zone } => {
                 let libc::timespec { tv_sec, tv_nsec } = timespec(self.clock(libc::CLOCK_REALTIME));
-                into.write_optional(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 });
+                into.write_optional(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
+                zone.write_optional([0; 2])?;
             }
             TimeCall::Seconds { into } => {
                 let seconds = self.clock(libc::CLOCK_REALTIME).as_secs();
-                into.write_optional(seconds);
+                into.write_optional(seconds)?;
                 return Ok(seconds as usize);
             }
             TimeCall::Sleep { clock, flags, time, left } => {
@@ -73,15 +72,15 @@ impl Os {
                 let until = if is_absolute { self.when(clock, span) } else { call.began + span };
                 if self.outside.now < until {
                     if !is_absolute && self.has_signal() {
-                        left.write_optional(timespec(until.since(self.outside.now)));
+                        left.write_optional(timespec(until.since(self.outside.now)))?;
                     }
-                    let least = if self.setup.executable().is_some() { SHORTEST_SLEEP } else { Duration::ZERO };
+                    let least = self.setup.capabilities.shortest_sleep;
                     return Err(Stop::Wait { on: Wait::Time, until: Some(until.max(call.began + least)) });
                 }
             }
             TimeCall::CreateTimer { clock, flags } => {
                 let timer = Timer { clock, due: None, date: None, interval: Duration::ZERO, expirations: 0 };
-                let opened = self.descriptors.open(Object::Timer(timer), flags | libc::O_RDWR)?;
+                let opened = self.open_object(Object::Timer(timer), flags | libc::O_RDWR)?;
                 self.timers.push(opened.handle);
                 return Ok(opened.descriptor);
             }
@@ -97,14 +96,14 @@ impl Os {
         new: In<'_, libc::itimerspec>,
         old: Out<'_, libc::itimerspec>,
     ) -> Result<(), Stop> {
-        let handle = self.descriptors.handle(descriptor)?;
+        let handle = self.handle(descriptor)?;
         let now = self.outside.now;
         let Object::Timer(Timer { clock, due, interval, .. }) = self.descriptors[handle].object else {
             return errno(libc::EINVAL);
         };
         let libc::itimerspec { it_interval, it_value } = new.read()?;
         let left = timespec(due.map_or(Duration::ZERO, |due| due.since(now)));
-        old.write_optional(libc::itimerspec { it_interval: timespec(interval), it_value: left });
+        old.write_optional(libc::itimerspec { it_interval: timespec(interval), it_value: left })?;
         let due = match duration(it_value)? {
             Duration::ZERO => None,
             reading if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),

@@ -2,7 +2,6 @@
 
 use super::call::{Call, Wait};
 use super::descriptors::Object;
-use super::threads::ThreadId;
 use super::{Next, Os};
 use crate::abi::syscall::{DataCall, DescriptorCall, NameCall, Syscall};
 use crate::outside::Random;
@@ -108,9 +107,8 @@ impl Os {
 
     /// A change of the disk takes effect at the start of its call or at the end. Returns whether the thread waits first.
     pub(super) fn stalls_before(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> bool {
-        let is_file = |descriptor| {
-            self.descriptors.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::File(_)))
-        };
+        let is_file =
+            |descriptor| self.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::File(_)));
         let is_sync = match *syscall {
             Syscall::Data { descriptor, .. } | Syscall::Descriptor { descriptor, .. }
                 if self.outside.has_tmpfs && self.is_in_memory(descriptor) =>
@@ -152,12 +150,12 @@ impl Os {
         match notice {
             Notice::Terminate => {
                 self.is_terminating = true;
-                self.within(self.processes.oldest(), |os| os.send_signal(libc::SIGTERM, ThreadId::default()));
+                self.signal_from_init(libc::SIGTERM);
             }
             // A pause also stands for a frozen machine, which its programs do not notice.
             Notice::Continued if self.quirks.random.one_in(2) => {
                 self.threads.continue_all();
-                self.within(self.processes.oldest(), |os| os.send_signal(libc::SIGCONT, ThreadId::default()));
+                self.signal_from_init(libc::SIGCONT);
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
             Notice::ClockSet => {

@@ -1,11 +1,14 @@
-//! Runs one program on Linux and in the simulator, and compares what it observes.
+//! Runs one program on Linux and on both back ends of the simulator, and compares what it observes.
 
 use crate::harness::{alone, said, say};
 use std::fmt::Debug;
+use std::io::Write;
 use std::path::Path;
 
 /// Seeds vary short reads and the order of threads, which no program here may depend on.
 const SEEDS: std::ops::Range<u64> = 0..8;
+/// This variable tells the test program that it runs in the simulator, as an executable.
+const AS_EXECUTABLE: &str = "CONFORMANCE_AS_EXECUTABLE";
 
 /// What a program has observed.
 #[derive(Default)]
@@ -31,8 +34,8 @@ macro_rules! conform {
         mod conforms {
             $(#[test]
             fn $program() {
-                crate::conformance::compare(super::$program, || {
-                    crate::conformance::simulated(super::$program);
+                crate::conformance::compare(concat!(module_path!(), "::", stringify!($program)), super::$program, || {
+                    crate::conformance::as_function(super::$program);
                 });
             })+
         }
@@ -40,25 +43,44 @@ macro_rules! conform {
 }
 pub(crate) use conform;
 
-pub fn simulated(program: Program) {
+fn observe(program: Program, folder: &Path) -> Vec<String> {
     let mut notes = Notes::default();
-    std::fs::create_dir_all("/tmp/conformance").unwrap();
-    program(Path::new("/tmp/conformance"), &mut notes);
-    for note in &notes.0 {
+    std::fs::create_dir_all(folder).unwrap();
+    program(folder, &mut notes);
+    notes.0
+}
+
+pub fn as_function(program: Program) {
+    for note in observe(program, "/tmp/conformance".as_ref()) {
         say(format_args!("{note}"));
     }
 }
 
-pub fn compare(program: Program, hosted: impl Fn() + Copy + 'static) {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let mut linux = Notes::default();
-    program(folder.path(), &mut linux);
-    assert!(!linux.0.is_empty(), "the program observes something");
-    for seed in SEEDS {
-        let simulated = said(&alone(hosted), seed);
-        for (simulated, linux) in simulated.iter().zip(&linux.0) {
-            assert_eq!(simulated, linux, "left: the simulator with seed {seed}; right: Linux");
-        }
-        assert_eq!(simulated.len(), linux.0.len());
+fn as_executable(program: Program) {
+    let fact = |note| serde_json::json!({ "kind": "test.said", "what": note }).to_string() + "\n";
+    let facts: String = observe(program, "/tmp/conformance".as_ref()).into_iter().map(fact).collect();
+    std::fs::File::create("/dev/facts").unwrap().write_all(facts.as_bytes()).unwrap();
+}
+
+/// `test` is the path of the calling test. The executable is this test program, which runs only that test.
+pub fn compare(test: &str, program: Program, function: impl Fn() + Copy + 'static) {
+    if std::env::var_os(AS_EXECUTABLE).is_some() {
+        return as_executable(program);
     }
+    let linux = observe(program, tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap().path());
+    assert!(!linux.is_empty(), "the program observes something");
+    let check = |backend: &str, sim: &hosted::Sim, seed: u64| {
+        let simulated = said(sim, seed);
+        for (simulated, linux) in simulated.iter().zip(&linux) {
+            assert_eq!(simulated, linux, "left: {backend} with seed {seed}; right: Linux");
+        }
+        assert_eq!(simulated.len(), linux.len(), "{backend}");
+    };
+    for seed in SEEDS {
+        check("a function", &alone(function), seed);
+    }
+    // Seeds vary only the Linux that the back ends share, so one is enough for the slower back end.
+    let args = ["--exact", test.split_once("::").unwrap().1, "--nocapture", "--test-threads=1"];
+    let executable = crate::executables::linux::client(&std::env::current_exe().unwrap(), &args);
+    check("an executable", &executable.with(&format!("env.{AS_EXECUTABLE} = '1'")), test.len() as u64);
 }

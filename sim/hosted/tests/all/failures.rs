@@ -60,7 +60,7 @@ fn a_function_that_is_not_simulated_is_named_with_its_caller_and_a_remedy() {
     let program = || {
         drop(std::process::Command::new("/bin/mkdir").arg(concat!(env!("CARGO_TARGET_TMPDIR"), "/escaped")).status());
     };
-    assert_says(&failure(&alone(program)), &["`posix_spawn", "is not simulated", "a node of its own", "failures.rs:"]);
+    assert_says(&failure(&alone(program)), &["`posix_spawn", "is not simulated", "as an executable", "failures.rs:"]);
     assert!(!trace.exists());
 }
 

@@ -98,6 +98,7 @@ fn small_questions(_: &Path, notes: &mut Notes) {
         notes.value("root", ((*getpwnam(c"root".as_ptr())).pw_uid, CStr::from_ptr((*getgrgid(0)).gr_name)));
         notes.value("limits", (pathconf(c"/".as_ptr(), _PC_NAME_MAX), sched_get_priority_max(SCHED_FIFO)));
         notes.value("interfaces", [c"lo", c"absent"].map(|name| if_nametoindex(name.as_ptr())));
+        notes.value("first interface", CStr::from_ptr(if_indextoname(1, [0; IF_NAMESIZE].as_mut_ptr())));
     }
 }
 

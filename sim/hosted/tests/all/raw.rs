@@ -10,7 +10,14 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-conform!(null_and_overlapping_buffers, calls_relative_to_a_directory, structures_are_filled_to_their_size);
+conform!(
+    null_and_overlapping_buffers,
+    calls_relative_to_a_directory,
+    structures_are_filled_to_their_size,
+    bad_optional_pointers,
+    descriptors_close_on_exec_only_if_asked,
+    queued_signals_keep_their_senders
+);
 
 /// Makes a system call, and notes its result.
 macro_rules! note {
@@ -94,5 +101,57 @@ fn structures_are_filled_to_their_size(_: &Path, notes: &mut Notes) {
             (at as *mut [u8; 512]).replace([0xAA; 512])
         };
         notes.value("last byte", (call, written.iter().rposition(|byte| *byte != 0xAA)));
+    }
+}
+
+fn bad_optional_pointers(_: &Path, notes: &mut Notes) {
+    const BAD: usize = 8;
+    let mut zeros = [0_u64; 2];
+    let zeros = &raw mut zeros;
+    // SAFETY: each pointer is null, unmapped, or to enough zeros for a timeout, a futex or a set of signals.
+    unsafe {
+        note!(notes, SYS_clock_gettime, CLOCK_MONOTONIC, BAD);
+        note!(notes, SYS_clock_getres, CLOCK_MONOTONIC, BAD);
+        note!(notes, SYS_gettimeofday, 0, BAD);
+        note!(notes, SYS_time, BAD);
+        note!(notes, SYS_getcpu, 0, BAD, 0);
+        note!(notes, SYS_getrlimit, RLIMIT_NOFILE, 0);
+        note!(notes, SYS_prlimit64, 0, RLIMIT_NOFILE, BAD, 0);
+        note!(notes, SYS_rt_sigaction, SIGUSR1, BAD, 0, 8);
+        note!(notes, SYS_rt_sigprocmask, SIG_BLOCK, 0, BAD, 8);
+        note!(notes, SYS_rt_sigtimedwait, zeros, 0, BAD, 8);
+        note!(notes, SYS_futex, zeros, FUTEX_WAIT, 0, BAD);
+        note!(notes, SYS_select, 0, 0, 0, 0, BAD);
+        note!(notes, SYS_ppoll, 0, 0, zeros, BAD, 8);
+        note!(notes, SYS_pselect6, 0, 0, 0, 0, zeros, BAD);
+    }
+}
+
+fn descriptors_close_on_exec_only_if_asked(_: &Path, notes: &mut Notes) {
+    for flags in [0, EFD_CLOEXEC] {
+        // SAFETY: the calls take no pointer, and the descriptor is new.
+        unsafe {
+            let descriptor = eventfd(0, flags);
+            note!(notes, SYS_fcntl, descriptor, F_GETFD);
+            note!(notes, SYS_dup2, descriptor, i32::MAX);
+            close(descriptor);
+        }
+    }
+}
+
+fn queued_signals_keep_their_senders(_: &Path, notes: &mut Notes) {
+    let signals = [SIGRTMIN() + 5, SIGWINCH];
+    let (set, now) = (signals.iter().map(|signal| 1 << (signal - 1)).sum::<u64>(), [0_u64; 2]);
+    // SAFETY: the pointers are to local variables, and the signals go only to this thread, which blocks them.
+    unsafe {
+        note!(notes, SYS_rt_sigprocmask, SIG_BLOCK, &raw const set, 0, 8);
+        for signal in signals.repeat(2) {
+            note!(notes, SYS_tgkill, getpid(), syscall(SYS_gettid), signal);
+        }
+        for _ in 0..4 {
+            let mut info: siginfo_t = zeroed();
+            note!(notes, SYS_rt_sigtimedwait, &raw const set, &raw mut info, &raw const now, 8);
+            notes.value("sender", (info.si_code, (info.si_pid(), info.si_uid()) == (getpid(), getuid())));
+        }
     }
 }

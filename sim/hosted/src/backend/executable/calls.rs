@@ -8,8 +8,8 @@ use super::robust::HEAD_BYTES;
 use super::space::USABLE;
 use crate::abi::remote::Remote;
 use crate::abi::syscall::{DataCall, DescriptorCall, FutexWait, Incoming, SocketCall, Syscall, ThreadCall};
-use crate::abi::{Errno, Registers, decode_remote, private, process};
-use crate::backend::mapping::is_mapping;
+use crate::abi::table::{self, Level};
+use crate::abi::{Errno, Registers, decode_remote, private};
 use crate::linux::Next;
 use crate::linux::call::{Call, Reply, Stop, Wait, errno, refuse};
 use crate::setup::Command;
@@ -32,25 +32,6 @@ const OPTIONAL: i32 = CSIGNAL
     | CLONE_CHILD_SETTID
     | CLONE_CHILD_CLEARTID
     | CLONE_DETACHED;
-
-/// The calls that `answer_here` looks at, besides those on mappings.
-pub const OWN_CALLS: [i64; 15] = [
-    SYS_brk,
-    SYS_shmget,
-    SYS_shmat,
-    SYS_shmctl,
-    SYS_shmdt,
-    SYS_clone,
-    SYS_fork,
-    SYS_vfork,
-    SYS_execve,
-    SYS_rt_sigreturn,
-    SYS_arch_prctl,
-    SYS_set_tid_address,
-    SYS_set_robust_list,
-    SYS_get_robust_list,
-    SYS_exit,
-];
 
 impl Node {
     /// Returns whether the thread keeps its turn.
@@ -80,9 +61,7 @@ impl Node {
     }
 
     fn pass_on(&mut self, thread: &Thread, call: &mut Call, registers: &Registers) -> Next {
-        self.os.descriptors.opens_inheritable = process::opens_inheritable(registers);
-        decode_remote(self.space(thread).link.memory, registers, |mut syscall, mask| {
-            call.mask = mask;
+        decode_remote(self.space(thread).link.memory, registers, |mut syscall| {
             match &mut syscall {
                 Syscall::Thread(ThreadCall::Wait(FutexWait { address, .. }) | ThreadCall::Wake { address, .. }) => {
                     *address = self.space(thread).futex_key(thread.space, *address);
@@ -103,23 +82,29 @@ impl Node {
     fn answer_here(&mut self, thread: &mut Thread, registers: &Registers) -> Option<Reply> {
         let [number, a, b, c, ..] = *registers;
         let memory = self.space(thread).link.memory;
+        let level = table::level(number as i64);
         let result = match number as i64 {
             _ if !thread.context.is_native_call() => {
                 return Some(refuse("a 32-bit system call", "use a build for x86-64"));
             }
             ..0 | private::SPAWN.. => Err(Errno(ENOSYS)),
-            // The book is generated from the list, so a call that is missing there must not work.
-            number if !is_mapping(number) && !OWN_CALLS.contains(&number) => return None,
-            number if is_mapping(number) || number == SYS_brk => {
+            SYS_exit if memory.write(thread.exit_word, &[0; 4]).is_ok() => {
+                let key = self.space(thread).futex_key(thread.space, thread.exit_word);
+                self.os.futex_wake(key, u32::MAX, 1);
+                return None;
+            }
+            // The book is generated from the table, so only the table may send a call here.
+            _ if !matches!(level, Level::Mapping | Level::NeedsProcesses) => return None,
+            number if level == Level::Mapping || number == SYS_brk => {
                 self.spaces.get_mut(&thread.space)?.answer(&mut self.os, registers)
             }
             SYS_shmget | SYS_shmat | SYS_shmctl | SYS_shmdt => {
                 self.segments.answer(self.spaces.get_mut(&thread.space)?, registers)
             }
-            SYS_clone => return Some(self.start_copy(thread, a as i32, registers)),
-            SYS_fork => return Some(self.start_copy(thread, SIGCHLD, &[0; _])),
-            SYS_vfork => return Some(self.start_copy(thread, SIGCHLD | CLONE_VM | CLONE_VFORK, &[0; _])),
-            SYS_execve => return Some(self.execute(thread, registers)),
+            SYS_clone => return Some(self.sys_clone(thread, a as i32, registers)),
+            SYS_fork => return Some(self.sys_clone(thread, SIGCHLD, &[0; _])),
+            SYS_vfork => return Some(self.sys_clone(thread, SIGCHLD | CLONE_VM | CLONE_VFORK, &[0; _])),
+            SYS_execve => return Some(self.sys_execve(thread, registers)),
             SYS_rt_sigreturn => thread.interrupted.leave(&mut thread.context, memory).map(|mask| {
                 self.os.set_blocked(mask);
                 thread.context[REG_RAX]
@@ -146,18 +131,12 @@ impl Node {
                 .write(b, &thread.robust_list.to_ne_bytes())
                 .and(memory.write(c, &HEAD_BYTES.to_ne_bytes()))
                 .and(Ok(0)),
-            SYS_exit if memory.write(thread.exit_word, &[0; 4]).is_ok() => {
-                let key = self.space(thread).futex_key(thread.space, thread.exit_word);
-                self.os.futex_wake(key, u32::MAX, 1);
-                return None;
-            }
             _ => return None,
         };
         Some(result.map_err(Stop::from))
     }
 
-    /// `clone`.
-    fn start_copy(&mut self, parent: &Thread, flags: i32, registers: &Registers) -> Reply {
+    fn sys_clone(&mut self, parent: &Thread, flags: i32, registers: &Registers) -> Reply {
         let [_, _, stack, parent_word, child_word, thread_pointer, _] = *registers;
         let has = |flag: i32| flags & flag != 0;
         let id = match flags & !OPTIONAL {
@@ -197,7 +176,7 @@ impl Node {
         Ok(number as usize)
     }
 
-    fn execute(&mut self, thread: &mut Thread, &[_, path, args, env, ..]: &Registers) -> Reply {
+    fn sys_execve(&mut self, thread: &mut Thread, &[_, path, args, env, ..]: &Registers) -> Reply {
         let memory = self.space(thread).link.memory;
         let path = String::from_utf8_lossy(&memory.string(path, PATH_MAX as usize)?).into_owned();
         let mut command = Command { path, args: strings(memory, args)?, env: strings(memory, env)? };

@@ -29,8 +29,15 @@ pub(super) struct Context {
 pub(super) struct Cause {
     pub signal: i32,
     pub code: i32,
-    /// That of a fault.
+    /// The address whose access has faulted.
     pub address: usize,
+}
+
+impl Cause {
+    /// The first four words of the fault's `siginfo_t`.
+    pub fn words(self) -> [usize; 4] {
+        [self.signal as usize, self.code as u32 as usize, self.address, 0]
+    }
 }
 
 impl Context {

@@ -83,6 +83,7 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
     }
     command.path.clone_from(&image.path);
     let mut stack = FirstStack::default();
+    let credentials = os.process().credentials;
     let auxiliary = [
         (libc::AT_SYSINFO_EHDR, VDSO),
         (libc::AT_PAGESZ, PAGE),
@@ -93,10 +94,10 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
         (libc::AT_PHNUM, elf.header_count),
         (libc::AT_BASE, linker_base),
         (libc::AT_ENTRY, base + elf.entry),
-        (libc::AT_UID, 1000),
-        (libc::AT_EUID, 1000),
-        (libc::AT_GID, 1000),
-        (libc::AT_EGID, 1000),
+        (libc::AT_UID, credentials.user as usize),
+        (libc::AT_EUID, credentials.user as usize),
+        (libc::AT_GID, credentials.group as usize),
+        (libc::AT_EGID, credentials.group as usize),
         (libc::AT_SECURE, 0),
         (libc::AT_RANDOM, stack.push(&os.entropy(16))),
         (libc::AT_PLATFORM, stack.push(b"x86_64\0")),

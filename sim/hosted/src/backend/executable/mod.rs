@@ -23,13 +23,33 @@ mod stepping;
 #[cfg(feature = "lines")]
 mod symbols;
 
-pub(crate) use calls::OWN_CALLS;
 pub use elf::fuzz_executable;
 pub(crate) use node::Node;
 
+use crate::linux::capabilities::Capabilities;
+use contract::Duration;
+use libc::{SYS_epoll_pwait, SYS_epoll_wait, SYS_poll, SYS_ppoll, SYS_pselect6, SYS_sched_yield, SYS_wait4};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::LazyLock;
+
+pub(crate) const CAPABILITIES: Capabilities = Capabilities {
+    has_processes: true,
+    has_loader: true,
+    delivers_faults: true,
+    preempts_anywhere: true,
+    ignores_sigpipe: false,
+    has_mounts: true,
+    has_tmpfs: true,
+    has_stream_paths: true,
+    // Servers refuse keys and data that others can read, and shells skip scripts that they cannot execute.
+    default_permissions: Some(0o700),
+    main_stack: Some(crate::abi::STACK),
+    // Go's runtime would otherwise poll every 20 µs, with a fifth of all its calls.
+    shortest_sleep: Duration::from_micros(250),
+    polling_calls: &[SYS_sched_yield, SYS_epoll_wait, SYS_epoll_pwait, SYS_poll, SYS_ppoll, SYS_pselect6, SYS_wait4],
+    remedy: |_| "switch off the option of the program that needs it",
+};
 
 /// Says why this file cannot be a node, with the remedy.
 pub fn check(path: &Path) -> Result<(), String> {

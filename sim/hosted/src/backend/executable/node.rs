@@ -96,7 +96,7 @@ impl Backend for Node {
 
 impl Node {
     pub fn new(mut os: Os) -> Node {
-        os.threads.spawn(None);
+        os.threads.spawn(None, crate::abi::MAIN_THREAD);
         Node {
             os,
             threads: BTreeMap::new(),
@@ -188,13 +188,7 @@ impl Node {
         } else if self.os.has_signal() {
             let _caller = self.caller(thread);
             if let Some(delivery) = self.os.take_signal() {
-                // glibc's own handlers check that the process has sent their signal to itself.
-                let sender = self.os.threads.process as usize | 1000 << 32;
-                self.enter_handler(
-                    thread,
-                    &delivery,
-                    Cause { signal: delivery.signal, code: libc::SI_TKILL, address: sender },
-                );
+                self.enter_handler(thread, &delivery, delivery.info.words());
             }
             return true;
         }
@@ -204,7 +198,7 @@ impl Node {
             return false;
         }
         match event {
-            Event::Call => return self.attempt(thread, Call::new(thread.context[REG_RAX] as i64)),
+            Event::Call => return self.attempt(thread, Call::of(&thread.context.system_call())),
             Event::Fault(cause) => return self.take_fault(thread, cause),
             Event::Preempted => _ = self.os.attempt(&mut Call::new(private::PREEMPT), &Syscall::Other),
             Event::Cycle(cycle) => {
@@ -272,7 +266,7 @@ impl Node {
             }
             _ => {
                 match self.os.take_fault(cause.signal) {
-                    Some(delivery) => self.enter_handler(thread, &delivery, cause),
+                    Some(delivery) => self.enter_handler(thread, &delivery, cause.words()),
                     None => self.crash(cause),
                 }
                 return true;
@@ -287,11 +281,11 @@ impl Node {
         matches!(next, Next::Return(_))
     }
 
-    fn enter_handler(&mut self, thread: &mut Thread, delivery: &Delivery, cause: Cause) {
+    fn enter_handler(&mut self, thread: &mut Thread, delivery: &Delivery, info: [usize; 4]) {
         let memory = self.space(thread).link.memory;
         let stack = self.os.threads[thread.id].signals.stack;
         thread.cycle = None;
-        if thread.interrupted.enter(&mut thread.context, memory, delivery, cause, stack).is_err() {
+        if thread.interrupted.enter(&mut thread.context, memory, delivery, info, stack).is_err() {
             self.os.crash_by(libc::SIGSEGV, true, false);
         }
     }

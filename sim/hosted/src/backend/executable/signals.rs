@@ -1,8 +1,6 @@
 //! Enters and leaves the signal handlers of an executable, with frames like those of Linux.
 
-use super::context::{
-    Cause, Context, DIRECTION, END, GENERAL, INFO, MASK, SIGNAL_STACK, SINGLE_STEP, VECTORS, to_bytes,
-};
+use super::context::{Context, DIRECTION, END, GENERAL, INFO, MASK, SIGNAL_STACK, SINGLE_STEP, VECTORS, to_bytes};
 use crate::abi::Errno;
 use crate::abi::remote::Remote;
 use crate::abi::signal::SignalStack;
@@ -24,13 +22,13 @@ const NESTED_MAX: usize = 64;
 pub(super) struct Interrupted(Vec<(usize, Context)>);
 
 impl Interrupted {
-    /// Makes `context` call the handler.
+    /// Makes `context` call the handler, with a `siginfo_t` that begins with `info`.
     pub fn enter(
         &mut self,
         context: &mut Context,
         memory: Remote,
         delivery: &Delivery,
-        cause: Cause,
+        info: [usize; 4],
         stack: Option<SignalStack>,
     ) -> Result<(), Errno> {
         let below = context[REG_RSP].wrapping_sub(RED_ZONE);
@@ -46,7 +44,7 @@ impl Interrupted {
         }
         words[VECTORS] = frame + END * WORD;
         words[MASK] = delivery.blocked as usize;
-        words[INFO..][..3].copy_from_slice(&[cause.signal as usize, cause.code as u32 as usize, cause.address]);
+        words[INFO..][..info.len()].copy_from_slice(&info);
         words[END..][..context.vectors().len()].copy_from_slice(context.vectors());
         memory.write(frame - WORD, &[to_bytes(&[delivery.action.restorer]), to_bytes(&words)].concat())?;
         if self.0.len() == NESTED_MAX {
@@ -55,7 +53,7 @@ impl Interrupted {
         self.0.push((frame, context.clone()));
         context[REG_RIP] = delivery.action.handler;
         context[REG_RSP] = frame - WORD;
-        context[REG_RDI] = cause.signal as usize;
+        context[REG_RDI] = delivery.info.signal as usize;
         context[REG_RSI] = frame + INFO * WORD;
         context[REG_RDX] = frame;
         context[REG_RAX] = 0;

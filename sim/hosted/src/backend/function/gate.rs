@@ -5,9 +5,10 @@
 
 use super::fiber::{self, HOST_TOP, PORT};
 use super::port::Port;
+use crate::abi::signal::SignalInfo;
 use crate::abi::syscall::Syscall;
-use crate::abi::{Registers, decode};
-use crate::backend::mapping;
+use crate::abi::table::{self, Level};
+use crate::abi::{Registers, copy, decode};
 use crate::linux::call::Call;
 use crate::linux::{End, Next, Os};
 use std::arch::{asm, naked_asm};
@@ -126,8 +127,8 @@ pub unsafe extern "C" fn cross(registers: &Registers, stack: usize) -> isize {
             && registers[2] != 0
             && let Some(reading) = (*(*port).os).quick_clock()
         {
-            (registers[2] as *mut libc::timespec).write_unaligned(reading);
-            return 0;
+            let stored = copy::copy(&raw const reading as usize, registers[2], size_of::<libc::timespec>());
+            return if stored.is_ok() { 0 } else { -libc::EFAULT as isize };
         }
         let caller = Caller { port, thread_pointer: fiber::thread_pointer(), stack };
         to_host(port);
@@ -141,12 +142,11 @@ pub unsafe extern "C" fn cross(registers: &Registers, stack: usize) -> isize {
 #[inline(never)]
 unsafe fn answer(caller: &Caller, registers: &Registers) -> isize {
     let port = caller.port;
-    let mut call = Call::new(registers[0] as i64);
+    let mut call = Call::of(registers);
     // SAFETY: the program has made this call, which returns only after this function. The scheduler holds no reference to
     // the `Os` or the space while a thread runs, and resumes each thread once.
     unsafe {
-        call.mask = crate::abi::signal::mask_of_wait(registers);
-        let mut syscall = if mapping::is_mapping(call.number) { Syscall::Other } else { decode(registers) };
+        let mut syscall = decode(registers);
         loop {
             let next = attempt(port, &mut call, registers, &mut syscall);
             if let Next::Yield(_) | Next::Retry = next {
@@ -179,7 +179,7 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
     let attempt = || {
         if pages().is_dirty() && !os.write_back(pages().take_dirty()) {
             return Next::Retry;
-        } else if mapping::is_mapping(call.number) && !call.has_waited {
+        } else if matches!(syscall, Syscall::Other) && table::level(call.number) == Level::Mapping {
             *syscall = Syscall::Answered(pages().answer(os, registers));
         }
         os.attempt(call, syscall)
@@ -194,15 +194,14 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
 #[cold]
 #[inline(never)]
 unsafe fn run_handlers(&Caller { port, thread_pointer, stack }: &Caller) {
-    // SAFETY: as in `answer`. Zero is valid for both structures. The program has installed the handler, and on x86-64 one
+    // SAFETY: as in `answer`. Zero is valid for the context. The program has installed the handler, and on x86-64 one
     // that takes only the number ignores the other arguments.
     unsafe {
         while let Some(delivery) = (*(*port).os).take_signal() {
-            let mut info: libc::siginfo_t = std::mem::zeroed();
+            let mut info = delivery.info;
             let mut context: libc::ucontext_t = std::mem::zeroed();
-            info.si_signo = delivery.signal;
             to_guest(port, thread_pointer);
-            call_handler(delivery.signal, &raw mut info, &raw mut context, delivery.action.handler, stack);
+            call_handler(info.signal, &raw mut info, &raw mut context, delivery.action.handler, stack);
             to_host(port);
             (*(*port).os).set_blocked(delivery.blocked);
         }
@@ -211,13 +210,7 @@ unsafe fn run_handlers(&Caller { port, thread_pointer, stack }: &Caller) {
 
 /// Calls `handler` on the program's stack. Its own calls use the host's stack below this frame.
 #[unsafe(naked)]
-unsafe extern "C" fn call_handler(
-    _: i32,
-    _: *mut libc::siginfo_t,
-    _: *mut libc::ucontext_t,
-    handler: usize,
-    stack: usize,
-) {
+unsafe extern "C" fn call_handler(_: i32, _: *mut SignalInfo, _: *mut libc::ucontext_t, handler: usize, stack: usize) {
     naked_asm!(
         ".cfi_startproc",
         ".cfi_undefined rip",

@@ -4,6 +4,7 @@ use super::fiber::{self, Fiber, Gate};
 use super::image::{HEAP, in_copy};
 use super::placement::{Placed, Space};
 use super::port::Port;
+use super::runtime::imports::STUBS;
 use super::runtime::start::{self, Launch};
 use super::wakers::{self, Hooks};
 use super::{elf, gate, trap, unwind};
@@ -45,10 +46,11 @@ impl Process {
             probes: probe::Link::to_this_thread(),
             raise: unwind::_Unwind_RaiseException,
         }));
-        os.refused = &program.refused;
+        // The last stub stands for all further functions, so it has no name.
+        os.refused = &program.refused[..program.refused.len().min(STUBS - 1)];
         let entry = in_copy(base, start::main as *const () as usize);
         // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
-        os.threads.spawn(Some(unsafe { Start::new(entry, launch as usize, 0) }));
+        os.threads.spawn(Some(unsafe { Start::new(entry, launch as usize, 0) }), crate::abi::MAIN_THREAD);
         let port = Box::into_raw(Box::new(Port::new(Box::into_raw(Box::new(os)))));
         Process { port, launch, memory: Some(memory), fibers: Vec::new(), hooks: None }
     }

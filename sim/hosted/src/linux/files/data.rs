@@ -36,7 +36,7 @@ impl Os {
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
             DataCall::Sync => self.sync_file(descriptor),
             DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
-            DataCall::SyncDisk => self.descriptors.handle(descriptor).and_then(|_| self.sync_disk()),
+            DataCall::SyncDisk => self.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
         }
@@ -121,9 +121,7 @@ impl Os {
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {
-        if let Object::Null | Object::Zero | Object::Random =
-            self.descriptors[self.descriptors.handle(descriptor)?].object
-        {
+        if let Object::Null | Object::Zero | Object::Random = self.descriptors[self.handle(descriptor)?].object {
             return Ok(0);
         }
         let id = self.file_at(descriptor, libc::ESPIPE)?.id;

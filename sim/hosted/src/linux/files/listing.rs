@@ -53,7 +53,7 @@ impl Os {
         names.retain(|name| !path.is_empty() || name != REGISTER);
         if let Some(Provided::Directory(provided)) = self.provided(&path) {
             names.extend(provided);
-            names.extend(self.setup.executable().into_iter().flat_map(|it| it.mounts.names(&path)));
+            names.extend(self.setup.mounts().into_iter().flat_map(|mounts| mounts.names(&path)));
             names.sort();
             names.dedup();
         }
@@ -62,7 +62,7 @@ impl Os {
             entries.push(self.entry(&join(&path, &name), name)?);
         }
         // Otherwise one more package on this machine would shift all later draws.
-        if is_unmade && self.setup.executable().is_some() {
+        if is_unmade && self.setup.capabilities.has_mounts {
             return Ok(entries);
         }
         for last in 1..entries.len() {

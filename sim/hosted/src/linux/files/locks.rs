@@ -103,7 +103,7 @@ impl Os {
     ) -> Reply {
         let open = self.file_at(descriptor, libc::EBADF)?;
         let owner = if matches!(command, F_GETLK | F_SETLK | F_SETLKW) {
-            Owner::Process(self.threads.process)
+            Owner::Process(self.process().id)
         } else {
             Owner::Description(open.id)
         };
@@ -169,7 +169,7 @@ impl Os {
         if !self.files[id].is_path_only() {
             self.clear_lock(&Lock {
                 inode,
-                owner: Owner::Process(self.threads.process),
+                owner: Owner::Process(self.process().id),
                 is_exclusive: false,
                 start: 0,
                 end: ENDLESS,

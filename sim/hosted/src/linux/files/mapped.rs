@@ -52,7 +52,7 @@ impl Os {
         writes: bool,
         new_cache: fn() -> std::fs::File,
     ) -> Result<Option<Arc<View>>, Errno> {
-        if let Object::Zero = self.descriptors[self.descriptors.handle(descriptor).map_err(number)?].object {
+        if let Object::Zero = self.descriptors[self.handle(descriptor).map_err(number)?].object {
             return Ok(None);
         }
         let open = self.file_at(descriptor, libc::ENODEV).map_err(number)?;

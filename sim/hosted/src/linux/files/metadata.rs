@@ -7,6 +7,7 @@
 use super::paths::{Lookup, NAME_MAX, device, parent};
 use super::provided::Provided;
 use super::special::Special;
+use crate::abi::USER;
 use crate::abi::plain::zeroed;
 use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::linux::Os;
@@ -23,16 +24,14 @@ const BLOCK_BYTES: u64 = 4096;
 const SECTOR_BYTES: u64 = 512;
 /// What `statfs` reports as the size and as free if the host cannot tell: 1 TiB.
 const BLOCKS: u64 = 1 << 28;
-/// The user and the group of every process.
-const OWNER: u32 = 1000;
 const DISK_MAJOR: u32 = 8;
 const PERMISSIONS: u32 = 0o7777;
 
+#[derive(Default)]
 pub struct Inodes {
     known: BTreeMap<u64, Attributes>,
     /// The times of what was on the disk when the process started.
     inherited: Option<Duration>,
-    pub umask: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -63,12 +62,6 @@ struct Status {
     attributes: Attributes,
 }
 
-impl Default for Inodes {
-    fn default() -> Inodes {
-        Inodes { known: BTreeMap::new(), inherited: None, umask: 0o022 }
-    }
-}
-
 impl Attributes {
     fn new(time: Duration) -> Attributes {
         Attributes { permissions: None, links: 1, created: time, accessed: time, modified: time }
@@ -94,7 +87,7 @@ impl Os {
             MetadataCall::Statfs { into } => into.write(file_system(self.shown_space()))?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
-            MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional())?,
+            MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional()?)?,
             // As on a file system without extended attributes.
             MetadataCall::Attribute => return errno(libc::ENOTSUP),
             MetadataCall::ListAttributes => {}
@@ -117,7 +110,7 @@ impl Os {
             if path.start != libc::AT_FDCWD {
                 return self.open_subject(path.start);
             }
-            let path = self.files.working.path.clone();
+            let path = self.process().working.path.clone();
             return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
         }
         let lookup = if flags & libc::AT_SYMLINK_NOFOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow };
@@ -127,7 +120,7 @@ impl Os {
     }
 
     fn open_subject(&mut self, descriptor: i32) -> Result<Subject, Stop> {
-        Ok(match self.descriptors[self.descriptors.handle(descriptor)?].object {
+        Ok(match self.descriptors[self.handle(descriptor)?].object {
             Object::File(id) => {
                 let len = self.file_len(id)?;
                 let file = &self.files[id];
@@ -139,7 +132,7 @@ impl Os {
             }
             Object::Socket(id) if self.net.is_pipe(id) => Subject::Special(libc::S_IFIFO),
             // Some programs colour what they write to any device.
-            Object::Output if self.setup.executable().is_some() => Subject::Special(libc::S_IFIFO),
+            Object::Output if self.setup.capabilities.has_stream_paths => Subject::Special(libc::S_IFIFO),
             Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
             Object::Null | Object::Zero | Object::Random | Object::Output | Object::Facts(_) | Object::Steps(_) => {
                 Subject::Special(libc::S_IFCHR)
@@ -163,9 +156,8 @@ impl Os {
                     }
                 }
                 attributes.links = attributes.links.max(is_named.into());
-                // Servers refuse keys and data that others can read, and shells skip scripts that they cannot execute.
-                let private = self.setup.executable().map(|_| 0o700);
-                let permissions = |usual| attributes.permissions.or(private).unwrap_or(usual);
+                let declared = self.setup.capabilities.default_permissions;
+                let permissions = |usual| attributes.permissions.or(declared).unwrap_or(usual);
                 let (mode, len) = match self.special(inode) {
                     Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, target.len() as u64),
                     Some(Special::Socket) => (libc::S_IFSOCK | permissions(0o755), 0),
@@ -208,7 +200,7 @@ impl Os {
     pub(super) fn note_created(&mut self, path: &str, mode: i32) {
         let Ok(stat) = self.stat_stored(path) else { return };
         self.note_entry(path);
-        let permissions = Some(mode as u32 & PERMISSIONS & !self.files.inodes.umask);
+        let permissions = Some(mode as u32 & PERMISSIONS & !self.process().umask);
         *self.attributes(stat.inode) = Attributes { permissions, ..Attributes::new(self.clock(libc::CLOCK_REALTIME)) };
     }
 
@@ -239,7 +231,7 @@ impl Status {
         let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
         let mut stat: libc::stat = zeroed();
         (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
-        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, OWNER, OWNER);
+        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, USER, USER);
         (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
         (stat.st_atime, stat.st_atime_nsec) = split(accessed);
         (stat.st_mtime, stat.st_mtime_nsec) = split(modified);
@@ -252,7 +244,7 @@ impl Status {
         let mut stat: libc::statx = zeroed();
         stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
         (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, links);
-        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, OWNER, OWNER);
+        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, USER, USER);
         (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
         let stamps = [&mut stat.stx_btime, &mut stat.stx_atime, &mut stat.stx_mtime, &mut stat.stx_ctime];
         for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
@@ -285,5 +277,5 @@ fn file_system(space: Option<Space>) -> libc::statfs {
 
 /// A user and a group; -1 keeps the old one.
 fn check_owner(wanted: [i32; 2]) -> Result<(), Stop> {
-    if wanted.iter().all(|id| [-1, OWNER as i32].contains(id)) { Ok(()) } else { errno(libc::EPERM) }
+    if wanted.iter().all(|id| [-1, USER as i32].contains(id)) { Ok(()) } else { errno(libc::EPERM) }
 }

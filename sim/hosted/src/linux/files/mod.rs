@@ -19,7 +19,7 @@ mod special;
 mod system;
 
 use super::Os;
-use super::call::{Call, Reply, Stop, errno};
+use super::call::{Call, Reply, Stop, errno, refuse};
 use super::descriptors::Object;
 use super::ids::{FileId, Handle};
 use crate::abi::memory::{Sink, Source};
@@ -34,8 +34,6 @@ pub use paths::Location;
 #[derive(Default)]
 pub struct Files {
     open: Vec<Option<OpenFile>>,
-    /// That of the current process.
-    pub(super) working: paths::Location,
     inodes: metadata::Inodes,
     locks: locks::Locks,
     mutexes: robust::Mutexes,
@@ -84,7 +82,10 @@ impl Os {
                 Some(fifo) => self.finish_opening(fifo),
                 None => self.open_path(call, path, flags, mode),
             },
-            NameCall::MakeFifo { path, mode } => self.make_fifo(path, mode),
+            NameCall::MakeNode { path, mode } if mode as u32 & libc::S_IFMT == libc::S_IFIFO => {
+                self.make_fifo(path, mode)
+            }
+            NameCall::MakeNode { .. } => refuse("`mknod` for anything but a named pipe", "use `open` or `bind`"),
             NameCall::MakeDirectory { path, mode } => self.make_directory(path, mode),
             NameCall::Remove { path, flags: 0 } => self.remove_file(path),
             NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),
@@ -98,10 +99,10 @@ impl Os {
             NameCall::WorkingDirectory { into } => self.working_directory(into),
             NameCall::ChangeDirectory { path } => self.change_directory(path),
             NameCall::ChangeToOpenDirectory { descriptor } => {
-                self.files.working = self.directory_at(descriptor)?;
+                self.process_mut().working = self.directory_at(descriptor)?;
                 Ok(0)
             }
-            NameCall::Umask { mask } => Ok(std::mem::replace(&mut self.files.inodes.umask, mask & 0o777) as usize),
+            NameCall::Umask { mask } => Ok(std::mem::replace(&mut self.process_mut().umask, mask & 0o777) as usize),
         }
     }
 
@@ -127,7 +128,7 @@ impl Os {
 
     /// Fails with `otherwise` if the descriptor is open, but not for a file or directory.
     fn file_at(&self, descriptor: i32, otherwise: i32) -> Result<Descriptor, Stop> {
-        let handle = self.descriptors.handle(descriptor)?;
+        let handle = self.handle(descriptor)?;
         match self.descriptors[handle].object {
             Object::File(id) if self.files[id].is_path_only() => errno(libc::EBADF),
             Object::File(id) => Ok(Descriptor { handle, id }),
@@ -159,12 +160,6 @@ impl Os {
 struct Descriptor {
     handle: Handle,
     id: FileId,
-}
-
-impl Files {
-    pub(super) fn umask(&mut self) -> &mut u32 {
-        &mut self.inodes.umask
-    }
 }
 
 impl OpenFile {

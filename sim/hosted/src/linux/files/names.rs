@@ -10,7 +10,7 @@ use contract::disk::{Stat, Storage};
 
 impl Os {
     pub(super) fn make_directory(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
-        let lookup = if self.setup.executable().is_some() { Lookup::Entry } else { Lookup::StoredEntry };
+        let lookup = if self.setup.capabilities.has_mounts { Lookup::Entry } else { Lookup::StoredEntry };
         let target = self.look_up(path, lookup)?;
         if target.found.is_some() {
             return errno(libc::EEXIST);
@@ -131,9 +131,9 @@ impl Os {
         self.note_entry(to);
     }
 
-    /// The working directory and the open files, unless they were removed.
+    /// The working directories and the open files, unless they were removed.
     fn locations(&mut self) -> impl Iterator<Item = &mut Location> {
         let open = self.files.open.iter_mut().flatten().map(|file| &mut file.location);
-        open.chain([&mut self.files.working]).chain(self.processes.parked_directories()).filter(|it| !it.is_removed)
+        open.chain(self.processes.iter_mut().map(|process| &mut process.working)).filter(|it| !it.is_removed)
     }
 }

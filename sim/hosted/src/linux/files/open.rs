@@ -20,12 +20,12 @@ impl Os {
         if has(O_CREAT | O_DIRECTORY) {
             return errno(libc::EINVAL);
         }
-        self.descriptors.check_room(1)?;
-        if self.setup.executable().is_some()
+        self.check_room(1)?;
+        if self.setup.capabilities.has_stream_paths
             && let Some(descriptor) = named_descriptor(&path.text.to_string_lossy()?)
         {
-            let handle = self.descriptors.handle(descriptor).or(errno(libc::ENOENT))?;
-            return self.descriptors.duplicate(handle, 0);
+            let handle = self.handle(descriptor).or(errno(libc::ENOENT))?;
+            return self.duplicate(handle, 0);
         }
         let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
         let target = self.look_up(path, lookup)?;
@@ -49,7 +49,7 @@ impl Os {
         } else if has(O_TMPFILE) {
             return errno(libc::EOPNOTSUPP);
         } else if let Some(object) = device(&target.path) {
-            return Ok(self.descriptors.open(object, flags)?.descriptor);
+            return Ok(self.open_object(object, flags)?.descriptor);
         }
         let special = self.special(stat.inode);
         let kind = match stat.directory {
@@ -96,7 +96,7 @@ impl Os {
         open.resize_with(open.len().max(at + 1), || None);
         let location = Location { path: target.path, is_removed: false };
         open[at] = Some(OpenFile { location, inode, offset: 0, kind });
-        Ok(self.descriptors.open(Object::File(FileId(at)), flags)?.descriptor)
+        Ok(self.open_object(Object::File(FileId(at)), flags)?.descriptor)
     }
 }
 

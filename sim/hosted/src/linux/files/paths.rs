@@ -210,9 +210,9 @@ impl Os {
 
     pub(super) fn directory_at(&self, descriptor: i32) -> Result<Location, Stop> {
         if descriptor == libc::AT_FDCWD {
-            return Ok(self.files.working.clone());
+            return Ok(self.process().working.clone());
         }
-        match self.descriptors[self.descriptors.handle(descriptor)?].object {
+        match self.descriptors[self.handle(descriptor)?].object {
             Object::File(id) if self.files[id].is_directory() => Ok(self.files[id].location.clone()),
             _ => errno(libc::ENOTDIR),
         }
@@ -223,13 +223,13 @@ impl Os {
         if !target.stat()?.directory {
             return errno(libc::ENOTDIR);
         }
-        self.files.working = Location { path: target.path, is_removed: false };
+        self.process_mut().working = Location { path: target.path, is_removed: false };
         Ok(0)
     }
 
     pub(super) fn working_directory(&self, into: Out<'_, u8>) -> Reply {
-        let text = format!("/{}\0", self.files.working.path);
-        if self.files.working.is_removed {
+        let text = format!("/{}\0", self.process().working.path);
+        if self.process().working.is_removed {
             return errno(libc::ENOENT);
         } else if text.len() > into.len() {
             return errno(libc::ERANGE);

@@ -38,7 +38,7 @@ pub fn is_provided(inode: u64) -> bool {
 impl Os {
     /// The contents of a system file may be out of date.
     pub(super) fn provided(&self, path: &str) -> Option<Provided> {
-        match self.setup.executable().and_then(|executable| executable.mounts.look_up(path)) {
+        match self.setup.mounts().and_then(|mounts| mounts.look_up(path)) {
             Some(Mounted::File(file)) => Some(Provided::Mounted(file)),
             Some(Mounted::Link(target)) => Some(Provided::Link(target)),
             Some(Mounted::Directory) if path != "etc" => Some(Provided::Directory(Vec::new())),
@@ -54,7 +54,7 @@ impl Os {
             return self.system_file(path);
         }
         let mut found = self.files.layer.found.borrow_mut();
-        if self.files.layer.viewer.replace(self.threads.process) != self.threads.process {
+        if self.files.layer.viewer.replace(self.process().id) != self.process().id {
             found.retain(|path, _| !path.starts_with("proc"));
         }
         found.entry(path.to_owned()).or_insert_with(|| self.system_file(path)).clone()

@@ -4,10 +4,11 @@
 //! start, and do without them.
 
 use super::provided::Provided;
-use crate::abi::{PAGE, PROCESSORS, STACK};
+use crate::abi::{PAGE, PROCESSORS};
 use crate::addresses;
 use crate::linux::Os;
 use crate::linux::descriptors::Object;
+use crate::linux::process::Process;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
 use std::collections::BTreeMap;
 
@@ -64,7 +65,7 @@ impl Os {
         match top {
             "etc" => self.add_settings(&mut tree),
             "proc" => {
-                let process = self.threads.process.to_string();
+                let process = self.process().id.to_string();
                 if second != process && second != "self" {
                     self.add_machine(&mut tree);
                 }
@@ -81,7 +82,7 @@ impl Os {
                 }
             }
             "usr" => {
-                if self.setup.executable().is_none() {
+                if !self.setup.capabilities.has_loader {
                     tree.0.insert(format!("usr/bin/{}", self.setup.role), Provided::File(Vec::new()));
                 }
                 tree.0.insert("usr/share/zoneinfo/UTC".to_owned(), Provided::File(utc()));
@@ -123,7 +124,7 @@ impl Os {
         tree.line("proc/sys/kernel/hostname", &self.setup.name);
         let boot_id = format!("{:08x}-0000-4000-8000-{:012x}", self.setup.me.0, self.files.boot_id.unwrap_or(0));
         tree.line("proc/sys/kernel/random/boot_id", boot_id);
-        tree.line("proc/loadavg", format!("0.00 0.00 0.00 1/{} {}", self.threads.count(), self.threads.process));
+        tree.line("proc/loadavg", format!("0.00 0.00 0.00 1/{} {}", self.threads.count(), self.process().id));
         // Computing takes no virtual time, so the processors have always been idle.
         let uptime = self.monotonic().as_secs_f64();
         let ticks = (uptime * 100.0) as usize;
@@ -148,8 +149,8 @@ impl Os {
     /// The contents of `/proc/self`: at least the entry `wanted`, or all if that is empty.
     fn process_files(&self, wanted: &str) -> Tree {
         let mut tree = Tree::default();
-        let process = self.threads.process;
-        let command = self.command();
+        let &Process { id: process, parent, group, session, ref command, ref limits, .. } = self.process();
+        let niceness = self.threads.of(process).next().map_or(0, |main| self.threads[main].niceness);
         let name: String = command.path.rsplit('/').next().unwrap_or_default().chars().take(15).collect();
         let threads = self.threads.of(process).count();
         let resident = RESIDENT_BYTES / PAGE;
@@ -158,24 +159,26 @@ impl Os {
             / 10;
         tree.link("exe", &command.path);
         // glibc finds the main thread's stack here.
-        if self.setup.executable().is_some() {
-            tree.line("maps", format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]", STACK.start, STACK.end));
+        if let Some(stack) = &self.setup.capabilities.main_stack {
+            tree.line("maps", format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]", stack.start, stack.end));
         }
-        tree.link("cwd", format!("/{}", self.files.working.path));
+        tree.link("cwd", format!("/{}", self.process().working.path));
         for (file, texts) in [("cmdline", &command.args), ("environ", &command.env)] {
             let bytes = texts.iter().flat_map(|text| text.as_bytes_with_nul()).copied().collect();
             tree.0.insert(file.to_owned(), Provided::File(bytes));
         }
         tree.line("comm", &name);
         tree.line("mounts", MOUNTS);
-        let identity = format!("{process} ({name}) R 1 {process} {process} 0 -1");
-        let sizes = format!("20 0 {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", u64::MAX);
+        let identity = format!("{process} ({name}) R {parent} {group} {session} 0 -1");
+        let sizes =
+            format!("{} {niceness} {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", 20 + niceness, u64::MAX);
         tree.line("stat", format!("{identity}{} {sizes}{}", " 0".repeat(9), " 0".repeat(27)));
         tree.line("statm", format!("{} {resident} 0 0 0 {resident} 0", VIRTUAL_BYTES / PAGE));
         if tree.0.contains_key(wanted) {
             return tree;
         }
-        tree.line("status", format!("Name:\t{name}\nState:\tR (running)\nTgid:\t{process}\nPid:\t{process}\nPPid:\t1"));
+        tree.line("status", format!("Name:\t{name}\nState:\tR (running)\nTgid:\t{process}\nPid:\t{process}"));
+        tree.line("status", format!("PPid:\t{parent}"));
         tree.line("status", format!("TracerPid:\t0\nUid:{0}\nGid:{0}\nFDSize:\t64\nGroups:\t1000", "\t1000".repeat(4)));
         tree.line("status", format!("VmPeak:\t{0:>8} kB\nVmSize:\t{0:>8} kB", VIRTUAL_BYTES >> 10));
         tree.line("status", format!("VmHWM:\t{0:>8} kB\nVmRSS:\t{0:>8} kB", RESIDENT_BYTES >> 10));
@@ -184,13 +187,13 @@ impl Os {
             tree.line("status", format!("{set}:\t0000000000000000"));
         }
         tree.line("limits", format!("{:<26}{:<21}{:<21}{:<10}", "Limit", "Soft Limit", "Hard Limit", "Units"));
-        for (resource, (name, unit)) in (0..).zip(LIMITS.split(',').filter_map(|row| row.split_once(':'))) {
-            let limit = self.limit(resource);
+        for (resource, (name, unit)) in LIMITS.split(',').filter_map(|row| row.split_once(':')).enumerate() {
+            let limit = limits[resource];
             let shown = |value: u64| if value == libc::RLIM_INFINITY { "unlimited".into() } else { value.to_string() };
             let [soft, hard] = [limit.rlim_cur, limit.rlim_max].map(shown);
             tree.line("limits", format!("Max {name:<22}{soft:<21}{hard:<21}{unit:<10}"));
         }
-        for (descriptor, handle) in self.descriptors.all() {
+        for (descriptor, handle) in self.process().descriptors.all() {
             tree.link(&format!("fd/{descriptor}"), self.describe_object(&self.descriptors[handle].object));
         }
         tree

@@ -49,7 +49,12 @@ impl Os {
             SocketCall::Bind { address } => {
                 self.net.bind_explicitly(id, self.address(id, address)?, &mut self.outside)?;
             }
-            SocketCall::Listen { backlog } => self.net.listen(id, backlog, &mut self.outside.random)?,
+            SocketCall::Listen { backlog } => {
+                self.net.listen(id, backlog, &mut self.outside.random)?;
+                if let Kind::Pair(_) = self.net[id].kind {
+                    self.net.end(id).peer_identity = Some(self.process().identity());
+                }
+            }
             SocketCall::Address { is_local, into } => {
                 let socket = &self.net[id];
                 let address = if is_local { Some(socket.local()) } else { socket.remote() };
@@ -79,7 +84,7 @@ impl Os {
 
     #[inline]
     fn socket_of(&self, call: &Call, descriptor: i32) -> Result<Target, Stop> {
-        let handle = self.descriptors.handle_for(call, descriptor)?;
+        let handle = self.handle_for(call, descriptor)?;
         match self.descriptors[handle].object {
             Object::Socket(id) if !self.net.is_pipe(id) => Ok(Target { handle, id }),
             _ => errno(libc::ENOTSOCK),
@@ -88,7 +93,7 @@ impl Os {
 
     /// Gives a socket its descriptor, for which the caller has checked that there is room.
     fn adopt(&mut self, id: SocketId, flags: i32) -> usize {
-        let opened = self.descriptors.open(Object::Socket(id), flags).expect("there is room");
+        let opened = self.open_object(Object::Socket(id), flags).expect("there is room");
         self.net[id].handle = Some(opened.handle);
         opened.descriptor
     }
@@ -110,7 +115,7 @@ impl Os {
             (libc::AF_NETLINK, ..) => return errno(libc::EAFNOSUPPORT),
             (family, ..) => return refuse(format!("a socket of the address family {family}"), "use TCP or UDP"),
         };
-        self.descriptors.check_room(1)?;
+        self.check_room(1)?;
         let id = self.net.insert(family, Options::default(), kind)?;
         Ok(self.adopt(id, libc::O_RDWR | type_and_flags & TYPE_FLAGS))
     }
@@ -131,11 +136,12 @@ impl Os {
     }
 
     fn open_pair(&mut self, into: Out<'_, i32>, styles: [Style; 2], flags: i32) -> Reply {
-        self.descriptors.check_room(2)?;
+        self.check_room(2)?;
         if into.is_null() {
             return errno(libc::EFAULT);
         }
         let descriptors = self.net.pair(styles)?.map(|id| {
+            self.net.end(id).peer_identity = Some(self.process().identity());
             let access = match self.net.end(id).style {
                 Style::PipeReader => libc::O_RDONLY,
                 Style::PipeWriter => libc::O_WRONLY,
@@ -173,9 +179,9 @@ impl Os {
         flags: i32,
     ) -> Reply {
         match self.net[id].kind {
-            Kind::Listener(_) if flags & !TYPE_FLAGS == 0 => self.descriptors.check_room(1)?,
+            Kind::Listener(_) if flags & !TYPE_FLAGS == 0 => self.check_room(1)?,
             Kind::Pair(ref end) if end.is_listening() && flags & !TYPE_FLAGS == 0 => {
-                self.descriptors.check_room(1)?;
+                self.check_room(1)?;
                 let accepted = self.accept_unix(call, handle, id, peer)?;
                 return Ok(self.adopt(accepted, libc::O_RDWR | flags));
             }

@@ -197,12 +197,10 @@ impl Socket {
         matches!(&self.kind, Kind::Listener(_)) || matches!(&self.kind, Kind::Pair(end) if end.is_listening())
     }
 
-    /// A `ucred`. The peer of a Unix socket is this process.
+    /// The `ucred` of `SO_PEERCRED`, which names nobody unless a Unix socket has a peer.
     fn peer_credentials(&self) -> [u32; 3] {
-        match &self.kind {
-            Kind::Pair(end) if end.is_connected() || end.is_listening() => [crate::abi::MAIN_THREAD, 1000, 1000],
-            _ => [0, u32::MAX, u32::MAX],
-        }
+        let known = if let Kind::Pair(end) = &self.kind { end.peer_identity } else { None };
+        known.unwrap_or([0, u32::MAX, u32::MAX])
     }
 
     fn tcp_info(&self) -> [u32; 26] {

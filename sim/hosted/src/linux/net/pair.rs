@@ -36,6 +36,8 @@ pub(crate) struct End {
     pub is_read_shut: bool,
     pub is_write_shut: bool,
     pub phase: Phase,
+    /// The `ucred` of the peer when it connected or began to listen. A listener has its own.
+    pub peer_identity: Option<[u32; 3]>,
     /// Empty until it is bound.
     pub name: Vec<u8>,
     /// The file that it is bound to.
@@ -59,6 +61,7 @@ impl End {
             is_read_shut: false,
             is_write_shut: false,
             phase: Phase::Unconnected,
+            peer_identity: None,
             name: Vec::new(),
             inode: None,
             is_accepted: false,

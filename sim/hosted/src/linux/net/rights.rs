@@ -64,7 +64,7 @@ impl Os {
         let mut numbers = Vec::new();
         for handle in handles {
             let fits = size_of::<libc::cmsghdr>() + numbers.len() + size_of::<i32>() <= room;
-            if fits && let Ok(descriptor) = self.descriptors.duplicate(handle, 0) {
+            if fits && let Ok(descriptor) = self.duplicate(handle, 0) {
                 numbers.extend((descriptor as i32).to_ne_bytes());
             } else {
                 report.is_truncated = true;

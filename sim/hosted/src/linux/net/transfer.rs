@@ -70,9 +70,9 @@ impl Os {
             report = self.deliver_rights(passed, control.len());
             control.write_at(0, &report.bytes)?;
         }
-        control_len.write_optional(report.bytes.len());
+        control_len.write_optional(report.bytes.len())?;
         let control_flags = if report.is_truncated { libc::MSG_CTRUNC } else { 0 };
-        result_flags.write_optional(control_flags | if is_truncated { MSG_TRUNC } else { 0 });
+        result_flags.write_optional(control_flags | if is_truncated { MSG_TRUNC } else { 0 })?;
         if let Some(sender) = sender {
             sender.store(&match origin {
                 Some(Origin::Udp(envelope)) => self.encoded(target.id, envelope.from),
@@ -113,7 +113,7 @@ impl Os {
         timeout: In<'_, libc::timespec>,
     ) -> Reply {
         self.check_batch(target)?;
-        let until = timeout.read_optional().map(duration).transpose()?.map(|span| call.began + span);
+        let until = timeout.read_optional()?.map(duration).transpose()?.map(|span| call.began + span);
         while call.progress < batch.len() {
             let mut message = batch.message(call.progress);
             if call.progress > 0 && message.flags & libc::MSG_WAITFORONE != 0 {
@@ -286,7 +286,7 @@ impl Os {
                 let to = to.map(|address| self.find_unix(id, address)).transpose()?;
                 // Descriptors travel with the first byte of a stream.
                 let passes = call.progress == 0 && (from.len() > 0 || self.net[id].is_datagram());
-                let handles = control.descriptors.iter().filter(|_| passes).map(|it| self.descriptors.handle(*it));
+                let handles = control.descriptors.iter().filter(|_| passes).map(|it| self.handle(*it));
                 let passed = handles.collect::<Result<Vec<_>, _>>()?;
                 let sent = self.net.send_pair(id, from, call.progress, to, &passed, &mut self.changed);
                 sent.inspect(|_| self.descriptors.retain(&passed))

@@ -121,8 +121,10 @@ impl Os {
             End { phase: Phase::Connected { .. }, .. } => return errno(libc::EISCONN),
             End { phase: Phase::Listening { .. }, .. } => return errno(libc::EINVAL),
         };
-        let end = End { phase, name, other: Some(id), is_accepted: true, ..End::new(Style::Stream) };
+        let peer_identity = Some(self.process().identity());
+        let end = End { phase, name, peer_identity, other: Some(id), is_accepted: true, ..End::new(Style::Stream) };
         let accepted = self.net.insert(libc::AF_UNIX, Options::default(), Kind::Pair(Box::new(end)))?;
+        self.net.end(id).peer_identity = self.net.end(listener).peer_identity;
         self.net.end(listener).unaccepted.push_back(accepted);
         self.changed.extend(self.net[listener].handle);
         Ok(accepted)

@@ -17,8 +17,11 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/shm.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/uio.h>
@@ -84,6 +87,81 @@ static void programs(void) {
     assert(posix_spawn(&child, "/proc/self/exe", NULL, NULL, command, variables) == 0 && status_of(child) == 0);
     FILE *output = popen("printf '#!/bin/sh\\necho $1' >script; chmod +x script; ./script ab | cat /dev/stdin | tr a-z A-Z", "r");
     assert(fgets(text, sizeof text, output) && strcmp(text, "AB\n") == 0 && pclose(output) == 0);
+}
+
+static rlim_t descriptor_limit(pid_t process) {
+    struct rlimit limit;
+    assert(prlimit(process, RLIMIT_NOFILE, NULL, &limit) == 0);
+    return limit.rlim_cur;
+}
+
+// `ownership` runs this in a grandchild, after `execve`.
+static void kept(void) {
+    int parent, group, session;
+    assert(descriptor_limit(0) == 16 && getpriority(PRIO_PROCESS, 0) == 19 && umask(0) == 077);
+    assert(setpgid(0, 0) == 0 && getsid(0) == getppid() && setpgid(getppid(), 0) == -1 && errno == ESRCH);
+    assert(fscanf(fopen("/proc/self/stat", "r"), "%*d %*s %*c %d %d %d", &parent, &group, &session) == 3);
+    assert(parent == getppid() && group == getpid() && session == parent);
+    assert(dup2(1, 15) == 15 && fcntl(1, F_DUPFD, 15) == -1 && errno == EMFILE);
+}
+
+static void ownership(void) {
+    struct sockaddr address = {AF_UNIX, "socket"};
+    struct ucred peer;
+    socklen_t len = sizeof peer;
+    int listener = socket(AF_UNIX, SOCK_STREAM, 0), niceness = getpriority(PRIO_PROCESS, 0);
+    rlim_t limit = descriptor_limit(0);
+    assert(bind(listener, &address, sizeof address) == 0 && listen(listener, 1) == 0);
+    pid_t child = fork();
+    if (child == 0) {
+        int own = socket(AF_UNIX, SOCK_STREAM, 0);
+        umask(077);
+        assert(setrlimit(RLIMIT_NOFILE, &(struct rlimit){16, 16}) == 0 && setresuid(-1, getuid(), -1) == 0);
+        assert(setsid() == getpid() && setpgid(0, 0) == -1 && errno == EPERM);
+        assert(connect(own, &address, sizeof address) == 0 && read(own, &peer, 1) == 0);
+        assert(getsockopt(own, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid == getppid());
+        if ((child = fork()) == 0) execl("/proc/self/exe", "again", "kept", NULL);
+        _exit(status_of(child) != 0);
+    }
+    int accepted = accept(listener, NULL, NULL);
+    assert(descriptor_limit(child) == 16 && descriptor_limit(0) == limit && dup2(1, 50) == 50);
+    assert(getsockopt(accepted, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid == child);
+    assert(setpriority(PRIO_PROCESS, child, 19) == 0 && getpriority(PRIO_PROCESS, 0) == niceness);
+    assert(close(accepted) == 0 && status_of(child) == 0 && getsid(child) == -1 && errno == ESRCH);
+}
+
+static siginfo_t received;
+static void receive(int signal, siginfo_t *info, void *context) { received = *info; }
+
+static void senders(void) {
+    sigset_t set = {0};
+    siginfo_t info;
+    struct signalfd_siginfo records[4];
+    sigaddset(&set, SIGUSR1);
+    sigaddset(&set, SIGRTMIN);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    sigaction(SIGCHLD, &(struct sigaction){.sa_sigaction = receive, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
+    int watch = signalfd(-1, &set, SFD_NONBLOCK);
+    pid_t child = fork();
+    if (child == 0) {
+        for (int nth = 1; nth <= 2; nth++) {
+            assert(kill(getppid(), SIGUSR1) == 0 && sigqueue(getppid(), SIGRTMIN, (union sigval){nth}) == 0);
+        }
+        _exit(7 + poll(&(struct pollfd){watch, POLLIN}, 1, 0));
+    }
+    assert(WEXITSTATUS(status_of(child)) == 7);
+    assert(received.si_pid == child && received.si_code == CLD_EXITED && received.si_status == 7);
+    assert(sigwaitinfo(&set, &info) == SIGUSR1 && info.si_pid == child && info.si_uid == getuid() && info.si_code == SI_USER);
+    sigaddset(&set, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    pid_t killed = fork();
+    if (killed == 0) raise(SIGKILL);
+    assert(status_of(killed) == SIGKILL && read(signalfd(watch, &set, 0), records, sizeof records) == 3 * sizeof *records);
+    assert(records[0].ssi_pid == killed && records[0].ssi_code == CLD_KILLED && records[0].ssi_status == SIGKILL);
+    assert(records[1].ssi_pid == child && records[1].ssi_code == SI_QUEUE && records[1].ssi_int == 1 && records[2].ssi_int == 2);
+    raise(SIGUSR1);
+    signal(SIGUSR1, SIG_IGN);
+    assert(read(watch, records, sizeof records) == -1 && errno == EAGAIN);
 }
 
 static sigjmp_buf recovery;
@@ -222,6 +300,6 @@ int main(int count, char **given) {
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
     TEST(processes) TEST(inherited) TEST(programs) TEST(signals) TEST(sharing) TEST(threads) TEST(race) TEST(inputs)
     TEST(overwrite) TEST(crash) TEST(unknown) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
-    TEST(segments)
+    TEST(segments) TEST(ownership) TEST(kept) TEST(senders)
     return 2;
 }

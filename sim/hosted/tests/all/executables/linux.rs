@@ -22,7 +22,7 @@ pub fn client(path: &Path, args: &[&str]) -> Sim {
 #[test]
 fn processes_signals_and_shared_memory_work_as_on_linux() {
     for program in [&*DYNAMIC, &*STATIC] {
-        for test in ["processes", "programs", "signals", "sharing", "segments", "threads"] {
+        for test in ["processes", "programs", "signals", "sharing", "segments", "threads", "ownership", "senders"] {
             let folder = tempfile::tempdir().unwrap();
             assert!(Command::new(program).arg(test).current_dir(&folder).status().unwrap().success(), "{test}");
             for seed in 0..4 {

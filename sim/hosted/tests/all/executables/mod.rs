@@ -1,7 +1,7 @@
 //! Executables as nodes. The programs are in C, and are built here.
 
 mod ipc;
-mod linux;
+pub mod linux;
 mod tools;
 
 use std::path::{Path, PathBuf};

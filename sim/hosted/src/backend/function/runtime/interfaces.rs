@@ -1,14 +1,11 @@
 //! The network interfaces of a node: `lo` and `eth0`.
 
 use super::{handle, with_errno};
-use crate::addresses::{self, ETHERNET_INDEX, LOOPBACK_INDEX};
+use crate::addresses::{self, ETHERNET, LOOPBACK};
 use libc::{c_char, ifaddrs};
 use std::ffi::CStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ptr::null_mut;
-
-const LOOPBACK: &CStr = c"lo";
-const ETHERNET: &CStr = c"eth0";
 
 /// An entry of the list, with the address, the mask and the broadcast address that it points to.
 #[repr(C)]
@@ -58,24 +55,16 @@ pub(super) unsafe extern "C" fn freeifaddrs(mut next: *mut ifaddrs) {
 
 pub(super) unsafe extern "C" fn if_nametoindex(name: *const c_char) -> u32 {
     // SAFETY: the caller passes a C string.
-    match unsafe { CStr::from_ptr(name) } {
-        name if name == LOOPBACK => LOOPBACK_INDEX,
-        name if name == ETHERNET => ETHERNET_INDEX,
-        _ => {
-            with_errno(-libc::ENODEV as isize);
-            0
-        }
-    }
+    addresses::interface_index(unsafe { CStr::from_ptr(name) }.to_bytes()).unwrap_or_else(|| {
+        with_errno(-libc::ENODEV as isize);
+        0
+    })
 }
 
 pub(super) unsafe extern "C" fn if_indextoname(index: u32, into: *mut c_char) -> *mut c_char {
-    let name = match index {
-        LOOPBACK_INDEX => LOOPBACK,
-        ETHERNET_INDEX => ETHERNET,
-        _ => {
-            with_errno(-libc::ENXIO as isize);
-            return null_mut();
-        }
+    let Some(name) = addresses::interface_name(index) else {
+        with_errno(-libc::ENXIO as isize);
+        return null_mut();
     };
     // SAFETY: the caller's buffer has `IF_NAMESIZE` bytes, and the names are shorter.
     unsafe { libc::strcpy(into, name.as_ptr()) }

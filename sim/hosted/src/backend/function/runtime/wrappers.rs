@@ -152,7 +152,8 @@ pub(super) unsafe extern "C" fn pselect(
 
 pub(super) unsafe extern "C" fn getpriority(which: usize, who: usize) -> isize {
     // SAFETY: the call takes no pointer.
-    20 - unsafe { call(libc::SYS_getpriority, [which, who]) }
+    let result = unsafe { call(libc::SYS_getpriority, [which, who]) };
+    if result < 0 { with_errno(result) } else { 20 - result }
 }
 
 pub(super) unsafe extern "C" fn nice(by: i32) -> isize {

@@ -1,0 +1,190 @@
+//! How processes start, run another program, form groups, exit and are reaped.
+
+use super::call::{Reply, Stop, Wait, errno, refuse};
+use super::pending::Signals;
+use super::process::{Exit, INIT, Process, State};
+use super::threads::ThreadId;
+use super::{End, Os};
+use crate::abi::MAIN_THREAD;
+use crate::abi::plain::zeroed;
+use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
+use crate::setup::Command;
+use contract::plan::RoleKind;
+use std::sync::Arc;
+
+/// The most processes of a node at a time, and since it started.
+const LIVING_MAX: usize = 128;
+const STARTED_MAX: u32 = 10_000;
+/// The exit code of a shell or the dynamic linker that misses a file.
+const NOT_FOUND: i32 = 127;
+
+impl Os {
+    /// Copies the current process. Returns the only thread of the copy, whose number is its id.
+    pub fn fork(&mut self) -> Result<ThreadId, Stop> {
+        if self.processes.living().count() >= LIVING_MAX {
+            return refuse(format!("a node with more than {LIVING_MAX} processes"), "start fewer");
+        }
+        self.count_start()?;
+        let thread = self.spawn(None)?;
+        let id = self.threads[thread].number;
+        self.threads[thread].process = id;
+        self.threads[thread].signals.stack = self.threads.running_mut().signals.stack;
+        let handles: Vec<_> = self.process().descriptors.all().map(|(_, handle)| handle).collect();
+        self.descriptors.retain(&handles);
+        self.processes.add_child(id);
+        Ok(thread)
+    }
+
+    /// Counts a `fork` or an `execve`. Each takes about a millisecond of real time, and none of virtual time.
+    pub fn count_start(&mut self) -> Result<(), Stop> {
+        self.processes.started += 1;
+        if self.processes.started > STARTED_MAX {
+            return refuse(format!("a node that starts more than {STARTED_MAX} processes and programs"), "start fewer");
+        }
+        Ok(())
+    }
+
+    /// The part of `execve` that does not concern memory.
+    pub fn replace_program(&mut self, command: Command) {
+        let id = self.process().id;
+        for thread in Vec::from_iter(self.threads.of(id)) {
+            if thread != self.threads.current {
+                self.threads.end(thread);
+            }
+        }
+        self.threads.running_mut().number = id;
+        self.threads.running_mut().signals.stack = None;
+        self.close_on_exec();
+        let process = self.process_mut();
+        process.signals.forget_handlers();
+        (process.command, process.has_executed) = (Arc::new(command), true);
+        self.threads.wake(|on, _| on == Wait::Vfork(id));
+    }
+
+    /// Ends the current process. The node ends with the first one, unless that has left a daemon behind.
+    pub(super) fn exit(&mut self, exit: Exit) {
+        let id = self.process().id;
+        let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating;
+        if id == MAIN_THREAD && !leaves_daemon || self.processes.living().count() == 1 {
+            return self.end_node(exit);
+        }
+        self.close_table();
+        self.process_mut().signals = Signals::default();
+        for thread in Vec::from_iter(self.threads.of(id)) {
+            self.threads.end(thread);
+        }
+        let own = self.process();
+        let is_awaited = self.processes.find(own.parent).is_ok_and(|parent| parent.signals.awaits_children());
+        let mut signals = vec![(own.parent, own.exit_signal(exit))];
+        let orphans = self.processes.iter().filter(|process| process.parent == id);
+        signals.extend(orphans.map(|orphan| (orphan.id, own.signal(orphan.orphan_signal, libc::SI_USER))));
+        self.process_mut().state = if is_awaited { State::Zombie(exit) } else { State::Reaped };
+        for orphan in self.processes.iter_mut().filter(|process| process.parent == id) {
+            orphan.parent = INIT;
+            if let State::Zombie(_) = orphan.state {
+                orphan.state = State::Reaped;
+            }
+        }
+        self.threads.wake(|on, _| on == Wait::Child || on == Wait::Vfork(id));
+        for (receiver, signal) in signals {
+            self.within(receiver, |os| os.send_signal(signal, ThreadId::default()));
+        }
+    }
+
+    fn end_node(&mut self, exit: Exit) {
+        self.end = Some(match exit {
+            Exit::Code(0) => End::Succeeded,
+            Exit::Code(NOT_FOUND) if self.setup.capabilities.has_loader && self.misses_file() => {
+                let what = "the program misses a library or a command: \
+                    add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`";
+                return self.fail_here(self.with_last_output(what));
+            }
+            Exit::Code(code) => End::Failed(self.with_last_output(&format!("exit code {code}"))),
+            Exit::Signal(signal) => End::Failed(format!("killed by signal {signal}")),
+        });
+    }
+
+    /// A fault of the disk leads to the same exit code, so only the output shows that a file is missing.
+    fn misses_file(&self) -> bool {
+        let output = self.with_last_output("");
+        output.contains("not found") || output.contains("No such file")
+    }
+
+    pub(super) fn process_call(&mut self, operation: ProcessCall<'_>) -> Reply {
+        let own = self.process().id;
+        let result = match operation {
+            ProcessCall::Wait(wait) => return self.wait_for_child(wait),
+            ProcessCall::SetGroup { process, group } => return self.set_group(process, group),
+            ProcessCall::Id => own,
+            ProcessCall::Parent => self.process().parent,
+            ProcessCall::Group { process } => self.processes.find(process)?.group,
+            ProcessCall::Session { process } => self.processes.find(process)?.session,
+            ProcessCall::WatchParent { signal } => {
+                self.process_mut().orphan_signal = signal;
+                0
+            }
+            ProcessCall::NewSession if self.processes.iter().any(|it| it.group == own) => return errno(libc::EPERM),
+            ProcessCall::NewSession => {
+                let process = self.process_mut();
+                (process.group, process.session) = (own, own);
+                own
+            }
+        };
+        Ok(result as usize)
+    }
+
+    /// The errors are those of setpgid(2).
+    fn set_group(&mut self, process: u32, group: u32) -> Reply {
+        let (own, target) = (self.process(), self.processes.find(process)?);
+        let group = if group == 0 { target.id } else { group };
+        let exists =
+            group == target.id || self.processes.iter().any(|it| (it.group, it.session) == (group, own.session));
+        // The first process is exempt, because a program that is started from a shell does not lead its session.
+        let leads_session = target.session == target.id && target.id != MAIN_THREAD;
+        if group.cast_signed() < 0 {
+            return errno(libc::EINVAL);
+        } else if target.id != own.id && target.parent != own.id {
+            return errno(libc::ESRCH);
+        } else if target.id != own.id && target.has_executed && target.session == own.session {
+            return errno(libc::EACCES);
+        } else if target.session != own.session || leads_session || !exists {
+            return errno(libc::EPERM);
+        }
+        self.processes.find_mut(process)?.group = group;
+        Ok(0)
+    }
+
+    fn wait_for_child(&mut self, wait: ChildWait<'_>) -> Reply {
+        let selected = self.selected(wait.selector.ok_or(Stop::Errno(libc::EINVAL))?);
+        let children: Vec<&Process> = selected.filter(|process| process.parent == self.process().id).collect();
+        let exited = children.iter().find_map(|child| match child.state {
+            State::Zombie(exit) if wait.options & libc::WEXITED != 0 => Some(child.exit_signal(exit)),
+            _ => None,
+        });
+        let Some(info) = exited else {
+            if children.is_empty() {
+                return errno(libc::ECHILD);
+            } else if wait.options & libc::WNOHANG == 0 {
+                return Err(Stop::Wait { on: Wait::Child, until: None });
+            } else if let ChildReport::Info(into) = wait.report {
+                into.write_optional([0; _])?;
+            }
+            return Ok(0);
+        };
+        if wait.options & libc::WNOWAIT == 0 {
+            self.processes.find_mut(info.process)?.state = State::Reaped;
+        }
+        wait.usage.write_optional(zeroed())?;
+        let status = info.value as i32;
+        match wait.report {
+            ChildReport::Status(into) => {
+                into.write_optional(if info.code == libc::CLD_EXITED { status << 8 } else { status })?;
+                Ok(info.process as usize)
+            }
+            ChildReport::Info(into) => {
+                into.write_optional([info.signal, 0, info.code, 0, info.process as i32, info.user as i32, status])?;
+                Ok(0)
+            }
+        }
+    }
+}

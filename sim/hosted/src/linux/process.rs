@@ -1,0 +1,224 @@
+//! The record of a process, which owns all that Linux keeps for it, and the table of a node's processes.
+
+use super::Os;
+use super::call::Stop;
+use super::descriptors::Table;
+use super::files::Location;
+use super::pending::Signals;
+use crate::abi::process::IdKind;
+use crate::abi::signal::SignalInfo;
+use crate::abi::{MAIN_THREAD, USER};
+use crate::setup::{Command, Setup};
+use libc::{RLIM_INFINITY, rlimit};
+use std::sync::Arc;
+
+/// The parent of the first process, and of orphans.
+pub const INIT: u32 = 1;
+/// Linux's usual soft limit of descriptors, and its `fs.nr_open`.
+const DESCRIPTORS: rlimit = rlimit { rlim_cur: 1024, rlim_max: 1 << 20 };
+
+pub(crate) struct Process {
+    pub id: u32,
+    pub parent: u32,
+    pub group: u32,
+    pub session: u32,
+    pub state: State,
+    pub command: Arc<Command>,
+    /// Whether the process has called `execve`, after which its parent cannot move it to another group.
+    pub has_executed: bool,
+    pub credentials: Credentials,
+    /// The limits by their numbers. Only those of descriptors and of queued signals are enforced.
+    pub limits: [rlimit; libc::RLIMIT_RTTIME as usize + 1],
+    pub descriptors: Table,
+    pub working: Location,
+    pub umask: u32,
+    pub signals: Signals,
+    /// The signal that the process gets when its parent exits, or 0.
+    pub orphan_signal: i32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum State {
+    Living,
+    Zombie(Exit),
+    /// No call finds the process any more. Its record stays until the next `fork`, because it may still be current.
+    Reaped,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Exit {
+    Code(i32),
+    Signal(i32),
+}
+
+/// Without privileges or set-user-ID files, the real, effective and saved ids are always equal.
+#[derive(Clone, Copy)]
+pub(crate) struct Credentials {
+    pub user: u32,
+    pub group: u32,
+}
+
+impl Credentials {
+    pub fn id(self, kind: IdKind) -> u32 {
+        match kind {
+            IdKind::User => self.user,
+            IdKind::Group => self.group,
+        }
+    }
+}
+
+impl Process {
+    /// Every descriptor that the process opens is below this limit.
+    pub fn descriptor_limit(&self) -> usize {
+        self.limits[libc::RLIMIT_NOFILE as usize].rlim_cur as usize
+    }
+
+    /// The `ucred` that the peer of a Unix socket sees.
+    pub fn identity(&self) -> [u32; 3] {
+        [self.id, self.credentials.user, self.credentials.group]
+    }
+
+    /// A signal that names this process as its sender.
+    pub fn signal(&self, signal: i32, code: i32) -> SignalInfo {
+        SignalInfo { signal, code, process: self.id, user: self.credentials.user, ..SignalInfo::default() }
+    }
+
+    /// The `SIGCHLD` that reports the exit of this process.
+    pub fn exit_signal(&self, exit: Exit) -> SignalInfo {
+        let (code, status) = match exit {
+            Exit::Code(code) => (libc::CLD_EXITED, code & 0xff),
+            Exit::Signal(signal) => (libc::CLD_KILLED, signal),
+        };
+        SignalInfo { value: status as u64, ..self.signal(libc::SIGCHLD, code) }
+    }
+}
+
+pub struct Processes {
+    /// The records are sorted by id.
+    all: Vec<Process>,
+    /// The index of the process for which Linux is acting.
+    current: usize,
+    /// How many processes and programs the node has started.
+    pub started: u32,
+}
+
+impl Processes {
+    pub fn new(setup: &Setup) -> Processes {
+        let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
+        limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
+        if let Some(stack) = &setup.capabilities.main_stack {
+            limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
+        }
+        let first = Process {
+            id: MAIN_THREAD,
+            parent: INIT,
+            group: MAIN_THREAD,
+            session: MAIN_THREAD,
+            state: State::Living,
+            command: Arc::new(setup.command()),
+            has_executed: true,
+            credentials: Credentials { user: USER, group: USER },
+            limits,
+            descriptors: Table::default(),
+            working: Location::default(),
+            umask: 0o022,
+            signals: Signals::default(),
+            orphan_signal: 0,
+        };
+        Processes { all: vec![first], current: 0, started: 1 }
+    }
+
+    /// Adds a child of the current process, which inherits what fork(2) says.
+    pub fn add_child(&mut self, id: u32) {
+        let own = &self.all[self.current];
+        let parent = own.id;
+        let child = Process {
+            id,
+            parent,
+            has_executed: false,
+            orphan_signal: 0,
+            signals: own.signals.for_child(),
+            command: Arc::clone(&own.command),
+            descriptors: own.descriptors.clone(),
+            working: own.working.clone(),
+            ..*own
+        };
+        self.all.retain(|process| process.state != State::Reaped);
+        self.all.push(child);
+        self.current = self.position(parent).expect("the parent is alive");
+    }
+
+    #[inline]
+    pub fn switch_to(&mut self, id: u32) {
+        if self.all[self.current].id != id {
+            self.current = self.position(id).expect("the process of a thread is alive");
+        }
+    }
+
+    /// The living processes and the zombies, oldest first.
+    #[inline]
+    pub fn iter(&self) -> impl Iterator<Item = &Process> {
+        self.all.iter().filter(|process| !matches!(process.state, State::Reaped))
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Process> {
+        self.all.iter_mut().filter(|process| process.state != State::Reaped)
+    }
+
+    pub fn living(&self) -> impl Iterator<Item = &Process> {
+        self.all.iter().filter(|process| process.state == State::Living)
+    }
+
+    /// The process that a planned stop signals.
+    pub fn oldest(&self) -> &Process {
+        self.living().next().expect("the last process ends the node, and keeps its state")
+    }
+
+    /// Finds a process as a system call does: 0 is the caller, and an unknown id gives `ESRCH`.
+    pub fn find(&self, id: u32) -> Result<&Process, Stop> {
+        Ok(&self.all[self.position(id)?])
+    }
+
+    pub fn find_mut(&mut self, id: u32) -> Result<&mut Process, Stop> {
+        self.position(id).map(|at| &mut self.all[at])
+    }
+
+    fn position(&self, id: u32) -> Result<usize, Stop> {
+        let found = if id == 0 { Ok(self.current) } else { self.all.binary_search_by_key(&id, |process| process.id) };
+        found.ok().filter(|at| self.all[*at].state != State::Reaped).ok_or(Stop::Errno(libc::ESRCH))
+    }
+}
+
+impl Os {
+    /// The current process.
+    #[inline]
+    pub fn process(&self) -> &Process {
+        &self.processes.all[self.processes.current]
+    }
+
+    #[inline]
+    pub(super) fn process_mut(&mut self) -> &mut Process {
+        &mut self.processes.all[self.processes.current]
+    }
+
+    /// Acts for another process, unless it has exited. A signal takes effect in its receiver in this way.
+    pub(super) fn within(&mut self, id: u32, act: impl FnOnce(&mut Os)) {
+        if let Ok(at) = self.processes.position(id)
+            && self.processes.all[at].state == State::Living
+        {
+            let before = std::mem::replace(&mut self.processes.current, at);
+            act(self);
+            self.processes.current = before;
+        }
+    }
+
+    /// The processes that the first argument of `kill` or `wait4` stands for.
+    pub(super) fn selected(&self, selector: i32) -> impl Iterator<Item = &Process> {
+        self.processes.iter().filter(move |process| match selector {
+            0 => process.group == self.process().group,
+            -1 => process.id != self.process().id,
+            1.. => process.id == selector as u32,
+            _ => process.group == selector.unsigned_abs(),
+        })
+    }
+}
