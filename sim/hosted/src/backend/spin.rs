@@ -1,8 +1,19 @@
-//! Recognises a loop that only waits for another thread: step by step, its registers go round in a cycle.
+//! Recognises a loop that only waits for another thread: step by step, its registers and memory go round in a cycle.
+//!
+//! While the registers repeat, so does all that is stored from them. That leaves the instructions that compute in memory,
+//! so a state includes their operand.
 //!
 //! A real timer decides when to look, but that leaves no trace. Each round ends as it began, and the thread stops at a
 //! state that only the cycle determines.
 
+use super::x86::{self, Update, WINDOW};
+use crate::abi::PAGE;
+use crate::outside::Digest;
+use libc::{REG_EFL, REG_RIP, REG_RSP};
+use std::hash::Hasher;
+
+/// The bits of `rflags` that a program computes.
+const COMPUTED_FLAGS: usize = 0xcd5;
 /// A cycle counts once it has been seen so often. Even the parity of a counter never repeats three times.
 const ROUNDS: usize = 3;
 const STEPS_MAX: usize = 1 << 16;
@@ -12,10 +23,46 @@ const STEPS_PER_TICK: usize = 32;
 /// The least state of a cycle is in the loop's own function, and so never in the middle of `malloc`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct State {
-    pub depth: std::cmp::Reverse<usize>,
-    pub instruction: usize,
+    depth: std::cmp::Reverse<usize>,
+    instruction: usize,
     /// A hash of all registers.
-    pub registers: u64,
+    registers: u64,
+    /// The value in memory that the instruction is about to update, or 0.
+    operand: u64,
+}
+
+impl State {
+    /// Observes a stopped thread. `get` reads a register by its constant `REG_*`, and `read` copies mapped memory.
+    pub fn new(
+        get: impl Fn(i32) -> usize,
+        vectors: &[usize],
+        thread_pointer: usize,
+        read: impl Fn(usize, &mut [u8]),
+    ) -> State {
+        let mut hash = Digest::default();
+        hash.write_u64((get(REG_EFL) & COMPUTED_FLAGS) as u64);
+        for register in 0..REG_RSP {
+            hash.write_u64(get(register) as u64);
+        }
+        for word in vectors {
+            hash.write_u64(*word as u64);
+        }
+        let instruction = get(REG_RIP);
+        let (mut code, mut operand) = ([0; WINDOW], [0; 8]);
+        // Each page is read by itself, because the code may end with the first one.
+        let (near, far) = code.split_at_mut(WINDOW.min(PAGE - instruction % PAGE));
+        read(instruction, near);
+        if !far.is_empty() {
+            read(instruction.wrapping_add(near.len()), far);
+        }
+        if let Some(Update { access, is_thread_local }) = x86::update(&code) {
+            let address = access.address(&get, instruction.wrapping_add(x86::length(&code, 0)));
+            let segment = if is_thread_local { thread_pointer } else { 0 };
+            read(segment.wrapping_add(address), &mut operand[..access.register.bytes]);
+        }
+        let depth = std::cmp::Reverse(get(REG_RSP));
+        State { depth, instruction, registers: hash.finish(), operand: u64::from_ne_bytes(operand) }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +145,12 @@ mod tests {
     fn watch(first: usize, registers: fn(usize) -> u64) -> (Finding, usize) {
         let mut detector = Detector::default();
         detector.begin(2, 9);
-        let state = |step| State { depth: std::cmp::Reverse(0), instruction: step % 5, registers: registers(step / 5) };
+        let state = |step| State {
+            depth: std::cmp::Reverse(0),
+            instruction: step % 5,
+            registers: registers(step / 5),
+            operand: 0,
+        };
         (first..9_999).map(|step| (detector.step(state(step)), step % 5)).find(|it| it.0 != Finding::Unknown).unwrap()
     }
 

@@ -2,6 +2,8 @@
 //!
 //! It reads all code of a test program, usually without optimisation, so it avoids iterators and finds only lengths.
 
+use libc::{REG_R8, REG_RAX, REG_RBP, REG_RBX, REG_RCX, REG_RDI, REG_RDX, REG_RSI, REG_RSP};
+
 /// What follows each opcode: `m` a ModRM byte; `b`, `w` and `d` 1, 2 and 4 bytes; `z` 2 or 4 bytes, and `v` also 8; `B` and
 /// `Z` a ModRM byte and then those. `p` and `r` are prefixes, `E` leads to another table, and `x` is invalid.
 const ONE_BYTE: &[u8; 256] = b"\
@@ -138,9 +140,27 @@ pub(crate) struct Access {
 pub(crate) enum Base {
     Register(u8),
     NextInstruction,
+    Absent,
+}
+
+/// Converts the processor's number of a register to its constant `REG_*`.
+pub fn name(number: u8) -> i32 {
+    let low = [REG_RAX, REG_RCX, REG_RDX, REG_RBX, REG_RSP, REG_RBP, REG_RSI, REG_RDI];
+    low.get(usize::from(number)).copied().unwrap_or(REG_R8 + i32::from(number) - 8)
 }
 
 impl Access {
+    /// The effective address. `get` reads a register by its constant `REG_*`, and `next` is the end of the instruction.
+    pub fn address(&self, get: impl Fn(i32) -> usize, next: usize) -> usize {
+        let base = match self.base {
+            Base::Register(base) => get(name(base)),
+            Base::NextInstruction => next,
+            Base::Absent => 0,
+        };
+        let index = self.index.map_or(0, |index| get(name(index)).wrapping_mul(self.scale as usize));
+        base.wrapping_add(index).wrapping_add(self.displacement as usize)
+    }
+
     /// Whether the address is just a register, and not the stack pointer.
     pub fn is_through_pointer(&self) -> bool {
         const STACK_POINTER: u8 = 4;
@@ -168,23 +188,54 @@ pub fn classify(bytes: &[u8]) -> Option<Instruction> {
         }
         [opcode @ 0x86..=0x89, modrm @ ..0xc0, ref rest @ ..] => {
             let access = access(rex, if opcode % 2 == 0 { 1 } else { size }, modrm, rest)?;
+            // Compilers use neither `ah` to `bh` nor an address without a base for atomics.
+            if access.base == Base::Absent || opcode % 2 == 0 && rex == 0 && access.register.number >= 4 {
+                return None;
+            }
             Some(if opcode < 0x88 { Instruction::Exchange(access) } else { Instruction::Store(access) })
         }
         _ => None,
     }
 }
 
-/// `None` for the forms that compilers do not use for atomics: `ah` to `bh`, and an address without a base.
+/// The memory operand of an arithmetic instruction such as `add [counter], 256`, whose result reaches no register.
+pub(crate) struct Update {
+    pub access: Access,
+    pub is_thread_local: bool,
+}
+
+/// Recognises such an instruction at the start of `code`. A few that only read their operand, like `cmp`, count too.
+pub(crate) fn update(code: &[u8; WINDOW]) -> Option<Update> {
+    const FS: u8 = 0x64;
+    let count = code[..PREFIXES_MAX].iter().position(|byte| !matches!(ONE_BYTE[*byte as usize], b'p' | b'r'))?;
+    let (prefixes, rest) = code.split_at(count);
+    let (is_byte, operands) = match rest {
+        [opcode @ ..0x38, operands @ ..] if opcode & 6 == 0 => (opcode % 2 == 0, operands),
+        [opcode @ (0x80..=0x83 | 0xc0 | 0xc1 | 0xd0..=0xd3 | 0xf6 | 0xf7 | 0xfe | 0xff), operands @ ..] => {
+            (opcode % 2 == 0, operands)
+        }
+        [0x0f, 0xa4 | 0xa5 | 0xac | 0xad, operands @ ..] => (false, operands),
+        _ => return None,
+    };
+    let [modrm @ ..0xc0, address @ ..] = &operands[..modrm_bytes(operands, 0)] else { return None };
+    let rex = if let [.., rex @ 0x40..=0x4f] = prefixes { *rex } else { 0 };
+    let bytes = match (is_byte, rex & 8 != 0, prefixes.contains(&OPERAND_SIZE)) {
+        (true, ..) => 1,
+        (_, true, _) => 8,
+        (.., true) => 2,
+        _ => 4,
+    };
+    Some(Update { access: access(rex, bytes, *modrm, address)?, is_thread_local: prefixes.contains(&FS) })
+}
+
+/// Decodes a memory operand. `rest` has exactly its SIB byte and its displacement.
 fn access(rex: u8, bytes: usize, modrm: u8, rest: &[u8]) -> Option<Access> {
     const NO_INDEX: u8 = 4;
     let register = Register { number: modrm >> 3 & 7 | rex << 1 & 8, bytes };
-    if bytes == 1 && rex == 0 && register.number >= 4 {
-        return None;
-    }
     let (sib, rest) =
         if modrm & 7 == 4 { rest.split_first().map(|(sib, rest)| (Some(*sib), rest))? } else { (None, rest) };
     let base = match (modrm >> 6, sib.unwrap_or(modrm) & 7) {
-        (0, 5) if sib.is_some() => return None,
+        (0, 5) if sib.is_some() => Base::Absent,
         (0, 5) => Base::NextInstruction,
         (_, low) => Base::Register(low | rex << 3 & 8),
     };
@@ -303,6 +354,7 @@ pub fn fuzz_instructions(code: &[u8]) {
     let mut lengths = Lengths::default();
     for start in 0..code.len() {
         let len = length(code, start);
+        code[start..].first_chunk().and_then(update);
         let is_ordinary = matches!(classify(&code[start..start + len]), None | Some(Instruction::Store(_)));
         match lengths.skip(code, start, start + 1) - start {
             0 if len > 0 => lengths.learn(code, start, len),
@@ -353,15 +405,22 @@ mod tests {
                 continue;
             }
             assert_eq!(bytes.len(), theirs.len(), "{bytes:02x?}");
-            let Some(Instruction::Exchange(access) | Instruction::Store(access)) = ours else { continue };
-            let value = |register: u8| 1_000_003 * (i64::from(register) + 1);
-            let base = if let Base::Register(base) = access.base { value(base) } else { bytes.len() as i64 };
-            let address = base + access.index.map_or(0, value) * access.scale + access.displacement;
-            let read = |it: iced_x86::Register, _, _| Some(if it.is_gpr() { value(number(it)) as u64 } else { 0 });
+            let updated = code[start..].first_chunk().and_then(update).filter(|_| !bytes.contains(&ADDRESS_SIZE));
+            let access = match (ours, updated) {
+                (Some(Instruction::Exchange(access) | Instruction::Store(access)), _) => {
+                    let source = theirs.op1_register();
+                    assert_eq!(access.register, Register { number: number(source), bytes: source.size() });
+                    accesses += 1;
+                    access
+                }
+                (_, Some(update)) => update.access,
+                _ => continue,
+            };
+            let value = |register: i32| 1_000_003 * (register as usize + 1);
+            let read =
+                |it: iced_x86::Register, _, _| Some(if it.is_gpr() { value(name(number(it))) as u64 } else { 0 });
+            let address = access.address(value, bytes.len());
             assert_eq!(Some(address as u64), theirs.virtual_address(0, 0, read), "{bytes:02x?}");
-            let source = theirs.op1_register();
-            assert_eq!(access.register, Register { number: number(source), bytes: source.size() });
-            accesses += 1;
         }
         assert!(accesses > 1_000);
     }

@@ -14,6 +14,7 @@ conform!(
     null_and_overlapping_buffers,
     calls_relative_to_a_directory,
     structures_are_filled_to_their_size,
+    a_loop_that_counts_in_memory_ends,
     bad_optional_pointers,
     descriptors_close_on_exec_only_if_asked,
     queued_signals_keep_their_senders
@@ -154,4 +155,12 @@ fn queued_signals_keep_their_senders(_: &Path, notes: &mut Notes) {
             notes.value("sender", (info.si_code, (info.si_pid(), info.si_uid()) == (getpid(), getuid())));
         }
     }
+}
+
+/// Each round leaves the same registers and flags, and the loop lasts for several ticks of the spin detector.
+fn a_loop_that_counts_in_memory_ends(_: &Path, notes: &mut Notes) {
+    let mut count = -4_000_000_i64 << 8;
+    // SAFETY: the loop changes only the local variable.
+    unsafe { std::arch::asm!("2: add qword ptr [{}], 256; lfence; jnz 2b", in(reg) &raw mut count) };
+    notes.value("count", count);
 }

@@ -6,14 +6,10 @@ use super::context::{Cause, Context, SINGLE_STEP};
 use super::link::{Link, TICKS_PER_SECOND};
 use crate::abi::SPIN_SECONDS;
 use crate::backend::spin::{Detector, Finding, State};
-use crate::outside::Digest;
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
-use std::hash::Hasher;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The bits of `rflags` that a program computes.
-const COMPUTED_FLAGS: usize = 0xcd5;
 /// A single step takes tens of microseconds. So a thread is watched only if its stack hardly moves, or after so many ticks.
 const LOOP_STACK_BYTES: usize = 256;
 const SUSPECT_TICKS: u32 = 64;
@@ -94,7 +90,7 @@ impl Stretch {
                 }
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Counting) => return Event::Preempted,
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Watched) => {
-                    if let Some(cycle) = self.watch(state(context)) {
+                    if let Some(cycle) = self.watch(state(link, context)) {
                         return Event::Cycle(cycle);
                     }
                 }
@@ -139,14 +135,7 @@ impl Stretch {
     }
 }
 
-fn state(context: &Context) -> State {
-    let mut hash = Digest::default();
-    hash.write_u64((context[REG_EFL] & COMPUTED_FLAGS) as u64);
-    for register in 0..REG_RSP {
-        hash.write_u64(context[register] as u64);
-    }
-    for word in &context.vectors()[4..] {
-        hash.write_u64(*word as u64);
-    }
-    State { depth: std::cmp::Reverse(context[REG_RSP]), instruction: context[REG_RIP], registers: hash.finish() }
+fn state(link: &Link, context: &Context) -> State {
+    let read = |at, into: &mut [u8]| _ = link.memory.read(at, into);
+    State::new(|register| context[register], &context.vectors()[4..], context.thread_pointer, read)
 }

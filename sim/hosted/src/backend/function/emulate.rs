@@ -4,9 +4,9 @@ use super::divert::{Context, Outcome};
 use super::image::Image;
 use crate::abi::{copy, private};
 use crate::backend::x86::TRAP;
-use crate::backend::x86::{self, Access, Base, Instruction, Register};
+use crate::backend::x86::{self, Access, Instruction, Register, name};
 use crate::linux::Os;
-use libc::{REG_R8, REG_RAX, REG_RBP, REG_RBX, REG_RCX, REG_RDI, REG_RDX, REG_RIP, REG_RSI, REG_RSP};
+use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
 
 /// The arithmetic flags, and the one with which `rdrand` reports success.
 const ARITHMETIC: usize = 0x8d5;
@@ -66,11 +66,6 @@ pub unsafe fn emulate(context: &mut Context<'_>, image: &Image, os: &mut Os) -> 
     true
 }
 
-fn name(number: u8) -> i32 {
-    let low = [REG_RAX, REG_RCX, REG_RDX, REG_RBX, REG_RSP, REG_RBP, REG_RSI, REG_RDI];
-    low.get(usize::from(number)).copied().unwrap_or(REG_R8 + i32::from(number) - 8)
-}
-
 fn write(context: &mut Context<'_>, Register { number, bytes }: Register, value: usize) {
     let mask = usize::MAX >> (64 - 8 * bytes);
     let kept = if bytes < 4 { context.get(name(number)) & !mask } else { 0 };
@@ -82,9 +77,7 @@ fn write(context: &mut Context<'_>, Register { number, bytes }: Register, value:
 /// # Safety
 /// The program was about to make this store.
 unsafe fn exchange(context: &Context<'_>, access: Access, next: usize) -> Option<usize> {
-    let base = if let Base::Register(base) = access.base { context.get(name(base)) } else { next };
-    let index = access.index.map_or(0, |index| context.get(name(index)).wrapping_mul(access.scale as usize));
-    let address = base.wrapping_add(index).wrapping_add(access.displacement as usize);
+    let address = access.address(|register| context.get(register), next);
     let (new, mut old) = (context.get(name(access.register.number)), 0_usize);
     // SAFETY: a register has at most the size of the two variables.
     unsafe {

@@ -5,9 +5,7 @@ use super::port::Watch;
 use super::{emulate, fiber, gate};
 use crate::abi::{PAGE, SPIN_SECONDS, copy, private};
 use crate::backend::spin::{Finding, State};
-use crate::outside::Digest;
 use libc::{REG_EFL, REG_RIP, REG_RSP, SIGSEGV, SIGSYS, SIGTRAP, c_void, siginfo_t, ucontext_t};
-use std::hash::Hasher;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -17,8 +15,6 @@ pub const SIGNAL_STACK: usize = 256 << 10;
 pub const TICKS_PER_SECOND: u32 = 250;
 /// From asm-generic/siginfo.h.
 const SYS_USER_DISPATCH: i32 = 2;
-/// The bits of `rflags` that a program computes.
-const COMPUTED_FLAGS: usize = 0xcd5;
 
 /// The handlers that were there before, in the order of [`SIGNALS`].
 static EARLIER: OnceLock<[libc::sigaction; SIGNALS.len()]> = OnceLock::new();
@@ -103,17 +99,12 @@ unsafe fn on_step(watch: &Watch, context: &mut Context<'_>) {
     if !watch.is_in_guest_mode() || instruction == gate::serve as *const () as usize {
         return context.set_flag(SINGLE_STEP, false);
     }
-    let mut hash = Digest::default();
-    hash.write_u64((context.get(REG_EFL) & COMPUTED_FLAGS) as u64);
-    for register in 0..REG_RSP {
-        hash.write_u64(context.get(register) as u64);
-    }
-    // SAFETY: Linux has saved the x87 and vector registers, one after the other. The rest is as in `on_tick`.
+    // SAFETY: Linux has saved the x87 and vector registers, one after the other. The copy reads only what the program is
+    // about to read, and survives a fault. The rest is as in `on_tick`.
     unsafe {
-        for word in &*(&raw const (*context.0.fpregs)._st).cast::<[u64; 48]>() {
-            hash.write_u64(*word);
-        }
-        let state = State { depth: std::cmp::Reverse(context.get(REG_RSP)), instruction, registers: hash.finish() };
+        let vectors = &*(&raw const (*context.0.fpregs)._st).cast::<[usize; 48]>();
+        let read = |at, into: &mut [u8]| _ = copy::copy(at, into.as_mut_ptr() as usize, into.len());
+        let state = State::new(|register| context.get(register), vectors, fiber::thread_pointer(), read);
         match (*watch.detector.get()).step(state) {
             Finding::Unknown => {}
             Finding::Progress => context.set_flag(SINGLE_STEP, false),
