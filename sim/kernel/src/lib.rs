@@ -11,8 +11,10 @@
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
+//! | what reports learn about a run | `narration.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
+mod behaviour;
 pub mod clock;
 mod compat;
 mod details;
@@ -26,12 +28,16 @@ pub mod fault;
 mod fault_state;
 mod heal;
 mod inject;
+#[doc(hidden)]
+pub mod internal;
 mod lifecycle;
 mod limits;
 mod lowered;
 mod machine;
 mod manual;
 mod marks;
+#[doc(hidden)]
+mod narration;
 mod narrator;
 mod net;
 pub mod note;
