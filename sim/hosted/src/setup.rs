@@ -24,7 +24,7 @@ pub(crate) enum Code {
 }
 
 pub(crate) struct Executable {
-    /// On the node.
+    /// The path is that on the node, and not on this machine.
     pub path: String,
     pub mounts: Mounts,
     /// The numbers of each step, with their bounds.
@@ -53,9 +53,9 @@ pub(crate) struct Setup {
     pub knobs: Knobs,
     pub defects: BTreeSet<String>,
     pub requests: u64,
-    /// Its arguments. The first one is the executable's path, or else the name of its node.
+    /// The first argument is the executable's path, or else the name of the node.
     pub args: Vec<CString>,
-    /// Its environment, as `NAME=value`.
+    /// Each variable of the environment has the form `NAME=value`.
     pub env: Vec<CString>,
     pub files: InitialFiles,
 }

@@ -31,7 +31,7 @@ pub unsafe fn copy_in(from: usize, to: *mut u8, len: usize) -> Result<(), Errno>
     }
 }
 
-/// Copies to that memory.
+/// Copies to the memory of the program whose call is being answered.
 ///
 /// # Safety
 /// As for [`copy`], and `from` points to `len` initialised bytes.

@@ -2,9 +2,9 @@
 
 use libc::{c_char, c_void};
 
-/// `vsnprintf` in host mode, where it may use the real heap.
+/// This call runs `vsnprintf` in host mode, where it may use the real heap.
 pub const FORMAT: i64 = 0x5100;
-/// The same for `strftime`.
+/// This call runs `strftime` in host mode, where it may use the real heap.
 pub const FORMAT_TIME: i64 = 0x5101;
 /// Returns the microseconds that a name lookup takes, or `EAGAIN`.
 pub const LOOK_UP: i64 = 0x5102;

@@ -131,7 +131,7 @@ pub(crate) enum PollCall<'c> {
 #[derive(Clone, Copy)]
 pub(crate) struct Select<'c> {
     pub count: i32,
-    /// For reading, writing and exceptions. One that is absent is empty.
+    /// The sets are for reading, writing and exceptions. An absent set is empty.
     pub sets: [In<'c, u64>; 3],
     pub into: [Out<'c, u64>; 3],
     /// Seconds, and a fraction in this unit.

@@ -1,4 +1,4 @@
-//! Which addresses of a process are mapped, and how. It only keeps the books.
+//! Which addresses of a process are mapped, and how. This module records mappings, and makes none.
 
 use crate::abi::{Errno, PAGE};
 use crate::linux::mapped::{Extent, View};
@@ -56,7 +56,7 @@ pub fn merge(dirty: &mut Vec<Range<usize>>) {
 
 #[derive(Clone, Default)]
 pub(crate) struct Layout {
-    /// By their start.
+    /// The mappings are keyed by their start address.
     all: BTreeMap<usize, Mapping>,
 }
 
@@ -74,7 +74,7 @@ impl Layout {
         parts
     }
 
-    /// The same for a range without holes.
+    /// Returns the parts of a range, or `ENOMEM` if it has holes.
     pub fn whole(&self, range: &Range<usize>) -> Result<BTreeMap<usize, Mapping>, Errno> {
         let parts = self.parts(range);
         if parts.values().map(|part| part.len).sum::<usize>() == range.len() { Ok(parts) } else { Err(Errno(ENOMEM)) }
@@ -110,7 +110,7 @@ impl Layout {
         self.all.insert(start, mapping);
     }
 
-    /// The same for a part with a new protection, which may join the mapping before it.
+    /// Inserts a part with a new protection, and joins it to the preceding mapping if they are alike.
     pub fn replace(&mut self, start: usize, part: Mapping) {
         self.forget(&(start..start + part.len));
         // An allocator may commit a reserved range in very many small steps.

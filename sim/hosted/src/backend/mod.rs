@@ -19,7 +19,7 @@ use contract::{Host, Time};
 
 /// One incarnation of a node.
 pub(crate) trait Backend: Send {
-    /// Always the same one.
+    /// Returns the node's Linux, which must be the same one at every call.
     fn os(&mut self) -> &mut Os;
     /// Runs threads, one at a time, until all of them wait.
     fn run_threads(&mut self);
@@ -33,7 +33,7 @@ pub(crate) trait Backend: Send {
     /// Handles one input, for `host` or as a replay.
     #[allow(unsafe_code, reason = "system calls reach the host from other stacks")]
     fn turn(&mut self, now: Time, input: Input, host: Option<&mut dyn Host>) {
-        /// Also takes the host back after a panic.
+        /// This guard ends the loan of the host, even after a panic.
         struct Turn<'b, B: Backend + ?Sized>(&'b mut B);
         impl<B: Backend + ?Sized> Drop for Turn<'_, B> {
             fn drop(&mut self) {

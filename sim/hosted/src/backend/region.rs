@@ -22,7 +22,7 @@ pub fn checked(result: isize) -> Result<usize, Errno> {
     usize::try_from(result).map_err(|_| Errno(Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM)))
 }
 
-/// For memory without which the simulator cannot go on.
+/// Panics with a remedy if memory that the simulator cannot do without was refused.
 #[track_caller]
 pub fn needed<T>(result: Result<T, Errno>) -> T {
     match result {

@@ -14,7 +14,7 @@ use std::hash::Hasher;
 
 /// The bits of `rflags` that a program computes.
 const COMPUTED_FLAGS: usize = 0xcd5;
-/// A cycle counts once it has been seen so often. Even the parity of a counter never repeats three times.
+/// A cycle counts after this many rounds, because even the parity of a counter never repeats three times.
 const ROUNDS: usize = 3;
 const STEPS_MAX: usize = 1 << 16;
 /// A step takes some microseconds, so a long computation loses about a tenth of its time.
@@ -96,7 +96,7 @@ impl Default for Detector {
 }
 
 impl Detector {
-    /// Begins to look at a thread that has been silent for so many ticks.
+    /// Starts watching a thread that has made no call for `ticks` ticks.
     pub fn begin(&mut self, ticks: u32, instruction: usize) {
         // A program tends to wait in the same loop again.
         let for_last_loop = if self.known.contains(&(instruction as u32)) { (ROUNDS + 1) * self.period } else { 0 };

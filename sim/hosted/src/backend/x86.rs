@@ -11,7 +11,7 @@ const ONE_BYTE: &[u8; 256] = b"\
     rrrrrrrrrrrrrrrr................xxEmppppzZbB....bbbbbbbbbbbbbbbb\
     BZxBmmmmmmmmmmmg..........x.....oooo....bz......bbbbbbbbvvvvvvvv\
     BBw.EEBZe.w..bx.mmmmxxx.mmmmmmmmbbbbbbbbddxb....p.pp..gg......mm";
-/// The same after `0f`.
+/// This table says what follows each opcode after the escape `0f`, in the letters of [`ONE_BYTE`].
 const TWO_BYTES: &[u8; 256] = b"\
     mmmmx.....x.xm.Bmmmmmmmmmmmmmmmmxxxxxxxxmmmmmmmm......x.xxxxxxxx\
     mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmBBBBmmm.xmxxmmmm\
@@ -23,7 +23,7 @@ pub const TRAP: u8 = 0xf4;
 const OPCODES: [[u16; BLOCK / 2]; 5] = [[0x90f3; _], [0xa20f; _], [0x310f; _], [0x010f; _], [0xc70f; _]];
 const BLOCK: usize = 16;
 const PREFIXES_MAX: usize = 14;
-/// The decoder may look at so many bytes, so the code must not end sooner.
+/// The decoder reads up to this many bytes, so the code must not end sooner.
 pub const WINDOW: usize = 32;
 pub const LOCK: u8 = 0xf0;
 const OPERAND_SIZE: u8 = 0x66;

@@ -21,7 +21,7 @@ pub(crate) struct Call {
     pub is_prepaid: bool,
     /// The signals that are blocked while it waits, if it names them.
     pub mask: Option<u64>,
-    /// When its wait ends without a cause.
+    /// The call wakes spuriously at this time.
     pub spurious_at: Option<Time>,
     /// Whether the descriptors that the call opens stay open after `execve`.
     pub opens_inheritable: bool,
@@ -89,9 +89,9 @@ pub enum Wait {
         address: usize,
         bits: u32,
     },
-    /// Nothing but the time.
+    /// The thread sleeps until its deadline or a signal.
     Time,
-    /// The same, but not in a call that a signal could interrupt.
+    /// The thread waits for the disk or a processor, which no signal interrupts.
     Stall,
     Signal,
     /// The exit of a child.

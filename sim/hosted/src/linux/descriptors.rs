@@ -58,7 +58,7 @@ pub struct Description {
     pub object: Object,
     /// The access mode, and the flags that `F_GETFL` shows.
     pub flags: i32,
-    /// Its descriptors, the calls that wait for it, and the messages that pass it.
+    /// Descriptors, waiting calls and messages in flight each hold a reference, which keeps the description open.
     references: u32,
     /// The epoll instances that watch it.
     pub interests: Vec<Interest>,

@@ -17,7 +17,7 @@ use std::any::Any;
 use std::cell::RefCell;
 use std::sync::LazyLock;
 
-/// So much of the latest output is kept, to explain an abort.
+/// This many bytes of the latest output are kept to explain an abort.
 const OUTPUT_KEPT: usize = 300;
 /// All output of an incarnation. Each write counts as at least a short line.
 const OUTPUT_MAX: usize = 128 << 20;

@@ -45,13 +45,13 @@ pub use files::{mapped, mounted, robust};
 
 /// The remedy for something that is not simulated and has no substitute.
 pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
-/// Computing takes no virtual time, so a thread is put to sleep after so many calls that only look or yield.
+/// Computing takes no virtual time, so a thread must sleep after this many consecutive calls that only poll or yield.
 const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
 const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
-/// A thread also sleeps after so many calls of any kind in one turn.
+/// A thread must sleep once a turn has had this many system calls, so that virtual time advances.
 const TURN_CALLS: u32 = 20_000;
-/// A process that has so many such turns is in an endless loop, in which hardly any virtual time passes.
+/// A process that reaches `TURN_CALLS` in this many turns is taken to be in an endless loop.
 const FULL_TURNS_MAX: u32 = 1_000;
 
 /// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
@@ -96,7 +96,7 @@ pub struct Os {
     timers: Vec<Handle>,
     net: net::Net,
     files: files::Files,
-    /// By their inodes.
+    /// The open named pipes are keyed by inode.
     fifos: BTreeMap<u64, fifo::Fifo>,
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
@@ -212,7 +212,7 @@ impl Os {
         Some(thread)
     }
 
-    /// For `RDRAND`.
+    /// Draws the result of `RDRAND`.
     pub fn random_word(&mut self) -> u64 {
         self.entropy.bits()
     }
@@ -248,7 +248,7 @@ impl Os {
         Some(call::timespec(self.monotonic()))
     }
 
-    /// How often an executable may read a clock without a call.
+    /// How many times the program may read a clock without a system call, before it must back off.
     pub fn free_readings(&self) -> u32 {
         (IDLE_CALLS - 1).saturating_sub(self.idle_calls)
     }
@@ -333,7 +333,7 @@ impl Os {
         }
     }
 
-    /// Whether the call only changes the state of signals, and no other thread gets a turn at it. Older shrunk files need that.
+    /// Whether the call only changes signal state. Stored runs rely on no other thread getting a turn at such a call.
     #[inline]
     fn is_quiet(&mut self, call: &Call) -> bool {
         use libc::{SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill};
@@ -362,7 +362,7 @@ impl Os {
         reply
     }
 
-    /// Wakes those whom a call concerns, or the time that it has taken.
+    /// Fires the timers that expired during a call, and wakes threads whose descriptors became ready.
     #[inline]
     fn settle(&mut self, before: Time) {
         if self.outside.now != before {
@@ -446,7 +446,7 @@ impl Os {
 }
 
 impl Os {
-    /// For the debugger and for reports. The variables of the program cannot be shown.
+    /// Formats the node for the debugger and for reports. The variables of the program cannot be shown.
     pub fn show(&self, waits: &[String], out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Os { threads, net, files, .. } = self;
         let mut shown = out.debug_struct("Hosted");

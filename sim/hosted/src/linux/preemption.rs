@@ -18,7 +18,7 @@ const DENSITY: usize = 4;
 /// A step counts its chances from here, and no count goes beyond the second number.
 const CHANCES_OF_STEP: usize = 64;
 const CHANCES_MAX: usize = 1024;
-/// A preemption costs an executable about so much more, so its chances count so many times.
+/// Single-stepping makes a preemption dearer by about this factor, so each chance then has this weight.
 const STEPPING_COST: usize = 4;
 /// A small test may have its race far from any call.
 const LONG_BURST: Burst = Burst { atomics: 1_000, one_in: 24, has_long_pauses: false };
@@ -28,11 +28,11 @@ const SHORT_BURST: Burst = Burst { atomics: 128, one_in: 8, has_long_pauses: tru
 const LONGEST_PAUSE_NANOS: usize = 5_000_000;
 /// The locks of std, parking_lot and crossbeam pause fewer times before they make a call.
 const PAUSES_MAX: u32 = 256;
-/// A process whose threads only spin so many times in a row will never do anything else.
+/// A process is taken to be stuck after this many consecutive spins without a system call.
 const SPINS_MAX: u32 = 4_000;
 const LONGEST_SPIN: Duration = Duration::from_millis(50);
 
-/// A client begins with a burst: of its first atomic instructions, one in so many is preempted.
+/// A client begins with a burst: each of its first `atomics` atomic instructions is preempted with odds of 1 in `one_in`.
 #[derive(Default)]
 struct Burst {
     atomics: u32,
@@ -55,7 +55,7 @@ pub struct Preemption {
     /// What is left of the burst, which begins at the first chance.
     burst: Burst,
     burst_seed: u64,
-    /// Both count from the last system call.
+    /// `pauses` and `spins` count from the last system call.
     pauses: u32,
     spins: u32,
 }

@@ -19,7 +19,7 @@ const UNCATCHABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
 const IGNORED: [i32; 4] = [libc::SIGCHLD, libc::SIGCONT, libc::SIGURG, libc::SIGWINCH];
 /// By default these signals stop a process, which here continues at once.
 const STOPPING: [i32; 4] = [libc::SIGSTOP, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU];
-/// The processor raises these. A handler that has reported one often sends it again.
+/// The processor raises these signals. A handler that has reported one often sends it again.
 const FAULTS: [i32; 5] = [libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGSEGV, libc::SIGTRAP];
 
 /// A handler that is due.

@@ -14,7 +14,7 @@ const NONE_LEFT: u64 = u64::MAX;
 const NO_SEED: u64 = 0;
 /// Each step gets an event of its own, at which the debugger stops and a story begins a new line.
 const OWN_EVENT: Duration = Duration::from_nanos(1);
-/// The id in a line of `/dev/steps` ends with the number of its node, in so many values.
+/// Each step of `/dev/steps` has at least this many ids, so that an id can end with the number of its node.
 const IDS_PER_STEP: u64 = 1_000;
 
 impl Os {

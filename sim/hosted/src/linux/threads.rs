@@ -13,7 +13,7 @@ use std::fmt;
 const THREADS_MAX: usize = 1024;
 /// How long after another thread has run a thread looks whether its loop can end.
 const FIRST_LOOK: Duration = Duration::from_micros(400);
-/// A new thread draws one of so many priorities.
+/// A new thread draws its scheduling priority below this bound.
 const PRIORITIES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,7 +37,7 @@ enum State {
 }
 
 pub struct Thread {
-    /// As `gettid` returns it. That of a main thread is the id of its process.
+    /// `gettid` returns this number. A main thread has the id of its process.
     pub number: u32,
     pub process: u32,
     state: State,
@@ -52,7 +52,7 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
-    /// Its atomic instructions in a burst of preemptions, and whether it has yet to execute the last one.
+    /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
     pub repeats_atomic: bool,
     pub signals: ThreadSignals,

@@ -22,7 +22,7 @@ pub struct Timer {
     /// What the wall clock shows at the first expiry, if that decides.
     date: Option<Duration>,
     interval: Duration,
-    /// Since it was last read.
+    /// The timer has expired this many times since it was last read.
     pub expirations: u64,
 }
 

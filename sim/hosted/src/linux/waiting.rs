@@ -13,7 +13,7 @@ use contract::{Duration, Time};
 const SLACK_NANOS: usize = 50_000;
 /// On a busy machine a timer may wait for a whole time slice.
 const SLICE_NANOS: usize = 4_000_000;
-/// In an incarnation that has them, one wait in so many ends very late or without a cause.
+/// If an incarnation has very late or spurious wake-ups, this is the mean number of waits per such wake-up.
 const ODD_ONE_IN: usize = 16;
 
 /// What `swarm.quirks` has drawn for an incarnation.
@@ -21,7 +21,7 @@ pub struct Quirks {
     pub random: Random,
     is_loaded: bool,
     wakes_spuriously: bool,
-    /// Otherwise the names are in a cache.
+    /// Name lookups take time, as if no cache had the names.
     pub has_slow_lookups: bool,
 }
 
@@ -40,7 +40,7 @@ impl Quirks {
         Duration::from_nanos(1 + self.random.below(if is_late { SLICE_NANOS } else { SLACK_NANOS }) as u64)
     }
 
-    /// After how long a wait on a futex ends without a cause, if it does: between microseconds and a second.
+    /// Draws whether a wait on a futex wakes spuriously, and its delay of between microseconds and a second.
     fn spurious_wake(&mut self) -> Option<Duration> {
         (self.wakes_spuriously && self.random.one_in(ODD_ONE_IN)).then(|| {
             let longest = 1 << (14 + self.random.below(17));

@@ -60,7 +60,7 @@ pub(super) fn read(path: &Path) -> Result<Format, String> {
     parse(len, &part).map_err(str::to_owned)
 }
 
-/// Reads so many bytes at an offset.
+/// A reader returns the requested number of bytes at an offset.
 type Part<'p> = &'p dyn Fn(usize, usize) -> Option<Vec<u8>>;
 
 fn parse(len: usize, part: Part<'_>) -> Result<Format, &'static str> {

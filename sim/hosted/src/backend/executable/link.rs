@@ -30,7 +30,7 @@ const UNUSED: std::ops::Range<usize> = STUB + (1 << 20)..0x7fff_ffff_f000;
 /// Where the handler is in the stub.
 const HANDLER: usize = 0x100;
 const WORD: usize = size_of::<usize>();
-/// The child stops with `SIGPROF` so often in a second of its processor time.
+/// The child stops with `SIGPROF` at this rate, measured in its processor time.
 pub const TICKS_PER_SECOND: u32 = 250;
 // From linux/prctl.h, asm/prctl.h, asm/signal.h and asm/hwcap2.h.
 const SET_SYSCALL_USER_DISPATCH: usize = 59;
@@ -98,7 +98,7 @@ impl Drop for Shared {
 pub(super) struct Link {
     pub id: u32,
     pub memory: Remote,
-    /// Not every processor can.
+    /// Whether `CPUID` faults in the child, which not every processor supports.
     pub traps_cpuid: bool,
     orders: PipeWriter,
     answers: PipeReader,

@@ -29,7 +29,7 @@ pub(super) struct Loaded {
 }
 
 struct Image {
-    /// On the node.
+    /// The path is that on the node, and not on this machine.
     path: String,
     /// On this machine.
     source: PathBuf,

@@ -5,7 +5,7 @@ use super::segments::Segments;
 use super::signals::Interrupted;
 use super::space::Space;
 use super::stack::Stack;
-use super::stepping::{Cycle, Event, Stretch};
+use super::stepping::{Cycle, Event, TimeSlice};
 use super::{cpuid, loader};
 use crate::abi::syscall::Syscall;
 use crate::abi::{HEAP_BYTES, PAGE, SPIN_SECONDS, STACK, private};
@@ -22,7 +22,7 @@ use scenario::foreign::Caller;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The memory in use is counted after so many ticks.
+/// Measuring the memory in use is slow, so this many ticks pass between measurements.
 const COUNT_EVERY: u32 = 16;
 /// `SEGV_ACCERR`: the page is mapped, but does not allow the access.
 const NOT_ALLOWED: i32 = 2;
@@ -237,10 +237,10 @@ impl Node {
         link.control().wall.store(wall as usize, Relaxed);
         link.control().monotonic.store(nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize, Relaxed);
         link.control().readings.store(readings as usize, Relaxed);
-        let mut stretch = Stretch::new(link, self.os.preemption.take_countdown(), thread.cycle.take());
+        let mut slice = TimeSlice::new(link, self.os.preemption.take_countdown(), thread.cycle.take());
         let event = loop {
             let space = self.space(thread);
-            match stretch.run(&mut space.link, &mut thread.context) {
+            match slice.run(&mut space.link, &mut thread.context) {
                 Event::Fault(cause) if is_routine(space, &mut thread.context, cause) => {}
                 Event::Tick if self.has_memory_left() => {}
                 event => break event,

@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const CPUID: [u8; 2] = [0x0f, 0xa2];
-/// Decoding begins so many bytes earlier, and falls into step with the code after a few instructions.
+/// Decoding starts this many bytes early, because it takes a few instructions to fall into step with the code.
 const LEAD: usize = 1024;
 /// About one in ten random instructions is invalid, so a table of constants has no such run.
 const RUN_MIN: usize = 150;
@@ -29,7 +29,7 @@ struct Version {
     changed: [i64; 2],
 }
 
-/// Their offsets in the file. They are remembered only for a file that `lasts`.
+/// Returns the offsets of a file's `CPUID` instructions. They are cached only for a file that `lasts`.
 pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[usize]>> {
     static KNOWN: Mutex<BTreeMap<Version, Option<Arc<[usize]>>>> = Mutex::new(BTreeMap::new());
     let file = File::open(path).ok()?;

@@ -8,7 +8,7 @@ use crate::linux::signals::Delivery;
 use libc::{REG_CSGSFS, REG_EFL, REG_RAX, REG_RDI, REG_RDX, REG_RIP, REG_RSI, REG_RSP};
 
 const WORD: usize = size_of::<usize>();
-/// A function may keep data so far below its stack pointer.
+/// The ABI lets a function keep this many bytes of data below its stack pointer.
 const RED_ZONE: usize = 128;
 /// The size of the area of `FXSAVE`.
 const VECTOR_WORDS: usize = 64;

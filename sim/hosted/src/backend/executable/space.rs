@@ -1,4 +1,4 @@
-//! The address space of a process: a real child, and the books of its mappings.
+//! The address space of a process: a real child, and the record of its mappings.
 //!
 //! A shared mapping of a file is write-protected until a store makes a page dirty.
 
@@ -23,7 +23,7 @@ pub const USABLE: Range<usize> = 0x1_0000..STUB;
 pub const HEAP_START: usize = 0x1800_0000_0000;
 /// Well below Linux's usual `vm.max_map_count`, so that the limit is the same everywhere.
 const MAPPINGS_MAX: usize = 16_384;
-/// Each dirty range splits a real mapping, so beyond so many a whole mapping becomes dirty.
+/// Each dirty range splits a real mapping, so above this count a whole mapping becomes dirty.
 const DIRTY_MAX: usize = 4096;
 const NO_CHILD: &str = "cannot start a child process: use fewer `--jobs`, or raise `ulimit -u` and `ulimit -Hn`";
 
@@ -58,7 +58,7 @@ pub(super) struct Space {
     pub link: Link,
     pub layout: Layout,
     pub code: Arc<CodeMap>,
-    /// As `brk` returns it.
+    /// `brk` returns this address, which need not be aligned.
     pub heap_end: usize,
     /// The mappings that other processes may have too, and that are no files.
     shared_memory: Layout,

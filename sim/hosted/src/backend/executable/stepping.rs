@@ -10,7 +10,7 @@ use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// A single step takes tens of microseconds. So a thread is watched only if its stack hardly moves, or after so many ticks.
+/// Single steps are slow, so a thread is watched only if its stack hardly moves, or after `SUSPECT_TICKS`.
 const LOOP_STACK_BYTES: usize = 256;
 const SUSPECT_TICKS: u32 = 64;
 
@@ -21,14 +21,14 @@ thread_local! {
 
 pub(super) enum Event {
     Call,
-    /// Also an instruction that the simulator carries out, or the first store to a mapped page.
+    /// The thread has faulted, possibly at an emulated instruction or at the first store to a mapped page.
     Fault(Cause),
     Preempted,
     /// It is in a loop that only another thread can end.
     Cycle(Cycle),
     /// It has computed for too long.
     Silent,
-    /// Real time has passed. Run it on with the same [`Stretch`].
+    /// Real time has passed. Run it on with the same [`TimeSlice`].
     Tick,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Cycle {
 }
 
 /// The time from one event of a thread to the next.
-pub(super) struct Stretch {
+pub(super) struct TimeSlice {
     ticks: u32,
     /// The stack pointer at the last tick.
     depth: usize,
@@ -58,9 +58,9 @@ enum Mode {
     Watched,
 }
 
-impl Stretch {
+impl TimeSlice {
     /// The thread is preempted after `countdown` instructions, unless that is 0.
-    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> Stretch {
+    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> TimeSlice {
         link.control().steps.store(countdown.saturating_sub(1) as usize, Relaxed);
         let mode = if countdown > 0 {
             Mode::Counting
@@ -70,7 +70,12 @@ impl Stretch {
         } else {
             Mode::Free
         };
-        Stretch { ticks: 0, depth: 0, mode, round: cycle.filter(|_| countdown == 0).map(|cycle| (cycle, cycle.period)) }
+        TimeSlice {
+            ticks: 0,
+            depth: 0,
+            mode,
+            round: cycle.filter(|_| countdown == 0).map(|cycle| (cycle, cycle.period)),
+        }
     }
 
     pub fn run(&mut self, link: &mut Link, context: &mut Context) -> Event {

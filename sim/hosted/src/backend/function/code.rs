@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 
-/// Without optimisation, an atomic store is a function of at most so many bytes, with a branch for each ordering.
+/// Without optimisation, an atomic store is a function of at most this size, with a branch for each ordering.
 const STORE_FUNCTION_MAX: usize = 256;
 /// The version and the encodings that every linker gives `.eh_frame_hdr`.
 const TABLE_FORMAT: [u8; 4] = [1, 0x1b, 0x03, 0x3b];

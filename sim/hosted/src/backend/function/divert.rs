@@ -10,7 +10,7 @@ use std::mem::offset_of;
 /// Bits of `rflags`.
 pub const SINGLE_STEP: usize = 1 << 8;
 const DIRECTION: usize = 1 << 10;
-/// A function may keep data so far below its stack pointer.
+/// The ABI lets a function keep this many bytes of data below its stack pointer.
 const RED_ZONE: usize = 128;
 /// The segments of every 64-bit program on Linux.
 const CODE_SEGMENT: usize = 0x33;

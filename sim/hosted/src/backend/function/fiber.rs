@@ -16,7 +16,7 @@ const STACK: usize = 8 << 20;
 const STACK_MAX: usize = 1 << 60;
 /// The stack on which a thread's calls are answered. Finding the lines of a backtrace needs much of it.
 pub const HOST_BYTES: usize = 2 << 20;
-/// A program gets so much more than it asks for, since our C library has other frames than glibc.
+/// Each stack gets this extra room, because our C library has other frames than glibc.
 const SLACK: usize = 128 << 10;
 pub const GUARD: usize = 64 << 10;
 /// Where the port is stored above the thread pointer, beyond glibc's `struct pthread`.

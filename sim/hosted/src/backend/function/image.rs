@@ -16,7 +16,7 @@ const PLAIN_CODE: usize = IMAGE_MAX;
 const ARMED_CODE: usize = 2 * IMAGE_MAX;
 pub const HEAP: Range<usize> = 3 * IMAGE_MAX..3 * IMAGE_MAX + HEAP_BYTES;
 pub const MAPPINGS: Range<usize> = HEAP.end + (1 << 30)..SPACE_BYTES;
-/// So much of a heap stays in memory for the next process.
+/// This many bytes of a heap stay resident, which spares the next process their page faults.
 const HEAP_KEPT: usize = 8 << 20;
 /// More statics than this, if they start as zeros, are reset by giving their pages back.
 const ZEROS_WRITTEN: usize = 256 << 10;

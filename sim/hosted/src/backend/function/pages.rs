@@ -15,9 +15,9 @@ use std::ops::Range;
 const MAPPINGS_MAX: usize = 8192;
 /// All mappings of a process together, used or not.
 const RESERVED_MAX: usize = 4 << 40;
-/// The memory in use is counted again whenever so much more has been made writable.
+/// The memory in use is measured again each time this many more bytes have become writable.
 const COUNT_EVERY: usize = 512 << 20;
-/// Each dirty range splits a real mapping, so beyond so many a whole mapping becomes dirty.
+/// Each dirty range splits a real mapping, so above this count a whole mapping becomes dirty.
 const DIRTY_MAX: usize = 4096;
 /// Linux gives out the addresses below this only when all others are taken. Processes have their spaces there.
 const SPACES_END: usize = 0x5500_0000_0000;

@@ -24,7 +24,7 @@ const LANE_STRIDE: usize = 49;
 /// Where processes wait that were moved aside: above the addresses that mimalloc asks for, and around those that Linux
 /// gives out if the stack is unlimited.
 const ASIDE: [Range<usize>; 2] = [0x2000_0000_0000..0x2a00_0000_0000, 0x5000_0000_0000..0x5500_0000_0000];
-/// A thread takes a lane that another one has not used for so long, or after so many such waits.
+/// A thread takes over a lane that has been idle for this time, or after the maximum number of such waits.
 const PATIENCE: Duration = Duration::from_millis(10);
 const WAITS_MAX: u32 = 500;
 const NOBODY: usize = 0;

@@ -45,7 +45,7 @@ pub struct Files {
     first_read: Option<contract::Time>,
     /// The wall-clock time of the boot, as of the latest such read.
     booted: contract::Duration,
-    /// The same as of the first read, in milliseconds.
+    /// The boot id is the boot time in milliseconds as of the first read, so that a clock jump does not change it.
     boot_id: Option<u64>,
 }
 
@@ -64,7 +64,7 @@ enum Kind {
         /// `O_SYNC` or `O_DSYNC`.
         syncs: bool,
     },
-    /// With its entries, from when they were first read.
+    /// An open directory keeps its entries from when they were first read.
     Directory(Option<Vec<listing::Entry>>),
     /// A file that is not on the disk, with its contents from when its start was last read.
     Provided(Vec<u8>),

@@ -26,7 +26,7 @@ const DATA_TIMEOUT: Duration = Duration::from_secs(924);
 const FIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// By this retry of a SYN, after about three seconds, Linux has given up on a neighbour that does not answer ARP.
 const UNREACHABLE_RETRY: u32 = 3;
-/// After so many reports of one gap its segment counts as lost.
+/// A segment counts as lost after this many reports of its gap, as in TCP's fast retransmit.
 const GAP_REPORTS: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use contract::Duration;
 pub const LARGE: Sizes = Sizes { send_bytes: 4 << 20, receive_bytes: 2 << 20, segment_bytes: 65_483 };
 /// The sizes that a new connection over Ethernet has on Linux. No program that works there needs more.
 const SMALL: Sizes = Sizes { send_bytes: 87_040, receive_bytes: 131_072, segment_bytes: 1_448 };
-/// In a process that has short reads and writes, one in so many is short.
+/// If a process has short reads and writes, this is the mean number of transfers per short one.
 const SHORT_ONE_IN: usize = 16;
 
 #[derive(Clone, Copy)]

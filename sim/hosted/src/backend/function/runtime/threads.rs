@@ -9,7 +9,7 @@ use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 
-/// POSIX demands at least so many at a time.
+/// POSIX requires that this many thread-specific keys can exist at a time.
 const KEYS_MAX: usize = 128;
 /// The `pthread_t` of the main thread, which points to nothing.
 const MAIN: usize = 1;
