@@ -6,12 +6,7 @@
 //!
 //! A row turns registers into pointers, so check it against the call's page in section 2 of the manual.
 
-#![allow(
-    non_upper_case_globals,
-    clippy::wildcard_imports,
-    clippy::enum_glob_use,
-    reason = "each row names a constant of Linux and a variant"
-)]
+#![allow(non_upper_case_globals, clippy::wildcard_imports, reason = "each row names a constant of Linux and a variant")]
 
 use super::Registers;
 use super::arguments::*;

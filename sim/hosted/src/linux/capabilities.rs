@@ -5,7 +5,6 @@ use contract::Duration;
 use std::ops::Range;
 
 /// Stored runs depend on the values that each back end declares, so a released value must not change.
-#[allow(clippy::struct_excessive_bools, reason = "the capabilities are independent of each other")]
 pub(crate) struct Capabilities {
     /// The program can start processes, and each ends with its last thread.
     pub has_processes: bool,

@@ -6,7 +6,7 @@
 
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
-use crate::model::{EntryKind, FaultEntry};
+use crate::file::{EntryKind, FaultEntry};
 use crate::units::Bounds;
 use contract::NodeId;
 use kernel::internal::slots_of;
@@ -257,7 +257,7 @@ fn decode_setting(word: &str) -> Option<Setting> {
 
 /// The first seven [`Procedure`]s. This type is released and cannot grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "it is exported only from a hidden path")]
 pub enum Action {
     Stop,
     RollingRestart,

@@ -4,8 +4,10 @@ use super::annex::{self, reserved};
 use super::fault::FaultAsk;
 use crate::file::settings::SwarmOptions;
 use crate::file::value::Preemptions;
-use crate::file::{Budget, Expect, FileErrors, Fork, Hardware, HostSettings, Limits, LoadError, Strategy, Swarm, knob};
-use crate::model::{Model, NodeGroup};
+use crate::file::{
+    Budget, Expect, FileErrors, Fork, Hardware, HostSettings, Limits, LoadError, Model, NodeGroup, Strategy, Swarm,
+    knob,
+};
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs};
@@ -69,7 +71,7 @@ pub struct Group {
 /// The switches of `[swarm]` that [`Swarm`](crate::file::Swarm) lacks; `None` where the file leaves one out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "it is exported only from a hidden path")]
 pub struct Switches {
     pub tempo: Option<bool>,
     pub limits: Option<bool>,
