@@ -2,6 +2,8 @@
 //!
 //! It reads all code of a test program, usually without optimisation, so it avoids iterators and finds only lengths.
 
+use libc::{REG_R8, REG_RAX, REG_RBP, REG_RBX, REG_RCX, REG_RDI, REG_RDX, REG_RSI, REG_RSP};
+
 /// What follows each opcode: `m` a ModRM byte; `b`, `w` and `d` 1, 2 and 4 bytes; `z` 2 or 4 bytes, and `v` also 8; `B` and
 /// `Z` a ModRM byte and then those. `p` and `r` are prefixes, `E` leads to another table, and `x` is invalid.
 const ONE_BYTE: &[u8; 256] = b"\
@@ -9,7 +11,7 @@ const ONE_BYTE: &[u8; 256] = b"\
     rrrrrrrrrrrrrrrr................xxEmppppzZbB....bbbbbbbbbbbbbbbb\
     BZxBmmmmmmmmmmmg..........x.....oooo....bz......bbbbbbbbvvvvvvvv\
     BBw.EEBZe.w..bx.mmmmxxx.mmmmmmmmbbbbbbbbddxb....p.pp..gg......mm";
-/// The same after `0f`.
+/// This table says what follows each opcode after the escape `0f`, in the letters of [`ONE_BYTE`].
 const TWO_BYTES: &[u8; 256] = b"\
     mmmmx.....x.xm.Bmmmmmmmmmmmmmmmmxxxxxxxxmmmmmmmm......x.xxxxxxxx\
     mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmBBBBmmm.xmxxmmmm\
@@ -21,7 +23,7 @@ pub const TRAP: u8 = 0xf4;
 const OPCODES: [[u16; BLOCK / 2]; 5] = [[0x90f3; _], [0xa20f; _], [0x310f; _], [0x010f; _], [0xc70f; _]];
 const BLOCK: usize = 16;
 const PREFIXES_MAX: usize = 14;
-/// The decoder may look at so many bytes, so the code must not end sooner.
+/// The decoder reads up to this many bytes, so the code must not end sooner.
 pub const WINDOW: usize = 32;
 pub const LOCK: u8 = 0xf0;
 const OPERAND_SIZE: u8 = 0x66;
@@ -138,9 +140,27 @@ pub(crate) struct Access {
 pub(crate) enum Base {
     Register(u8),
     NextInstruction,
+    Absent,
+}
+
+/// Converts the processor's number of a register to its constant `REG_*`.
+pub fn name(number: u8) -> i32 {
+    let low = [REG_RAX, REG_RCX, REG_RDX, REG_RBX, REG_RSP, REG_RBP, REG_RSI, REG_RDI];
+    low.get(usize::from(number)).copied().unwrap_or(REG_R8 + i32::from(number) - 8)
 }
 
 impl Access {
+    /// The effective address. `get` reads a register by its constant `REG_*`, and `next` is the end of the instruction.
+    pub fn address(&self, get: impl Fn(i32) -> usize, next: usize) -> usize {
+        let base = match self.base {
+            Base::Register(base) => get(name(base)),
+            Base::NextInstruction => next,
+            Base::Absent => 0,
+        };
+        let index = self.index.map_or(0, |index| get(name(index)).wrapping_mul(self.scale as usize));
+        base.wrapping_add(index).wrapping_add(self.displacement as usize)
+    }
+
     /// Whether the address is just a register, and not the stack pointer.
     pub fn is_through_pointer(&self) -> bool {
         const STACK_POINTER: u8 = 4;
@@ -168,23 +188,54 @@ pub fn classify(bytes: &[u8]) -> Option<Instruction> {
         }
         [opcode @ 0x86..=0x89, modrm @ ..0xc0, ref rest @ ..] => {
             let access = access(rex, if opcode % 2 == 0 { 1 } else { size }, modrm, rest)?;
+            // Compilers use neither `ah` to `bh` nor an address without a base for atomics.
+            if access.base == Base::Absent || opcode % 2 == 0 && rex == 0 && access.register.number >= 4 {
+                return None;
+            }
             Some(if opcode < 0x88 { Instruction::Exchange(access) } else { Instruction::Store(access) })
         }
         _ => None,
     }
 }
 
-/// `None` for the forms that compilers do not use for atomics: `ah` to `bh`, and an address without a base.
+/// The memory operand of an arithmetic instruction such as `add [counter], 256`, whose result reaches no register.
+pub(crate) struct Update {
+    pub access: Access,
+    pub is_thread_local: bool,
+}
+
+/// Recognises such an instruction at the start of `code`. A few that only read their operand, like `cmp`, count too.
+pub(crate) fn update(code: &[u8; WINDOW]) -> Option<Update> {
+    const FS: u8 = 0x64;
+    let count = code[..PREFIXES_MAX].iter().position(|byte| !matches!(ONE_BYTE[*byte as usize], b'p' | b'r'))?;
+    let (prefixes, rest) = code.split_at(count);
+    let (is_byte, operands) = match rest {
+        [opcode @ ..0x38, operands @ ..] if opcode & 6 == 0 => (opcode % 2 == 0, operands),
+        [opcode @ (0x80..=0x83 | 0xc0 | 0xc1 | 0xd0..=0xd3 | 0xf6 | 0xf7 | 0xfe | 0xff), operands @ ..] => {
+            (opcode % 2 == 0, operands)
+        }
+        [0x0f, 0xa4 | 0xa5 | 0xac | 0xad, operands @ ..] => (false, operands),
+        _ => return None,
+    };
+    let [modrm @ ..0xc0, address @ ..] = &operands[..modrm_bytes(operands, 0)] else { return None };
+    let rex = if let [.., rex @ 0x40..=0x4f] = prefixes { *rex } else { 0 };
+    let bytes = match (is_byte, rex & 8 != 0, prefixes.contains(&OPERAND_SIZE)) {
+        (true, ..) => 1,
+        (_, true, _) => 8,
+        (.., true) => 2,
+        _ => 4,
+    };
+    Some(Update { access: access(rex, bytes, *modrm, address)?, is_thread_local: prefixes.contains(&FS) })
+}
+
+/// Decodes a memory operand. `rest` has exactly its SIB byte and its displacement.
 fn access(rex: u8, bytes: usize, modrm: u8, rest: &[u8]) -> Option<Access> {
     const NO_INDEX: u8 = 4;
     let register = Register { number: modrm >> 3 & 7 | rex << 1 & 8, bytes };
-    if bytes == 1 && rex == 0 && register.number >= 4 {
-        return None;
-    }
     let (sib, rest) =
         if modrm & 7 == 4 { rest.split_first().map(|(sib, rest)| (Some(*sib), rest))? } else { (None, rest) };
     let base = match (modrm >> 6, sib.unwrap_or(modrm) & 7) {
-        (0, 5) if sib.is_some() => return None,
+        (0, 5) if sib.is_some() => Base::Absent,
         (0, 5) => Base::NextInstruction,
         (_, low) => Base::Register(low | rex << 3 & 8),
     };
@@ -243,10 +294,73 @@ fn skip_blocks(bytes: &[u8]) -> usize {
     skipped
 }
 
-/// Decodes any bytes, for the fuzzer.
+/// Remembers the lengths of ordinary instructions, so that a scan of a whole program decodes only a few in a hundred.
+///
+/// The index is the opcode and the next byte, then one bit for the escape `0f` and one for REX.W. The entry is the length
+/// from the opcode on, or 0 if the instruction must be decoded.
+pub struct Lengths(Vec<u8>);
+
+impl Default for Lengths {
+    fn default() -> Lengths {
+        Lengths(vec![0; 1 << 18])
+    }
+}
+
+impl Lengths {
+    /// Remembers the instruction of `len` bytes at `start`, if its index determines its length and it is never intercepted.
+    /// A plain store counts as ordinary.
+    pub fn learn(&mut self, code: &[u8], start: usize, len: usize) {
+        let mut at = start + usize::from(code[start] >> 4 == 4);
+        let is_escaped = code[at] == 0x0f;
+        at += usize::from(is_escaped);
+        let (opcode, next) = (code[at] as usize, code[at + 1] as usize);
+        match (is_escaped, opcode, if is_escaped { TWO_BYTES[opcode] } else { ONE_BYTE[opcode] }) {
+            (false, 0x86 | 0x87, _) | (true, 0x01 | 0x31 | 0xa2 | 0xc7, _) | (_, _, b'p' | b'r' | b'E' | b'x') => {}
+            // After this ModRM byte, the SIB byte says whether a displacement follows.
+            (_, _, b'm' | b'B' | b'Z' | b'g') if next & 0xc7 == 4 => {}
+            _ => {
+                let prefixes = usize::from(is_escaped) | usize::from(code[start] & 0xf8 == 0x48) << 1;
+                self.0[opcode | next << 8 | prefixes << 16] = (start + len - at) as u8;
+            }
+        }
+    }
+
+    /// Skips remembered instructions from `at` on. Returns the start of the first one that is unknown or not before `end`.
+    #[allow(unsafe_code, reason = "only assembly is fast in a build without optimisation")]
+    pub fn skip(&self, code: &[u8], mut at: usize, end: usize) -> usize {
+        // SAFETY: the loop reads four bytes at least a window before the end of the code, and an index has 18 bits.
+        unsafe {
+            std::arch::asm!(
+                "2: cmp rax, rsi; jae 5f",
+                "mov ecx, [rdi + rax]; mov r8, rax; xor r9d, r9d",
+                "lea r10d, [rcx - 0x40]; cmp r10b, 0x0f; ja 3f", // A REX prefix gives bit 17.
+                "mov r9d, ecx; and r9d, 8; shl r9d, 14; shr ecx, 8; inc r8",
+                "3: cmp cl, 0x0f; jne 4f", // The escape gives bit 16.
+                "bts r9d, 16; shr ecx, 8; inc r8",
+                "4: mov r9w, cx; movzx ecx, byte ptr [rdx + r9]; test ecx, ecx; jz 5f",
+                "lea rax, [r8 + rcx]; jmp 2b",
+                "5:",
+                inout("rax") at, in("rdi") code.as_ptr(), in("rdx") self.0.as_ptr(),
+                in("rsi") end.min(code.len().saturating_sub(WINDOW)),
+                clobber_abi("C"), options(nostack, readonly),
+            );
+        }
+        at
+    }
+}
+
+/// Decodes any bytes, and checks the remembered lengths against the decoder.
 pub fn fuzz_instructions(code: &[u8]) {
+    let mut lengths = Lengths::default();
     for start in 0..code.len() {
-        classify(&code[start..start + length(code, start)]);
+        let len = length(code, start);
+        code[start..].first_chunk().and_then(update);
+        let is_ordinary = matches!(classify(&code[start..start + len]), None | Some(Instruction::Store(_)));
+        match lengths.skip(code, start, start + 1) - start {
+            0 if len > 0 => lengths.learn(code, start, len),
+            0 => {}
+            skipped => assert!(skipped == len && is_ordinary, "{:02x?} is skipped wrongly", &code[start..][..WINDOW]),
+        }
     }
 }
 
@@ -268,6 +382,14 @@ mod tests {
     }
 
     #[test]
+    fn remembered_lengths_agree_with_the_decoder() {
+        let mut random = Random(1);
+        let common = [0x0f, 0x48, 0x41, 0x66, 0x04, 0x05, 0xf9];
+        let byte = |_| common.get(random.below(2 * common.len())).copied().unwrap_or(random.bits() as u8);
+        fuzz_instructions(&(0..200_000).map(byte).collect::<Vec<u8>>());
+    }
+
+    #[test]
     fn random_instructions_have_the_lengths_and_operands_of_another_decoder() {
         let mut random = Random(1);
         let code: Vec<u8> = (0..300_000).map(|_| random.bits() as u8).collect();
@@ -283,15 +405,22 @@ mod tests {
                 continue;
             }
             assert_eq!(bytes.len(), theirs.len(), "{bytes:02x?}");
-            let Some(Instruction::Exchange(access) | Instruction::Store(access)) = ours else { continue };
-            let value = |register: u8| 1_000_003 * (i64::from(register) + 1);
-            let base = if let Base::Register(base) = access.base { value(base) } else { bytes.len() as i64 };
-            let address = base + access.index.map_or(0, value) * access.scale + access.displacement;
-            let read = |it: iced_x86::Register, _, _| Some(if it.is_gpr() { value(number(it)) as u64 } else { 0 });
+            let updated = code[start..].first_chunk().and_then(update).filter(|_| !bytes.contains(&ADDRESS_SIZE));
+            let access = match (ours, updated) {
+                (Some(Instruction::Exchange(access) | Instruction::Store(access)), _) => {
+                    let source = theirs.op1_register();
+                    assert_eq!(access.register, Register { number: number(source), bytes: source.size() });
+                    accesses += 1;
+                    access
+                }
+                (_, Some(update)) => update.access,
+                _ => continue,
+            };
+            let value = |register: i32| 1_000_003 * (register as usize + 1);
+            let read =
+                |it: iced_x86::Register, _, _| Some(if it.is_gpr() { value(name(number(it))) as u64 } else { 0 });
+            let address = access.address(value, bytes.len());
             assert_eq!(Some(address as u64), theirs.virtual_address(0, 0, read), "{bytes:02x?}");
-            let source = theirs.op1_register();
-            assert_eq!(access.register, Register { number: number(source), bytes: source.size() });
-            accesses += 1;
         }
         assert!(accesses > 1_000);
     }
