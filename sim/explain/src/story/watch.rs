@@ -5,12 +5,12 @@ use super::state::{self, Change};
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
-use contract::ProcessId;
 use contract::internal::{Style, TimerView, View, Wait};
+use contract::{ProcessId, Time};
 use kernel::internal::{cell, keep_narration, take_narration};
 use kernel::{What, World};
-use scenario::draw::Drawn;
-use scenario::{Registry, Scenario, run};
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -73,15 +73,15 @@ pub(super) fn first_event(course: &Course, run: &Run) -> u64 {
 /// An entry for each event of `run`. Those before the number `first` have no states.
 pub(super) fn watch(
     course: &Course,
-    scenario: &Scenario,
+    scenario: &Model,
     registry: &Registry,
-    drawn: &Drawn,
+    drawn: &RunSetup,
     run: &Run,
     first: u64,
 ) -> Vec<Watched> {
     let mut drawn = crate::nearest::quiet(drawn);
     drawn.settings.narrate = true;
-    let mut engine = run::checked(scenario, registry, &drawn);
+    let mut engine = scenario.checked_engine(registry, &drawn);
     keep_narration(engine.world_mut(), run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
     let mut pasts = vec![Past::default(); run.processes.len()];
     let mut all = Vec::new();
@@ -94,9 +94,20 @@ pub(super) fn watch(
             pasts[process].last = view(engine.world(), process).filter(|_| event.what != What::Boot);
         }
         engine.follow(course.check(), event.number);
-        events::push(&mut typed, run, &drawn.plan, take_narration(engine.world_mut(), event.number));
+        if engine.world().events() >= event.number {
+            events::push(&mut typed, run, &drawn.plan, take_narration(engine.world_mut(), event.number));
+        }
         let watched = actor.map(|process| pasts[process].advance(event, view(engine.world(), process)));
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
+    }
+    // The engine has stopped at the violation, but the record covers the rest of its slice, where the last messages arrive.
+    for event in &run.events[typed.len()..] {
+        let world = engine.world_mut();
+        if world.events() < event.number {
+            // If a handler panics there, the record ends with it.
+            _ = scenario::panics::caught(|| world.step_until(Time(event.at)));
+        }
+        events::push(&mut typed, run, &drawn.plan, take_narration(world, event.number));
     }
     put_rare_changes_first(&mut all);
     events::drop_routine_preemptions(&mut typed);

@@ -2,7 +2,6 @@
 
 use super::call::{Call, Wait};
 use super::descriptors::Object;
-use super::threads::ThreadId;
 use super::{Next, Os};
 use crate::abi::syscall::{DataCall, DescriptorCall, NameCall, Syscall};
 use crate::outside::Random;
@@ -14,7 +13,7 @@ use contract::{Duration, Time};
 const SLACK_NANOS: usize = 50_000;
 /// On a busy machine a timer may wait for a whole time slice.
 const SLICE_NANOS: usize = 4_000_000;
-/// In an incarnation that has them, one wait in so many ends very late or without a cause.
+/// If an incarnation has very late or spurious wake-ups, this is the mean number of waits per such wake-up.
 const ODD_ONE_IN: usize = 16;
 
 /// What `swarm.quirks` has drawn for an incarnation.
@@ -22,7 +21,7 @@ pub struct Quirks {
     pub random: Random,
     is_loaded: bool,
     wakes_spuriously: bool,
-    /// Otherwise the names are in a cache.
+    /// Name lookups take time, as if no cache had the names.
     pub has_slow_lookups: bool,
 }
 
@@ -41,7 +40,7 @@ impl Quirks {
         Duration::from_nanos(1 + self.random.below(if is_late { SLICE_NANOS } else { SLACK_NANOS }) as u64)
     }
 
-    /// After how long a wait on a futex ends without a cause, if it does: between microseconds and a second.
+    /// Draws whether a wait on a futex wakes spuriously, and its delay of between microseconds and a second.
     fn spurious_wake(&mut self) -> Option<Duration> {
         (self.wakes_spuriously && self.random.one_in(ODD_ONE_IN)).then(|| {
             let longest = 1 << (14 + self.random.below(17));
@@ -108,9 +107,8 @@ impl Os {
 
     /// A change of the disk takes effect at the start of its call or at the end. Returns whether the thread waits first.
     pub(super) fn stalls_before(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> bool {
-        let is_file = |descriptor| {
-            self.descriptors.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::File(_)))
-        };
+        let is_file =
+            |descriptor| self.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::File(_)));
         let is_sync = match *syscall {
             Syscall::Data { descriptor, .. } | Syscall::Descriptor { descriptor, .. }
                 if self.outside.has_tmpfs && self.is_in_memory(descriptor) =>
@@ -152,12 +150,12 @@ impl Os {
         match notice {
             Notice::Terminate => {
                 self.is_terminating = true;
-                self.within(self.processes.oldest(), |os| os.send_signal(libc::SIGTERM, ThreadId::default()));
+                self.signal_from_init(libc::SIGTERM);
             }
             // A pause also stands for a frozen machine, which its programs do not notice.
             Notice::Continued if self.quirks.random.one_in(2) => {
                 self.threads.continue_all();
-                self.within(self.processes.oldest(), |os| os.send_signal(libc::SIGCONT, ThreadId::default()));
+                self.signal_from_init(libc::SIGCONT);
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
             Notice::ClockSet => {

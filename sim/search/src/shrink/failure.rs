@@ -5,11 +5,10 @@ use super::envelope::Envelope;
 use super::stall::Stall;
 use super::trial::{Failing, Injection};
 use contract::NodeId;
-use scenario::draw::{self, Drawn};
 use scenario::engine::{Alarm, End, Phase};
-use scenario::run::{self, Finished, Keep};
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, Scenario};
+use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
+use scenario::run::{self, Keep};
+use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.
@@ -20,13 +19,15 @@ pub struct Failure<'a> {
     pub envelope: Envelope<'a>,
     registry: &'a Registry,
     controls: Controls<'a>,
-    verdict: &'a Verdict,
+    verdict: &'a RunResult,
     stall: Option<Stall>,
     /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
     pub is_stuck: bool,
     /// Whether any process is a hosted program.
     pub has_programs: bool,
-    /// Candidates are stopped after so many events.
+    /// Whether any of those is a function, which runs in the memory of the simulator.
+    pub has_functions: bool,
+    /// Candidates are stopped after this many events.
     events_max: u64,
 }
 
@@ -43,7 +44,7 @@ pub struct Outcome {
 
 /// A finished run, with details that its verdict lacks.
 struct Observed {
-    finished: Finished,
+    finished: FinishedRun,
     failing: Failing,
     /// The healed nodes, if the run is a stall.
     stalled: Option<BTreeSet<NodeId>>,
@@ -53,10 +54,10 @@ struct Observed {
 impl<'a> Failure<'a> {
     /// The failure of a run of `origin` that is written out in `start`, and that run; `None` if it does not repeat.
     pub fn new(
-        origin: &'a Scenario,
-        start: &Scenario,
+        origin: &'a Model,
+        start: &Model,
         registry: &'a Registry,
-        verdict: &'a Verdict,
+        verdict: &'a RunResult,
     ) -> Option<(Self, Failing)> {
         let drawn = drawn(start)?;
         let Observed { finished, failing, stalled, .. } = observe(start, registry, &drawn, None);
@@ -70,6 +71,8 @@ impl<'a> Failure<'a> {
             alone.swarm.liveness = false;
             events += observe(&alone, registry, &drawn, None).finished.verdict.events;
         }
+        let executables = start.nodes_where(|group, _| group.executable().is_some());
+        let programs = || drawn.plan.processes.iter().filter(|process| explain::model::is_program(process));
         let mut failure = Failure {
             envelope: Envelope(origin),
             registry,
@@ -77,7 +80,8 @@ impl<'a> Failure<'a> {
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
             is_stuck: false,
-            has_programs: drawn.plan.processes.iter().any(explain::model::is_program),
+            has_programs: programs().next().is_some(),
+            has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
         };
         failure.is_stuck = failure.is_stall() && failure.outlasts(start);
@@ -90,7 +94,7 @@ impl<'a> Failure<'a> {
     }
 
     /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
-    pub fn test(&self, candidate: &Scenario, events_max: u64, alarm: Alarm) -> Outcome {
+    pub fn test(&self, candidate: &Model, events_max: u64, alarm: Alarm) -> Outcome {
         let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
             return Outcome::default();
         };
@@ -112,12 +116,12 @@ impl<'a> Failure<'a> {
     }
 
     /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
-    pub fn confirms(&self, candidate: &Scenario) -> bool {
+    pub fn confirms(&self, candidate: &Model) -> bool {
         !self.is_stuck || self.outlasts(candidate)
     }
 
     /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge.
-    fn outlasts(&self, stalled: &Scenario) -> bool {
+    fn outlasts(&self, stalled: &Model) -> bool {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
         drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn, None).finished.verdict.failed())
@@ -129,12 +133,12 @@ fn with_slack(events: u64) -> u64 {
     events.saturating_mul(2).saturating_add(2_000)
 }
 
-fn drawn(scenario: &Scenario) -> Option<Drawn> {
-    draw::draw(scenario, scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
+fn drawn(scenario: &Model) -> Option<RunSetup> {
+    scenario.draw(scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
 }
 
-fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Option<Alarm>) -> Observed {
-    let mut engine = run::checked(scenario, registry, drawn);
+fn observe(scenario: &Model, registry: &Registry, drawn: &RunSetup, alarm: Option<Alarm>) -> Observed {
+    let mut engine = scenario.checked_engine(registry, drawn);
     engine.explains = false;
     engine.alarm = alarm;
     engine.world_mut().record_steps();
@@ -148,5 +152,5 @@ fn observe(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Optio
         copied_at: engine.check.as_ref().map(|check| check.at),
         steps: world.taken_steps().into(),
     };
-    Observed { finished: run::finished(scenario, drawn.seed, engine.run()), failing, stalled, is_late }
+    Observed { finished: scenario.finish(drawn.seed, engine.run()), failing, stalled, is_late }
 }

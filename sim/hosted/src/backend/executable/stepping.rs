@@ -6,15 +6,11 @@ use super::context::{Cause, Context, SINGLE_STEP};
 use super::link::{Link, TICKS_PER_SECOND};
 use crate::abi::SPIN_SECONDS;
 use crate::backend::spin::{Detector, Finding, State};
-use crate::outside::Digest;
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
-use std::hash::Hasher;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The bits of `rflags` that a program computes.
-const COMPUTED_FLAGS: usize = 0xcd5;
-/// A single step takes tens of microseconds. So a thread is watched only if its stack hardly moves, or after so many ticks.
+/// Single steps are slow, so a thread is watched only if its stack hardly moves, or after `SUSPECT_TICKS`.
 const LOOP_STACK_BYTES: usize = 256;
 const SUSPECT_TICKS: u32 = 64;
 
@@ -25,14 +21,14 @@ thread_local! {
 
 pub(super) enum Event {
     Call,
-    /// Also an instruction that the simulator carries out, or the first store to a mapped page.
+    /// The thread has faulted, possibly at an emulated instruction or at the first store to a mapped page.
     Fault(Cause),
     Preempted,
     /// It is in a loop that only another thread can end.
     Cycle(Cycle),
     /// It has computed for too long.
     Silent,
-    /// Real time has passed. Run it on with the same [`Stretch`].
+    /// Real time has passed. Run it on with the same [`TimeSlice`].
     Tick,
 }
 
@@ -44,7 +40,7 @@ pub(super) struct Cycle {
 }
 
 /// The time from one event of a thread to the next.
-pub(super) struct Stretch {
+pub(super) struct TimeSlice {
     ticks: u32,
     /// The stack pointer at the last tick.
     depth: usize,
@@ -62,9 +58,9 @@ enum Mode {
     Watched,
 }
 
-impl Stretch {
+impl TimeSlice {
     /// The thread is preempted after `countdown` instructions, unless that is 0.
-    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> Stretch {
+    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> TimeSlice {
         link.control().steps.store(countdown.saturating_sub(1) as usize, Relaxed);
         let mode = if countdown > 0 {
             Mode::Counting
@@ -74,7 +70,12 @@ impl Stretch {
         } else {
             Mode::Free
         };
-        Stretch { ticks: 0, depth: 0, mode, round: cycle.filter(|_| countdown == 0).map(|cycle| (cycle, cycle.period)) }
+        TimeSlice {
+            ticks: 0,
+            depth: 0,
+            mode,
+            round: cycle.filter(|_| countdown == 0).map(|cycle| (cycle, cycle.period)),
+        }
     }
 
     pub fn run(&mut self, link: &mut Link, context: &mut Context) -> Event {
@@ -94,7 +95,7 @@ impl Stretch {
                 }
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Counting) => return Event::Preempted,
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Watched) => {
-                    if let Some(cycle) = self.watch(state(context)) {
+                    if let Some(cycle) = self.watch(state(link, context)) {
                         return Event::Cycle(cycle);
                     }
                 }
@@ -139,14 +140,7 @@ impl Stretch {
     }
 }
 
-fn state(context: &Context) -> State {
-    let mut hash = Digest::default();
-    hash.write_u64((context[REG_EFL] & COMPUTED_FLAGS) as u64);
-    for register in 0..REG_RSP {
-        hash.write_u64(context[register] as u64);
-    }
-    for word in &context.vectors()[4..] {
-        hash.write_u64(*word as u64);
-    }
-    State { depth: std::cmp::Reverse(context[REG_RSP]), instruction: context[REG_RIP], registers: hash.finish() }
+fn state(link: &Link, context: &Context) -> State {
+    let read = |at, into: &mut [u8]| _ = link.memory.read(at, into);
+    State::new(|register| context[register], &context.vectors()[4..], context.thread_pointer, read)
 }
