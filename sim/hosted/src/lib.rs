@@ -42,12 +42,10 @@ mod abi;
 mod addresses;
 mod backend;
 mod cell;
-pub mod delivery;
 #[doc(hidden)]
 pub mod internal;
 #[allow(unsafe_code, reason = "it erases the lifetime of a reference")]
 mod lent;
-mod lines;
 #[forbid(unsafe_code)]
 mod linux;
 mod mounts;
@@ -66,9 +64,10 @@ pub use backend::function::runtime::steps::{Step, Steps, steps};
 #[doc(hidden)]
 pub use backend::x86::fuzz_instructions;
 #[doc(hidden)]
-pub use lines::fuzz_fact;
-#[doc(hidden)]
 pub use linux::net::fuzz::fuzz_packets;
+pub use oracles::delivery;
+#[doc(hidden)]
+pub use oracles::internal::fuzz_fact;
 pub use role::{Main, Outcome, client, executable, system};
 pub use sim::Sim;
 

@@ -10,6 +10,7 @@ mod cycles;
 mod deployment;
 mod exhaustive;
 mod file_cycles;
+mod hosted;
 mod house;
 mod layering;
 mod layout;

@@ -1,4 +1,9 @@
-//! The oracle for queues and streams whose messages have identities.
+//! The oracles for queues and streams whose messages have identities.
+
+mod at_least_once;
+pub mod order;
+
+pub use at_least_once::AtLeastOnce;
 
 use component::Judge;
 use component::oracle::Violation;
@@ -28,7 +33,7 @@ component::facts! {
 #[non_exhaustive]
 pub struct Delivery {
     sent: BTreeSet<Value>,
-    /// In order, each with its event.
+    /// The acknowledged messages in order, each with its event.
     acked: Vec<(Value, u64)>,
     consumers: BTreeMap<Value, Consumer>,
 }
@@ -52,13 +57,13 @@ impl Judge for Delivery {
             Fact::Sent { message } => _ = self.sent.insert(message),
             Fact::Acked { message } => self.acked.push((message, seen.event)),
             Fact::Received { consumer, message } => {
-                let facts = format!("consumer {consumer} got message {message}");
                 if !self.sent.contains(&message) {
-                    return Err(Self::broken("E2", "message that nobody sent", facts + ", which nobody sent"));
-                } else if let Some(first) =
-                    self.consumers.entry(consumer).or_default().received.insert(message, seen.event)
-                {
-                    return Err(Self::broken("E1", "message delivered twice", facts + " twice").seen_in(&[first]));
+                    return Err(never_sent(Self::NAME, &consumer, &message));
+                }
+                let received = &mut self.consumers.entry(consumer.clone()).or_default().received;
+                if let Some(first) = received.insert(message.clone(), seen.event) {
+                    let facts = format!("consumer {consumer} got message {message} twice");
+                    return Err(Self::broken("E1", "message delivered twice", facts).seen_in(&[first]));
                 }
             }
             Fact::Draining { consumer } => self.consumers.entry(consumer).or_default().due = Some(self.acked.len()),
@@ -80,23 +85,7 @@ impl Judge for Delivery {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_a_duplicate_a_phantom_and_a_loss_are_rejected() {
-        let start = "a delivery.sent message=1
-            a delivery.sent message=2
-            a delivery.acked message=1
-            b delivery.received consumer=b message=1
-            b delivery.draining consumer=b
-            a delivery.acked message=2";
-        for end in [
-            "b delivery.drained consumer=b\nc delivery.received consumer=c message=1",
-            "b delivery.received consumer=b message=1 <- E1",
-            "b delivery.received consumer=b message=3 <- E2",
-            "b delivery.draining consumer=b\nb delivery.drained consumer=b <- E3",
-        ] {
-            component::trial::check(component::judge::<super::Delivery>(), &format!("{start}\n{end}"));
-        }
-    }
+fn never_sent(oracle: &'static str, consumer: &Value, message: &Value) -> Violation {
+    Violation::new(oracle, "E2", "message that nobody sent")
+        .because(format!("consumer {consumer} got message {message}, which nobody sent"))
 }
