@@ -3,17 +3,20 @@
 //!
 //! A client that received wrong data did nothing wrong, so the process that sent the data is reported instead.
 
+pub use crate::compat::sites;
+
 use crate::causes::Slice;
 use crate::changes;
 use crate::course::Course;
 use crate::model::{Deed, Effect, Run};
 use crate::nearest::quiet;
 use contract::ProcessId;
+use contract::internal::Style;
 use kernel::What;
-use scenario::draw::Drawn;
 use scenario::engine::Engine;
+use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
-use scenario::{Registry, Scenario, legible, run};
+use scenario::{Registry, legible};
 use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.
@@ -35,12 +38,18 @@ pub struct Site {
 }
 
 /// The sites of a run's evidence, latest event first. Empty if the verdict points at no event.
-pub fn sites(scenario: &Scenario, registry: &Registry, drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Site> {
+pub(crate) fn of_evidence(
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+    run: &Run,
+    slice: &Slice,
+) -> Vec<Site> {
     if !run.has_evidence() {
         return Vec::new();
     }
     let course = Course::whole(scenario, registry, drawn);
-    let start = run::checked(scenario, registry, &quiet(drawn));
+    let start = scenario.checked_engine(registry, &quiet(drawn));
     let mut evidence = slice.evidence.clone();
     evidence.sort_unstable_by(|a, b| b.cmp(a));
     let mut places = Symbols::default();
@@ -140,14 +149,14 @@ fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<
     let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
     let [before_cut, before, after] = [before_cut, before, after].map(|index| {
         engine.follow(course.check(), run.events[index?].number);
-        engine.world().inspect(ProcessId(process as u32))
+        Some(kernel::internal::cell(engine.world(), ProcessId(process as u32))?.view(Style::Pretty).state)
     });
     let after = after.unwrap_or_default();
-    let mut changes = changes::between(&before.unwrap_or_default(), &after);
+    let mut changes = changes::by_path(&before.unwrap_or_default(), &after);
     // A recovery that returns to the state before an unfinished handler has forgotten nothing.
     if let Some(before_cut) = before_cut {
-        let others = changes::between(&before_cut, &after);
-        changes.retain(|change| others.iter().any(|other| other.split(": ").next() == change.split(": ").next()));
+        let others = changes::by_path(&before_cut, &after);
+        changes.retain(|path, _| others.contains_key(path));
     }
-    changes.iter().map(|change| legible::short(change)).collect()
+    changes::abridged(changes).iter().map(|change| legible::short(change)).collect()
 }

@@ -6,9 +6,10 @@
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
 //!
-//! Hidden items serve the crates `explain`, `search` and `runner`, and may change in any release.
+//! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
 mod causes;
+mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
 pub mod draw;
@@ -22,6 +23,8 @@ pub mod file;
 pub mod foreign;
 #[doc(hidden)]
 pub mod host_files;
+#[doc(hidden)]
+pub mod internal;
 #[doc(hidden)]
 pub mod judge;
 #[doc(hidden)]
@@ -37,6 +40,8 @@ pub mod places;
 pub mod program;
 #[doc(hidden)]
 pub mod registry;
+mod replay_token;
+mod result;
 pub mod run;
 #[doc(hidden)]
 pub mod schema;

@@ -1,12 +1,13 @@
 //! Tells a failure as the steps that led to it.
 //!
-//! `watch` repeats the run and compares each actor's `state` before and after its events. `rank` chooses the steps,
-//! `words` and `program` phrase them, and `screen` lays them out. [`text`] has the rest of a [`Report`].
+//! `watch` repeats the run, collects its typed `events`, and compares each actor's `state` before and after them.
+//! `rank` chooses the steps, `words` and `program` phrase them, and `screen` lays them out.
+//! [`text`] has the rest of a [`Report`].
 
 mod case;
-mod debug_text;
 mod details;
 mod episode;
+mod events;
 mod program;
 mod rank;
 mod screen;
@@ -14,7 +15,6 @@ mod stall;
 mod state;
 mod step;
 mod transcript;
-mod unsynced;
 mod watch;
 mod words;
 
@@ -26,14 +26,15 @@ pub use transcript::{Divergence, Transcript};
 
 use crate::changes::shortened;
 use crate::course::Course;
+use crate::debug_text;
 use crate::report::Report;
 use case::Case;
 use contract::Time;
 use episode::Episodes;
-use scenario::draw::Drawn;
+use scenario::Registry;
+use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
-use scenario::{Registry, Scenario};
 use screen::Room;
 use serde_json::{Value, json};
 use step::Step;
@@ -70,7 +71,10 @@ pub struct Story {
 
 impl Story {
     /// The story of the run that `report` is about.
-    pub fn new(report: &Report, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Story {
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn of_run(report: &Report, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Story {
         let mut story = Story::default();
         if !report.failing.verdict.failed() {
             return story;
@@ -148,7 +152,7 @@ impl Story {
             ends.push((step.event, lines.len()));
         }
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
-        lines.extend(waits.map(|wait| format!("In the end, {wait}")));
+        lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
         if most == SHOWN && self.waits.len() > WAITS_SHOWN {
             lines.push(format!("`--text` has {} more.", self.waits.len() - WAITS_SHOWN));
         }

@@ -5,14 +5,13 @@
 
 use super::envelope::Floor;
 use super::search::Search;
+use super::size::PRICE;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
-use scenario::file::FaultAsk;
+use scenario::internal::FaultEntry;
 use scenario::units::Bounds;
 
-/// How many events one fault, operation, node, knob or departure of timing is worth.
-pub const PRICE: u64 = 4;
 /// Divisors for the times of the faults: if a knob shortens the whole run, the faults have to move with it.
 const SCALES: [u32; 7] = [1, 2, 4, 8, 16, 64, 256];
 
@@ -61,7 +60,7 @@ pub(super) fn is_few(knob: &Knob) -> bool {
 }
 
 /// Makes a scripted fault earlier and shorter.
-fn sooner(fault: &FaultAsk, floor: Floor, scale: u32) -> FaultAsk {
+fn sooner(fault: &FaultEntry, floor: Floor, scale: u32) -> FaultEntry {
     let scaled =
         |span: Span, least: Duration| Span::exactly((span.least / scale).max(least).max(Duration::from_nanos(1)));
     let mut fault = fault.clone();

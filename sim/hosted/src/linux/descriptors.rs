@@ -1,0 +1,467 @@
+//! File descriptors, and the calls that work on all kinds of them.
+
+use super::call::{Call, Reply, Stop, Wait, errno, refuse};
+use super::ids::{FileId, Handle, SocketId};
+use super::poll::{Epoll, Interest};
+use super::time::Timer;
+use super::{Os, UNLISTED};
+use crate::abi::memory::{Sink, Source};
+use crate::abi::plain::Flock;
+use crate::abi::syscall::DescriptorCall;
+use crate::addresses;
+use std::collections::BTreeSet;
+
+/// An `eventfd` never counts further.
+const COUNT_MAX: u64 = u64::MAX - 1;
+/// From linux/fcntl.h.
+const F_SET_RW_HINT: i32 = 1036;
+pub const PIPE_BYTES: usize = 65_536;
+pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
+pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
+
+#[derive(Debug)]
+pub enum Object {
+    Socket(SocketId),
+    File(FileId),
+    /// A named pipe.
+    Fifo {
+        inode: u64,
+    },
+    Epoll(Epoll),
+    /// An `eventfd`.
+    Counter {
+        value: u64,
+        is_semaphore: bool,
+    },
+    Timer(Timer),
+    /// A `signalfd`.
+    Signals {
+        set: u64,
+        process: u32,
+    },
+    /// The standard output and error.
+    Output,
+    /// `/dev/null`, and the standard input.
+    Null,
+    /// `/dev/zero`.
+    Zero,
+    /// `/dev/urandom`.
+    Random,
+    /// `/dev/facts`, with the beginning of a line.
+    Facts(Vec<u8>),
+    /// `/dev/steps`, with the rest of a line.
+    Steps(Vec<u8>),
+}
+
+#[derive(Debug)]
+pub struct Description {
+    pub object: Object,
+    /// The access mode, and the flags that `F_GETFL` shows.
+    pub flags: i32,
+    /// Descriptors, waiting calls and messages in flight each hold a reference, which keeps the description open.
+    references: u32,
+    /// The epoll instances that watch it.
+    pub interests: Vec<Interest>,
+}
+
+/// The open file descriptions of a node, which the descriptors of its processes refer to.
+#[derive(Debug, Default)]
+pub struct Descriptors {
+    /// Whether the descriptors of the running call stay open after `execve`.
+    pub opens_inheritable: bool,
+    descriptions: Vec<Option<Description>>,
+}
+
+/// The descriptors of a process.
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    numbers: Vec<Option<Handle>>,
+    inheritable: BTreeSet<usize>,
+}
+
+impl Table {
+    /// The open descriptors, in order.
+    pub fn all(&self) -> impl Iterator<Item = (usize, Handle)> {
+        self.numbers.iter().enumerate().filter_map(|(descriptor, handle)| Some((descriptor, (*handle)?)))
+    }
+
+    fn set_inheritable(&mut self, descriptor: usize, is_inheritable: bool) {
+        if is_inheritable {
+            self.inheritable.insert(descriptor);
+        } else {
+            self.inheritable.remove(&descriptor);
+        }
+    }
+}
+
+/// A new descriptor.
+#[derive(Clone, Copy, Debug)]
+pub struct Opened {
+    pub descriptor: usize,
+    pub handle: Handle,
+}
+
+fn vacancy<T>(slots: &mut Vec<Option<T>>, least: usize) -> usize {
+    let free = (least..).find(|at| slots.get(*at).is_none_or(Option::is_none)).unwrap_or(least);
+    slots.resize_with(slots.len().max(free + 1), || None);
+    free
+}
+
+impl Descriptors {
+    /// Makes a description without a descriptor. The caller has its only reference.
+    pub(super) fn describe(&mut self, object: Object, flags: i32) -> Handle {
+        let handle = Handle(vacancy(&mut self.descriptions, 0));
+        let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND | libc::O_SYNC | libc::O_DIRECT);
+        self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
+        handle
+    }
+
+    /// `None` if it has been closed.
+    #[inline]
+    pub fn get(&mut self, handle: Handle) -> Option<&mut Description> {
+        self.descriptions.get_mut(handle.0)?.as_mut()
+    }
+
+    /// `None` if it has been closed.
+    pub fn peek(&self, handle: Handle) -> Option<&Description> {
+        self.descriptions.get(handle.0)?.as_ref()
+    }
+
+    /// Adds a reference to each.
+    pub(super) fn retain(&mut self, handles: &[Handle]) {
+        for handle in handles {
+            self[*handle].references += 1;
+        }
+    }
+}
+
+impl std::ops::Index<Handle> for Descriptors {
+    type Output = Description;
+    #[inline]
+    fn index(&self, handle: Handle) -> &Description {
+        self.descriptions[handle.0].as_ref().expect("the description is open")
+    }
+}
+
+impl std::ops::IndexMut<Handle> for Descriptors {
+    #[inline]
+    fn index_mut(&mut self, handle: Handle) -> &mut Description {
+        self.descriptions[handle.0].as_mut().expect("the description is open")
+    }
+}
+
+impl Os {
+    /// Fails with `EMFILE` unless `count` more descriptors can be opened. Call it before making their objects.
+    pub(super) fn check_room(&self, count: usize) -> Result<(), Stop> {
+        let (numbers, limit) = (&self.process().descriptors.numbers, self.process().descriptor_limit());
+        let is_full = numbers.len() + count > limit && numbers.iter().take(limit).flatten().count() + count > limit;
+        if is_full { errno(libc::EMFILE) } else { Ok(()) }
+    }
+
+    pub(super) fn open_object(&mut self, object: Object, flags: i32) -> Result<Opened, Stop> {
+        self.check_room(1)?;
+        let handle = self.descriptors.describe(object, flags);
+        Ok(Opened { descriptor: self.install(handle, 0), handle })
+    }
+
+    pub(super) fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
+        let limit = self.process().descriptor_limit();
+        if least >= limit.max(1) {
+            return errno(libc::EINVAL);
+        } else if (least..limit).all(|descriptor| self.handle(descriptor as i32).is_ok()) {
+            return errno(libc::EMFILE);
+        }
+        self.descriptors[handle].references += 1;
+        Ok(self.install(handle, least))
+    }
+
+    /// Gives a description the lowest free descriptor from `least` on.
+    fn install(&mut self, handle: Handle, least: usize) -> usize {
+        let is_inheritable = self.descriptors.opens_inheritable;
+        let table = &mut self.process_mut().descriptors;
+        let descriptor = vacancy(&mut table.numbers, least);
+        table.numbers[descriptor] = Some(handle);
+        table.set_inheritable(descriptor, is_inheritable);
+        descriptor
+    }
+
+    #[inline]
+    pub(super) fn handle(&self, descriptor: i32) -> Result<Handle, Stop> {
+        self.process().descriptors.numbers.get(descriptor as usize).copied().flatten().ok_or(Stop::Errno(libc::EBADF))
+    }
+
+    /// The description that a call is about. A call that has waited keeps it, even if the descriptor was closed meanwhile.
+    #[inline]
+    pub(super) fn handle_for(&self, call: &Call, descriptor: i32) -> Result<Handle, Stop> {
+        call.held.map_or_else(|| self.handle(descriptor), Ok)
+    }
+
+    pub(super) fn descriptor_call(&mut self, call: &mut Call, descriptor: i32, operation: DescriptorCall<'_>) -> Reply {
+        let handle = self.handle_for(call, descriptor)?;
+        let limit = self.process().descriptor_limit();
+        let description = &mut self.descriptors[handle];
+        match operation {
+            DescriptorCall::Read { into } => self.read(call, handle, into?),
+            DescriptorCall::Write { from } => self.write(call, handle, from?),
+            DescriptorCall::Close => self.close(descriptor),
+            DescriptorCall::Duplicate => self.duplicate(handle, 0),
+            DescriptorCall::DuplicateTo { new, must_differ: true } if new == descriptor => errno(libc::EINVAL),
+            DescriptorCall::DuplicateTo { new, .. } if new == descriptor => Ok(new as usize),
+            DescriptorCall::DuplicateTo { new, .. } if new as usize >= limit => errno(libc::EBADF),
+            DescriptorCall::DuplicateTo { new, .. } => {
+                let _ = self.close(new);
+                self.duplicate(handle, new as usize)
+            }
+            DescriptorCall::Lock { command, request, conflict } => match description.object {
+                Object::File(_) => self.lock_range(descriptor, command, request, conflict),
+                // etcd asks `/dev/null` whether Linux knows this command.
+                _ if matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) => {
+                    conflict.write(Flock { l_type: libc::F_UNLCK as i16, ..request.read()? })?;
+                    Ok(0)
+                }
+                _ => refuse_fcntl(command),
+            },
+            DescriptorCall::Fcntl { command: libc::F_GETFD, .. } => {
+                Ok((!self.process().descriptors.inheritable.contains(&(descriptor as usize))).into())
+            }
+            DescriptorCall::Fcntl { command: libc::F_SETFD, argument } => {
+                self.process_mut().descriptors.set_inheritable(descriptor as usize, argument & libc::FD_CLOEXEC == 0);
+                Ok(0)
+            }
+            DescriptorCall::Fcntl { command, argument } => self.fcntl(handle, command, argument),
+            DescriptorCall::SetNonblocking { flag } => {
+                let flag = if flag.read()? == 0 { 0 } else { libc::O_NONBLOCK };
+                description.flags = description.flags & !libc::O_NONBLOCK | flag;
+                Ok(0)
+            }
+            DescriptorCall::CountUnread { into } => {
+                into.write(self.count_unread(handle)? as i32)?;
+                Ok(0)
+            }
+            DescriptorCall::Ioctl { request: request @ (libc::FIOCLEX | libc::FIONCLEX) } => {
+                self.process_mut().descriptors.set_inheritable(descriptor as usize, request == libc::FIONCLEX);
+                Ok(0)
+            }
+            DescriptorCall::Ioctl { request } => self.ioctl(handle, request),
+            DescriptorCall::InterfaceIndex { name, into } => {
+                let name = name.to_vec()?;
+                into.write(addresses::interface_index(&name).ok_or(Stop::Errno(libc::ENODEV))?)?;
+                Ok(0)
+            }
+            DescriptorCall::InterfaceName { index, into } => {
+                let name = addresses::interface_name(index.read()?).ok_or(Stop::Errno(libc::ENODEV))?;
+                into.write_at(0, name.to_bytes_with_nul())?;
+                Ok(0)
+            }
+        }
+    }
+
+    fn ioctl(&self, handle: Handle, request: libc::Ioctl) -> Reply {
+        match request {
+            // C and Python pass each line to a terminal at once, and a fact that waited in a buffer would have the wrong time.
+            libc::TCGETS | libc::TCGETS2 if matches!(self.descriptors[handle].object, Object::Facts(_)) => Ok(0),
+            // Nothing else is a terminal or a block device, and the file system has neither flags nor shared extents.
+            libc::TCGETS..=libc::TIOCSPGRP
+            | libc::TCGETS2
+            | libc::TIOCGWINSZ
+            | libc::BLKSSZGET
+            | libc::FS_IOC_GETFLAGS
+            | libc::FS_IOC_SETFLAGS => errno(libc::ENOTTY),
+            libc::FICLONE | libc::FICLONERANGE => errno(libc::EOPNOTSUPP),
+            _ => refuse_ioctl(request),
+        }
+    }
+
+    fn count_unread(&self, handle: Handle) -> Reply {
+        match self.descriptors[handle].object {
+            Object::Socket(socket) => Ok(self.net.unread(socket)),
+            Object::Fifo { inode } => Ok(self.fifos[&inode].bytes.len()),
+            _ => refuse_ioctl(libc::FIONREAD),
+        }
+    }
+
+    /// Fails with `EAGAIN` if the description does not block, and otherwise waits for it to change.
+    pub(super) fn block<T>(&self, handle: Handle) -> Result<T, Stop> {
+        match self.descriptors[handle].flags & libc::O_NONBLOCK {
+            0 => Err(Stop::Wait { on: Wait::Description(handle), until: None }),
+            _ => errno(libc::EAGAIN),
+        }
+    }
+
+    fn read(&mut self, call: &mut Call, handle: Handle, into: Sink<'_>) -> Reply {
+        let count = match &mut self.descriptors[handle].object {
+            &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
+            &mut Object::File(file) => return self.file_read(handle, file, into),
+            &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into),
+            Object::Null | Object::Output | Object::Facts(_) => return Ok(0),
+            Object::Steps(rest) => {
+                let mut rest =
+                    if rest.is_empty() && into.len() > 0 { self.step_line(call)? } else { std::mem::take(rest) };
+                let count = into.scatter(0, &rest)?;
+                self.descriptors[handle].object = Object::Steps(rest.split_off(count));
+                return Ok(count);
+            }
+            &mut Object::Signals { set, .. } => return self.read_signal(handle, set, into),
+            Object::Zero => return Ok(into.scatter(0, &vec![0; into.len().min(super::system::READ_MAX)])?),
+            Object::Random => return Ok(into.scatter(0, &self.entropy(into.len()))?),
+            Object::Epoll(_) => return errno(libc::EINVAL),
+            _ if into.len() < size_of::<u64>() => return errno(libc::EINVAL),
+            Object::Timer(timer) => std::mem::take(&mut timer.expirations),
+            Object::Counter { value, is_semaphore } => {
+                let taken = if *is_semaphore { 1.min(*value) } else { *value };
+                // Only a full counter is not writable.
+                self.changed.extend((*value == COUNT_MAX).then_some(handle));
+                *value -= taken;
+                taken
+            }
+        };
+        if count == 0 { self.block(handle) } else { Ok(into.scatter(0, &count.to_ne_bytes())?) }
+    }
+
+    fn write(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
+        match &mut self.descriptors[handle].object {
+            &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
+            &mut Object::File(file) => self.file_write(handle, file, from),
+            &mut Object::Fifo { inode } => self.fifo_write(call, handle, inode, from),
+            Object::Null | Object::Zero | Object::Random => Ok(from.len()),
+            Object::Output => {
+                self.print(&from.gather(0, usize::MAX)?);
+                Ok(from.len())
+            }
+            Object::Counter { value, .. } => {
+                let Some(&added) = from.gather(0, 8)?.first_chunk() else { return errno(libc::EINVAL) };
+                match u64::from_ne_bytes(added) {
+                    u64::MAX => return errno(libc::EINVAL),
+                    added if added > COUNT_MAX - *value => return self.block(handle),
+                    added => *value += added,
+                }
+                self.changed.push(handle);
+                Ok(added.len())
+            }
+            Object::Facts(unfinished) => {
+                let bytes = from.gather(0, usize::MAX)?;
+                let unfinished = std::mem::take(unfinished);
+                self.descriptors[handle].object = Object::Facts(self.take_facts(unfinished, &bytes));
+                Ok(bytes.len())
+            }
+            Object::Epoll(_) | Object::Timer(_) | Object::Signals { .. } | Object::Steps(_) => errno(libc::EINVAL),
+        }
+    }
+
+    pub(super) fn close(&mut self, descriptor: i32) -> Reply {
+        let handle = self.handle(descriptor)?;
+        self.process_mut().descriptors.numbers[descriptor as usize] = None;
+        if let Object::File(file) = self.descriptors[handle].object {
+            self.release_process_locks(file);
+        }
+        self.release(handle);
+        Ok(0)
+    }
+
+    /// Keeps the description of a call that begins to wait.
+    #[inline]
+    pub(super) fn hold(&mut self, call: &mut Call, descriptor: i32) {
+        if let (None, Ok(handle)) = (call.held, self.handle(descriptor)) {
+            self.descriptors[handle].references += 1;
+            call.held = Some(handle);
+        }
+    }
+
+    pub(super) fn close_table(&mut self) {
+        for descriptor in 0..self.process().descriptors.numbers.len() {
+            let _ = self.close(descriptor as i32);
+        }
+    }
+
+    pub(super) fn close_on_exec(&mut self) {
+        for descriptor in 0..self.process().descriptors.numbers.len() {
+            if !self.process().descriptors.inheritable.contains(&descriptor) {
+                let _ = self.close(descriptor as i32);
+            }
+        }
+    }
+
+    /// Closes what is open or held when the last process exits.
+    pub(super) fn close_all(&mut self) {
+        self.close_table();
+        for handle in (0..self.descriptors.descriptions.len()).map(Handle) {
+            while self.descriptors.get(handle).is_some() {
+                self.drop_reference(handle);
+            }
+        }
+        self.net.undelivered.clear();
+    }
+
+    pub(super) fn release(&mut self, handle: Handle) {
+        self.drop_reference(handle);
+        while let Some(handle) = self.net.undelivered.pop() {
+            self.drop_reference(handle);
+        }
+    }
+
+    fn drop_reference(&mut self, handle: Handle) {
+        self.descriptors[handle].references -= 1;
+        match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
+            Some(Object::Socket(socket)) => self.socket_close(socket),
+            Some(Object::File(file)) => self.file_close(file),
+            Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
+            Some(Object::Facts(unfinished)) => self.report_line(&unfinished),
+            Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
+            Some(Object::Epoll(_)) => {
+                for description in self.descriptors.descriptions.iter_mut().flatten() {
+                    description.interests.retain(|interest| interest.epoll != handle);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn fcntl(&mut self, handle: Handle, command: i32, argument: i32) -> Reply {
+        const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT;
+        let description = &mut self.descriptors[handle];
+        match command {
+            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.duplicate(handle, argument as usize),
+            libc::F_GETFL => Ok(description.flags as usize),
+            libc::F_SETFL => {
+                description.flags = description.flags & !CHANGEABLE | argument & CHANGEABLE;
+                Ok(0)
+            }
+            _ if matches!(description.object, Object::File(file) if self.files[file].is_path_only()) => {
+                errno(libc::EBADF)
+            }
+            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => match description.object {
+                Object::Socket(id) if !self.net.is_pipe(id) => errno(libc::EBADF),
+                Object::Socket(_) | Object::Fifo { .. } => {
+                    let grows = command == libc::F_SETPIPE_SZ && argument as usize > PIPE_BYTES;
+                    if grows { errno(libc::EPERM) } else { Ok(PIPE_BYTES) }
+                }
+                _ => errno(libc::EBADF),
+            },
+            libc::F_ADD_SEALS | libc::F_GET_SEALS | libc::F_SETLEASE | F_SET_RW_HINT => errno(libc::EINVAL),
+            _ => refuse_fcntl(command),
+        }
+    }
+
+    /// The events of `poll` that hold now.
+    #[inline]
+    pub(super) fn readiness(&self, handle: Handle) -> u32 {
+        let readable = |holds: bool| if holds { READABLE } else { 0 };
+        match &self.descriptors[handle].object {
+            Object::Socket(socket) => self.net.readiness(*socket),
+            Object::Fifo { inode } => self.fifos[inode].readiness(handle),
+            Object::Epoll(epoll) => readable(self.has_events(handle, epoll)),
+            Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
+            Object::Timer(timer) => readable(timer.expirations > 0),
+            Object::Signals { set, process } => readable(self.pending_signals(*process) & set != 0),
+            _ => READABLE | WRITABLE,
+        }
+    }
+}
+
+fn refuse_fcntl(command: i32) -> Reply {
+    refuse(format!("the command {command} of `fcntl`"), UNLISTED)
+}
+
+fn refuse_ioctl(request: libc::Ioctl) -> Reply {
+    refuse(format!("the request {request:#x} of `ioctl`"), UNLISTED)
+}

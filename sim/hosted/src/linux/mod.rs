@@ -1,0 +1,455 @@
+//! The Linux of one node: its processes, descriptors, sockets, files, threads and clocks.
+//!
+//! It has no `unsafe` code, and reaches the program's memory only through the arguments that [`crate::abi`] has decoded.
+//! It imports no back end: each one declares its [`capabilities`].
+
+pub mod call;
+pub mod capabilities;
+mod descriptors;
+mod failure;
+mod fifo;
+mod files;
+mod ids;
+mod lifecycle;
+pub mod net;
+mod pending;
+mod poll;
+mod preemption;
+mod privileges;
+mod process;
+mod reports;
+mod signalfd;
+pub mod signals;
+mod steps;
+mod system;
+pub mod tasks;
+pub mod threads;
+mod time;
+mod waiting;
+
+use crate::abi::private;
+use crate::abi::syscall::Syscall;
+use crate::outside::{Input, Outside, Random};
+use crate::setup::Setup;
+use call::{Call, Reply, Stop};
+use contract::machine::DiskTiming;
+use contract::{Duration, Time};
+use descriptors::{Descriptors, Object};
+use ids::Handle;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use threads::{ThreadId, Threads};
+
+pub use failure::End;
+pub use files::{mapped, mounted, robust};
+
+/// The remedy for something that is not simulated and has no substitute.
+pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
+/// Computing takes no virtual time, so a thread must sleep after this many consecutive calls that only poll or yield.
+const IDLE_CALLS: u32 = 256;
+const FIRST_BACKOFF: Duration = Duration::from_micros(10);
+const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
+/// A thread must sleep once a turn has had this many system calls, so that virtual time advances.
+const TURN_CALLS: u32 = 20_000;
+/// A process that reaches `TURN_CALLS` in this many turns is taken to be in an endless loop.
+const FULL_TURNS_MAX: u32 = 1_000;
+
+/// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
+/// together, and in an order that the seed chooses.
+const BUSY_MICROS: [u64; 4] = [2, 10, 50, 200];
+
+/// A thread's next step after an attempt at a call.
+#[derive(Clone, Copy)]
+pub enum Next {
+    Return(isize),
+    /// Return when it runs again.
+    Yield(isize),
+    /// Attempt the call again when it runs again.
+    Retry,
+    /// Run its signal handlers, and attempt the call again.
+    Restart,
+}
+
+pub struct Os {
+    pub setup: Arc<Setup>,
+    pub outside: Outside,
+    pub threads: Threads,
+    /// The names of the functions that are refused, by stub.
+    pub refused: &'static [String],
+    /// Set when the program ends, until the cell takes it.
+    pub end: Option<End>,
+    /// Where each thread waits, once they have shown their stacks.
+    pub waits: Vec<contract::internal::Wait>,
+    pub tasks: tasks::Tasks,
+    pub preemption: preemption::Preemption,
+    /// Whether a planned stop has begun.
+    pub is_terminating: bool,
+    quirks: waiting::Quirks,
+    processes: process::Processes,
+    views: Vec<Arc<mapped::View>>,
+    /// Whether anything has ever waited for a date.
+    has_wall_deadlines: bool,
+    last_counter: u64,
+    descriptors: Descriptors,
+    /// Descriptions whose readiness may have grown, until they are announced.
+    changed: Vec<Handle>,
+    timers: Vec<Handle>,
+    net: net::Net,
+    files: files::Files,
+    /// The open named pipes are keyed by inode.
+    fifos: BTreeMap<u64, fifo::Fifo>,
+    /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
+    entropy: Random,
+    failure: failure::Evidence,
+    facts_read: u64,
+    /// A step from `/dev/steps`, until its first fact says what it does.
+    undescribed_step: Option<u64>,
+    steps_begun: u64,
+    /// Random bits that follow from the latest step alone.
+    step_label: Option<u64>,
+    idle_calls: u32,
+    turn_calls: u32,
+    full_turns: u32,
+    backoff: Duration,
+    busy_for: Duration,
+    busy_until: Time,
+    /// Whether this turn only takes a packet in.
+    is_busy: bool,
+}
+
+impl Os {
+    pub fn new(setup: &Arc<Setup>, mut outside: Outside) -> Os {
+        // These streams take nothing from the main one, on which the runs of older shrunk files depend.
+        let mut seeds = Random(!outside.random.0);
+        let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
+        let mut threads = Threads::default();
+        threads.has_priorities = preemption.has_priorities();
+        let mut os = Os {
+            setup: Arc::clone(setup),
+            threads,
+            preemption,
+            is_terminating: false,
+            quirks: waiting::Quirks::draw(Random(seeds.bits())),
+            processes: process::Processes::new(setup),
+            views: Vec::new(),
+            has_wall_deadlines: false,
+            last_counter: 0,
+            refused: &[],
+            end: None,
+            waits: Vec::new(),
+            tasks: tasks::Tasks::default(),
+            descriptors: Descriptors::default(),
+            changed: Vec::new(),
+            timers: Vec::new(),
+            busy_for: Duration::from_micros(BUSY_MICROS[outside.random.clone().below(BUSY_MICROS.len())]),
+            busy_until: Time::ZERO,
+            is_busy: false,
+            entropy: Random(outside.random.bits()),
+            net: net::Net::new(setup, &mut outside),
+            files: files::Files::default(),
+            fifos: BTreeMap::new(),
+            failure: failure::Evidence::default(),
+            facts_read: 0,
+            undescribed_step: None,
+            steps_begun: 0,
+            step_label: None,
+            idle_calls: 0,
+            turn_calls: 0,
+            full_turns: 0,
+            backoff: FIRST_BACKOFF,
+            outside,
+        };
+        os.descriptors.opens_inheritable = true;
+        for object in [Object::Null, Object::Output, Object::Output] {
+            os.open_object(object, libc::O_RDWR).expect("there is room");
+        }
+        os
+    }
+
+    /// Begins a turn.
+    #[inline]
+    pub fn begin(&mut self, now: Time, input: Input) {
+        self.outside.begin(now, &input);
+        self.full_turns += u32::from(self.turn_calls >= TURN_CALLS && self.outside.is_simulated);
+        self.turn_calls = 0;
+        self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
+        match input {
+            Input::Time => self.expire(),
+            Input::Notice(notice) => self.take_notice(notice),
+            Input::Packet { from, packet } => self.receive(from, packet),
+        }
+        self.announce();
+    }
+
+    /// Fires the timers of sockets, `timerfd`s and threads that are due.
+    fn expire(&mut self) {
+        let now = self.outside.now;
+        self.expire_sockets();
+        self.expire_timers();
+        self.expire_alarm();
+        self.threads.wake(|_, until| until.is_some_and(|until| until <= now));
+    }
+
+    /// When the process needs a turn even if no packet arrives.
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        let free = self.threads.is_any_ready().then_some(self.busy_until);
+        [free, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm()].into_iter().flatten().min()
+    }
+
+    /// The thread to run; `None` ends the turn.
+    #[inline]
+    pub fn next_thread(&mut self) -> Option<ThreadId> {
+        if self.end.is_some() || self.is_busy {
+            return None;
+        }
+        let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
+        self.processes.switch_to(self.threads[thread].process);
+        if self.threads.count() > 1 {
+            self.preemption.offer();
+            self.threads.stir_spinners(self.outside.now);
+        }
+        Some(thread)
+    }
+
+    /// Draws the result of `RDRAND`.
+    pub fn random_word(&mut self) -> u64 {
+        self.entropy.bits()
+    }
+
+    /// Ends a turn. Returns whether the program has ended in it.
+    #[inline]
+    pub fn conclude(&mut self) -> bool {
+        if self.turn_calls > 0 {
+            self.busy_until = self.outside.now + self.busy_for;
+        }
+        if let Some(End::Succeeded | End::Failed(_)) = self.end {
+            self.close_all();
+            self.changed.clear();
+        }
+        if self.end.is_some() {
+            self.threads.end_all();
+            for process in self.processes.iter_mut() {
+                process.signals.alarm = None;
+            }
+            self.views.clear();
+        }
+        self.end.is_some()
+    }
+
+    /// Reads the monotonic clock, unless the thread is due to back off. Half of all calls do that. It runs in guest mode,
+    /// so it must not allocate, panic or use a thread-local variable.
+    #[inline(always)]
+    pub fn quick_clock(&mut self) -> Option<libc::timespec> {
+        if self.idle_calls >= IDLE_CALLS - 1 || self.turn_calls >= TURN_CALLS - 1 {
+            return None;
+        }
+        (self.idle_calls, self.turn_calls) = (self.idle_calls + 1, self.turn_calls + 1);
+        Some(call::timespec(self.monotonic()))
+    }
+
+    /// How many times the program may read a clock without a system call, before it must back off.
+    pub fn free_readings(&self) -> u32 {
+        (IDLE_CALLS - 1).saturating_sub(self.idle_calls)
+    }
+
+    pub fn count_readings(&mut self, count: u32) {
+        self.idle_calls += count;
+    }
+
+    /// Gives up a call that has waited, because its thread has ended or will begin it again.
+    pub fn abandon(&mut self, call: Call) {
+        if let Some(handle) = call.held {
+            self.release(handle);
+            self.announce();
+        }
+    }
+
+    #[inline]
+    pub fn attempt(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Next {
+        if let Syscall::Library(operation) = *syscall {
+            return Next::Return(self.library_call(operation));
+        }
+        if let Syscall::Waker(operation) = *syscall {
+            self.tasks.see(operation);
+            return Next::Return(0);
+        }
+        if self.failure.is_deadlocked {
+            return self.show_stack();
+        }
+        match (syscall, call.number) {
+            (Syscall::Step(operation), _) => return self.step_call(*operation),
+            (_, private::DISARM) => return Next::Return(0),
+            (_, private::PREEMPT) => return self.preempt(),
+            (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
+            _ => self.preemption.note_call(),
+        }
+        let before = self.outside.now;
+        if !call.has_waited {
+            call.began = before;
+        }
+        if self.disk_timing() == DiskTiming::Deferred && self.stalls_before(call, syscall) {
+            return Next::Retry;
+        }
+        let result = match self.carry_out(call, syscall) {
+            Ok(value) => value as isize,
+            Err(Stop::Errno(libc::EPIPE)) => self.break_pipe(syscall),
+            Err(Stop::Errno(number)) => -(number as isize),
+            Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
+            Err(Stop::Wait { on, until }) => {
+                if let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall {
+                    self.hold(call, descriptor);
+                }
+                self.settle(before);
+                (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
+                match self.wait_in(call, on, until) {
+                    Some(Next::Return(result)) => result,
+                    next => return next.unwrap_or(Next::Retry),
+                }
+            }
+        };
+        if let Some(handle) = call.held.take() {
+            self.release(handle);
+        }
+        self.settle(before);
+        self.threads.running_mut().was_stopped = false;
+        if call.mask.is_some() && !self.has_signal() {
+            self.restore_mask();
+        }
+        if self.outside.is_overfull() {
+            self.exceed_history();
+        } else if self.full_turns >= FULL_TURNS_MAX {
+            let millions = FULL_TURNS_MAX * TURN_CALLS / 1_000_000;
+            self.fail_here(format!(
+                "a process has made {millions} million system calls with hardly a pause: end the loop"
+            ));
+        }
+        if self.end.is_some() || self.threads.has_ended(self.threads.current) {
+            Next::Retry
+        } else if !self.is_quiet(call) && self.yields(call, result, self.outside.now != before) {
+            Next::Yield(result)
+        } else {
+            Next::Return(result)
+        }
+    }
+
+    /// Whether the call only changes signal state. Stored runs rely on no other thread getting a turn at such a call.
+    #[inline]
+    fn is_quiet(&mut self, call: &Call) -> bool {
+        use libc::{SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill};
+        let is_quiet = [SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill].contains(&call.number);
+        self.turn_calls += u32::from(is_quiet);
+        is_quiet && self.turn_calls < TURN_CALLS
+    }
+
+    #[inline]
+    fn disk_timing(&self) -> DiskTiming {
+        let overlaps = self.outside.conditions.overlaps_disk_calls && self.threads.count() > 1;
+        if overlaps { DiskTiming::Deferred } else { DiskTiming::Blocking }
+    }
+
+    #[inline]
+    fn carry_out(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Reply {
+        if call.is_prepaid {
+            self.outside.timing = DiskTiming::Prepaid;
+        }
+        self.descriptors.opens_inheritable = call.opens_inheritable;
+        let reply = self.dispatch(call, syscall);
+        self.outside.timing = self.disk_timing();
+        if self.outside.touched.is_some() {
+            self.refresh_mapped();
+        }
+        reply
+    }
+
+    /// Fires the timers that expired during a call, and wakes threads whose descriptors became ready.
+    #[inline]
+    fn settle(&mut self, before: Time) {
+        if self.outside.now != before {
+            self.expire();
+        }
+        if !self.changed.is_empty() {
+            self.announce();
+        }
+    }
+
+    /// Decides whether the running thread lets others run after a call.
+    #[inline]
+    fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
+        let is_clock =
+            matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time | private::COUNTER);
+        let is_empty_poll = result == 0 && self.setup.capabilities.polling_calls.contains(&call.number);
+        let is_idle = is_clock || is_empty_poll || result == -(libc::EAGAIN as isize);
+        self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
+        self.turn_calls += 1;
+        if !is_clock && self.threads.count() > 1 {
+            self.preemption.offer();
+        }
+        let pause = if !self.outside.owed.is_zero() {
+            std::mem::take(&mut self.outside.owed)
+        } else if std::mem::take(&mut self.threads.running_mut().spins) > 0 && call.number == libc::SYS_futex {
+            // It was stopped with a lock, and would take that again before the thread that it has just woken.
+            LONGEST_BACKOFF
+        } else if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
+            (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
+            self.backoff
+        } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
+            // Lets the other threads see what has arrived during the disk call, before its result.
+            Duration::from_nanos(1)
+        } else if self.threads.is_any_ready()
+            && (call.number == libc::SYS_sched_yield
+                || !is_clock && self.threads.is_varied && self.outside.random.one_in(4))
+        {
+            if is_idle {
+                self.threads.demote();
+            }
+            self.threads.requeue();
+            return true;
+        } else {
+            return false;
+        };
+        self.stall(pause);
+        true
+    }
+
+    #[inline(always)]
+    fn dispatch(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Reply {
+        match *syscall {
+            Syscall::Descriptor { descriptor, operation } => self.descriptor_call(call, descriptor, operation),
+            Syscall::Socket { descriptor, operation } => self.socket_call(call, descriptor, operation),
+            Syscall::Library(_) => unreachable!("`attempt` answers it"),
+            Syscall::NewSocket(operation) => self.new_socket(operation),
+            Syscall::Poll { operation, mask } => {
+                call.mask = mask?;
+                self.poll_call(call, operation)
+            }
+            Syscall::Thread(operation) => self.thread_call(call, operation),
+            Syscall::Time(operation) => self.time_call(call, operation),
+            Syscall::Name(operation) => self.name_call(call, operation),
+            Syscall::Data { descriptor, operation } => self.data_call(descriptor, operation),
+            Syscall::Metadata { file, operation } => self.metadata_call(file, operation),
+            Syscall::System(operation) => self.system_call(operation),
+            Syscall::End(operation) => self.end_call(operation),
+            Syscall::Mark(mark) => {
+                self.outside.mark(mark.to_mark());
+                Ok(0)
+            }
+            Syscall::Step(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),
+            Syscall::Answered(result) => Ok(result?),
+            Syscall::Signal(operation) => self.signal_call(call, operation),
+            Syscall::Process(operation) => self.process_call(operation),
+            Syscall::Privilege(operation) => self.privilege_call(operation),
+            Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
+            Syscall::Other => self.other_call(call.number),
+        }
+    }
+}
+
+impl Os {
+    /// Formats the node for the debugger and for reports. The variables of the program cannot be shown.
+    pub fn show(&self, waits: &[String], out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Os { threads, net, files, .. } = self;
+        let mut shown = out.debug_struct("Hosted");
+        shown.field("threads", threads).field("waits", &waits).field("sockets", net).field("files", files).finish()
+    }
+}

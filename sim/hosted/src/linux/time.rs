@@ -1,0 +1,154 @@
+//! Clocks, sleep and `timerfd`.
+
+use super::Os;
+use super::call::{Call, Reply, Stop, Wait, duration, errno, timespec};
+use super::descriptors::Object;
+use crate::abi::memory::{In, Out};
+use crate::abi::syscall::TimeCall;
+use crate::outside::Random;
+use contract::time::nanos;
+use contract::{Duration, Time};
+
+/// What the monotonic clock shows when the node starts. Programs subtract from an `Instant`.
+const UPTIME: Duration = Duration::from_secs(1_000_000);
+/// The first number that names no clock.
+const UNKNOWN_CLOCKS: i32 = libc::CLOCK_TAI + 1;
+
+/// A `timerfd`.
+#[derive(Debug)]
+pub struct Timer {
+    clock: i32,
+    due: Option<Time>,
+    /// What the wall clock shows at the first expiry, if that decides.
+    date: Option<Duration>,
+    interval: Duration,
+    /// The timer has expired this many times since it was last read.
+    pub expirations: u64,
+}
+
+impl Os {
+    #[inline]
+    pub fn clock(&mut self, clock: i32) -> Duration {
+        match clock {
+            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => {
+                Duration::from_nanos(self.outside.wall().0.max(0) as u64)
+            }
+            // Computing takes no virtual time.
+            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Duration::ZERO,
+            _ => self.monotonic(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn monotonic(&self) -> Duration {
+        Duration::from_nanos(self.outside.now.0.saturating_add(nanos(UPTIME)))
+    }
+
+    /// When `clock` will show `reading`, unless it is set meanwhile.
+    pub(super) fn when(&mut self, clock: i32, reading: Duration) -> Time {
+        self.has_wall_deadlines |= clock == libc::CLOCK_REALTIME;
+        let left = reading.saturating_sub(self.clock(clock));
+        self.outside.now + left
+    }
+
+    pub(super) fn time_call(&mut self, call: &mut Call, operation: TimeCall<'_>) -> Reply {
+        match operation {
+            TimeCall::Read { clock: UNKNOWN_CLOCKS.., .. } => return errno(libc::EINVAL),
+            TimeCall::Read { clock, into } => into.write(timespec(self.clock(clock)))?,
+            TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1)))?,
+            TimeCall::TimeOfDay { into, zone } => {
+                let libc::timespec { tv_sec, tv_nsec } = timespec(self.clock(libc::CLOCK_REALTIME));
+                into.write_optional(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
+                zone.write_optional([0; 2])?;
+            }
+            TimeCall::Seconds { into } => {
+                let seconds = self.clock(libc::CLOCK_REALTIME).as_secs();
+                into.write_optional(seconds)?;
+                return Ok(seconds as usize);
+            }
+            TimeCall::Sleep { clock, flags, time, left } => {
+                let span = call.timeout(time)?.ok_or(Stop::Errno(libc::EFAULT))?;
+                let is_absolute = flags & libc::TIMER_ABSTIME != 0;
+                let until = if is_absolute { self.when(clock, span) } else { call.began + span };
+                if self.outside.now < until {
+                    if !is_absolute && self.has_signal() {
+                        left.write_optional(timespec(until.since(self.outside.now)))?;
+                    }
+                    let least = self.setup.capabilities.shortest_sleep;
+                    return Err(Stop::Wait { on: Wait::Time, until: Some(until.max(call.began + least)) });
+                }
+            }
+            TimeCall::CreateTimer { clock, flags } => {
+                let timer = Timer { clock, due: None, date: None, interval: Duration::ZERO, expirations: 0 };
+                let opened = self.open_object(Object::Timer(timer), flags | libc::O_RDWR)?;
+                self.timers.push(opened.handle);
+                return Ok(opened.descriptor);
+            }
+            TimeCall::SetTimer { descriptor, flags, new, old } => self.set_timer(descriptor, flags, new, old)?,
+        }
+        Ok(0)
+    }
+
+    fn set_timer(
+        &mut self,
+        descriptor: i32,
+        flags: i32,
+        new: In<'_, libc::itimerspec>,
+        old: Out<'_, libc::itimerspec>,
+    ) -> Result<(), Stop> {
+        let handle = self.handle(descriptor)?;
+        let now = self.outside.now;
+        let Object::Timer(Timer { clock, due, interval, .. }) = self.descriptors[handle].object else {
+            return errno(libc::EINVAL);
+        };
+        let libc::itimerspec { it_interval, it_value } = new.read()?;
+        let left = timespec(due.map_or(Duration::ZERO, |due| due.since(now)));
+        old.write_optional(libc::itimerspec { it_interval: timespec(interval), it_value: left })?;
+        let due = match duration(it_value)? {
+            Duration::ZERO => None,
+            reading if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),
+            span => Some(now + span),
+        };
+        let is_date = clock == libc::CLOCK_REALTIME && flags & libc::TFD_TIMER_ABSTIME != 0 && due.is_some();
+        let date = is_date.then_some(duration(it_value)?);
+        let timer = Timer { clock, due, date, interval: duration(it_interval)?, expirations: 0 };
+        self.descriptors[handle].object = Object::Timer(timer);
+        self.expire_timers();
+        Ok(())
+    }
+
+    /// Moves the timers that wait for a date, after the wall clock has jumped.
+    pub(super) fn follow_wall_clock(&mut self) {
+        let wall = self.clock(libc::CLOCK_REALTIME);
+        for &handle in &self.timers {
+            if let Object::Timer(Timer { due, date: Some(date), .. }) = &mut self.descriptors[handle].object {
+                *due = Some(self.outside.now + date.saturating_sub(wall));
+            }
+        }
+    }
+
+    /// The time stamp counter runs at 2 GHz, and no two readings are equal.
+    pub(super) fn counter(&mut self) -> usize {
+        let step = 20 + Random(self.last_counter).below(64) as u64;
+        self.last_counter = nanos(self.monotonic()).saturating_mul(2).max(self.last_counter.saturating_add(step));
+        self.last_counter as usize
+    }
+
+    pub(super) fn expire_timers(&mut self) {
+        let now = self.outside.now;
+        for &handle in &self.timers {
+            let Object::Timer(timer) = &mut self.descriptors[handle].object else { continue };
+            let Some(due) = timer.due.take_if(|due| *due <= now) else { continue };
+            timer.date = None;
+            let periods = (now.0 - due.0).checked_div(nanos(timer.interval));
+            timer.expirations += 1 + periods.unwrap_or(0);
+            timer.due = periods.map(|periods| due + Duration::from_nanos((periods + 1) * nanos(timer.interval)));
+            self.changed.push(handle);
+        }
+    }
+
+    pub(super) fn next_expiry(&self) -> Option<Time> {
+        let due = |handle| if let Object::Timer(timer) = &self.descriptors[handle].object { timer.due } else { None };
+        self.timers.iter().copied().filter_map(due).min()
+    }
+}
