@@ -80,6 +80,8 @@ enum Entry {
     Settled { id: u64 },
     /// Money was received.
     Credit { id: u64, amount: u64 },
+    /// A transfer was refused.
+    Refused { id: u64 },
 }
 
 /// An account with a log.
@@ -90,6 +92,8 @@ pub struct Account {
     balance: u64,
     /// The ids of all booked transfers, to recognise retries.
     booked: BTreeSet<u64>,
+    /// The ids of all refused transfers, so that a late duplicate is refused too.
+    refused: BTreeSet<u64>,
     /// Debits that the receiving account has not confirmed, by the id of the transfer.
     pending: BTreeMap<u64, PendingDebit>,
 }
@@ -117,6 +121,7 @@ impl Service for Account {
             log: Log::open("bank.log", ctx, |entry| entries.push(entry))?,
             balance: config.opening,
             booked: BTreeSet::new(),
+            refused: BTreeSet::new(),
             pending: BTreeMap::new(),
         };
         for entry in entries {
@@ -149,7 +154,11 @@ impl Account {
             debit.teller = Some(call);
         } else if self.booked.contains(&call.id) {
             call.reply(true, ctx);
-        } else if self.balance < amount || !is_other_account {
+        } else if self.refused.contains(&call.id) || !is_other_account {
+            call.reply(false, ctx);
+        } else if self.balance < amount {
+            // The refusal is durable before the teller hears of it, because the balance may rise before a duplicate arrives.
+            self.write(Entry::Refused { id: call.id }, ctx)?;
             call.reply(false, ctx);
         } else {
             // The debit is durable before the credit leaves. Otherwise a crash between them would create money.
@@ -203,6 +212,9 @@ impl Account {
             Entry::Credit { id, amount } => {
                 self.balance += amount;
                 self.booked.insert(id);
+            }
+            Entry::Refused { id } => {
+                self.refused.insert(id);
             }
         }
     }
