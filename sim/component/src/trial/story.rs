@@ -19,7 +19,8 @@ use std::borrow::Cow;
 /// - `finish`: the run ends here;
 /// - `# ...`: a comment.
 ///
-/// Numbers are numbers, `true` and `false` are flags, `[...]` is a list, everything else is text. The line number is
+/// Numbers are numbers, `true` and `false` are flags, `[...]` is a list, everything else is text. Spaces or commas
+/// separate the items of a list, but a comma inside a word of text belongs to it. The line number is
 /// the event's number and its time in milliseconds.
 #[track_caller]
 pub fn check(judge: OracleKind, story: &str) {
@@ -105,7 +106,7 @@ fn parse_facts(text: &str) -> Vec<(Cow<'static, str>, Value)> {
     let mut facts = Vec::new();
     let mut rest = text.trim();
     while let Some((name, after)) = rest.split_once('=') {
-        let (value, after) = parse_value(after);
+        let (value, after) = parse_value(after, false);
         facts.push((Cow::Owned(name.to_owned()), value));
         rest = after;
     }
@@ -114,22 +115,31 @@ fn parse_facts(text: &str) -> Vec<(Cow<'static, str>, Value)> {
 }
 
 /// The value that `text` begins with, and what comes after it.
-fn parse_value(text: &str) -> (Value, &str) {
+fn parse_value(text: &str, is_item: bool) -> (Value, &str) {
     if let Some(mut rest) = text.strip_prefix('[').map(str::trim_start) {
         let mut values = Vec::new();
         while !rest.starts_with(']') {
             assert!(!rest.is_empty(), "a list without an end: {text}");
-            let (value, after) = parse_value(rest);
+            let (value, after) = parse_value(rest, true);
             values.push(value);
-            rest = after;
+            rest = after.strip_prefix(',').unwrap_or(after).trim_start();
         }
         return (Value::List(values), rest[1..].trim_start());
     }
-    let (word, rest) = text.split_at(text.find([' ', ']']).unwrap_or(text.len()));
+    let word = &text[..text.find([' ', ']']).unwrap_or(text.len())];
+    let (word, rest) = text.split_at(if is_item { first_item(word).len() } else { word.len() });
     let value = match word {
         "true" => Value::Flag(true),
         "false" => Value::Flag(false),
         word => word.parse().map_or_else(|_| Value::Text(word.to_owned()), Value::Number),
     };
     (value, rest.trim_start())
+}
+
+/// The start of a word in a list, up to a comma that separates two items.
+fn first_item(word: &str) -> &str {
+    match word.split_once(',') {
+        Some((item, _)) if item.parse::<u64>().is_ok() || item.parse::<bool>().is_ok() => item,
+        _ => word.split_once(",[").map_or(word.trim_end_matches(','), |(item, _)| item),
+    }
 }

@@ -1,7 +1,7 @@
 //! Reading facts from JSON, and histories from files.
 
 use crate::kind;
-use component::trial::{each_case, told, verdict};
+use component::trial::{each_case, observed, told, verdict};
 use contract::{Mark, Value};
 use oracles::internal::{fuzz_fact, fuzz_history, parse_fact, read_edn, read_facts};
 
@@ -96,4 +96,14 @@ fn a_damaged_history_is_refused_or_read() {
         }
         fuzz_history(&bytes[..bytes.len().min(random.below(600))]);
     });
+}
+
+#[test]
+fn commas_separate_the_items_of_a_list_in_a_story() {
+    let value = |text: &str| observed(&format!("a kind value={text}"))[0].mark.get("value").cloned();
+    for text in ["[1, 2, [true, x], y]", "[1,2,[true,x],y]", "[1 , 2 [true x,] y]"] {
+        assert_eq!(value(text), value("[1 2 [true x] y]"), "{text}");
+    }
+    assert_eq!(value("[1:5,6]"), Some(Value::List(vec!["1:5,6".into()])));
+    assert_eq!(value("1,2"), Some("1,2".into()));
 }
