@@ -3,7 +3,7 @@
 //!
 //! An entry is first written as a draft, and replaced by the real one before it is acknowledged.
 
-use component::{Ask, Client, Ctx, Driver, Service, To};
+use component::{Client, Ctx, Driver, Request, Service, To};
 use contract::{Halt, Value, mark};
 use journal::{Failure, Log};
 use oracles::{bounded_growth, durability, prefix};
@@ -18,7 +18,7 @@ struct Exchange {
     entry: u64,
     from: u64,
 }
-component::question!(Exchange => Vec<(u64, u64)> = "spool.exchange/1");
+component::request!(Exchange => Vec<(u64, u64)> = "spool.exchange/1");
 
 component::config! {
     /// Configuration of a spool.
@@ -36,7 +36,7 @@ struct Spool {
 
 impl Service for Spool {
     type Config = Config;
-    type Heard = Ask<Exchange>;
+    type Heard = Request<Exchange>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -44,20 +44,14 @@ impl Service for Spool {
         let each = |_, entry: u64| digests.push(Value::from(entry));
         let log = Log::recover(("spool.log", config.file_bytes), random, &mut ctx.disk(), each)?;
         assert!(log.start() + digests.len() as u64 == log.next(), "recovery hands over each entry once");
-        ctx.state(durability::Fact::Read {
-            log: NAME.to_owned(),
-            from: log.start(),
-            until: None,
-            since: None,
-            digests,
-        });
-        ctx.state(bounded_growth::Fact::Limited { name: NAME.to_owned(), limit: config.capacity, rest: None });
+        ctx.emit(durability::Fact::Read { log: NAME.to_owned(), from: log.start(), until: None, since: None, digests });
+        ctx.emit(bounded_growth::Fact::Limited { name: NAME.to_owned(), limit: config.capacity, rest: None });
         Ok(Spool { config: Arc::clone(config), log })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Exchange>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, question }: Request<Exchange>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match self.exchange(&question, ctx) {
-            Ok(entries) => call.answer(entries, ctx),
+            Ok(entries) => call.reply(entries, ctx),
             // The client asks again.
             Err(Failure::Refused(_)) => ctx.mark(mark!("spool.refused")),
             Err(failure) => return Err(failure.into()),
@@ -73,18 +67,18 @@ impl Spool {
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<Vec<(u64, u64)>, Failure> {
         if from > self.log.start() {
-            ctx.state(durability::Fact::Trimmed { log: NAME.to_owned(), until: from });
+            ctx.emit(durability::Fact::Trimmed { log: NAME.to_owned(), until: from });
             self.log.cut_before(from, &mut ctx.disk())?;
         }
         if self.log.next() - self.log.start() < self.config.capacity {
             let index = self.log.append(&0, ctx)?;
             self.log.replace_from(index, &[entry], &mut ctx.disk())?;
-            ctx.state(durability::Fact::Acked { log: NAME.to_owned(), index, digest: entry.into() });
+            ctx.emit(durability::Fact::Acked { log: NAME.to_owned(), index, digest: entry.into() });
         }
-        ctx.state(bounded_growth::Fact::Measured { name: NAME.to_owned(), value: self.log.next() - self.log.start() });
+        ctx.emit(bounded_growth::Fact::Measured { name: NAME.to_owned(), value: self.log.next() - self.log.start() });
         let entries = self.log.read(self.log.start(), &mut ctx.disk())?;
         for &(lsn, entry) in &entries {
-            ctx.state(prefix::Fact::Published { stream: NAME.to_owned(), lsn, digest: Some(entry.into()) });
+            ctx.emit(prefix::Fact::Published { stream: NAME.to_owned(), lsn, digest: Some(entry.into()) });
         }
         Ok(entries)
     }
@@ -114,7 +108,7 @@ impl Client for Consumer {
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Exchange>, Exchange) {
         let next = *self.next.get_or_insert_with(|| {
-            ctx.state(prefix::Fact::Subscribed { stream: NAME.to_owned(), consumer: NAME.to_owned(), from: 1 });
+            ctx.emit(prefix::Fact::Subscribed { stream: NAME.to_owned(), consumer: NAME.to_owned(), from: 1 });
             1
         });
         // It confirms late, so that the spool holds several entries.
@@ -126,7 +120,7 @@ impl Client for Consumer {
         for (lsn, entry) in entries {
             if Some(lsn) >= self.next {
                 let (stream, consumer) = (NAME.to_owned(), NAME.to_owned());
-                ctx.state(prefix::Fact::Delivered { stream, consumer, lsn, digest: Some(entry.into()) });
+                ctx.emit(prefix::Fact::Delivered { stream, consumer, lsn, digest: Some(entry.into()) });
                 self.next = Some(lsn + 1);
             }
         }

@@ -14,7 +14,7 @@ use atproto::message::{Batch, Subscribe};
 use atproto::stream::outlet::{ARCHIVE, batch_max};
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
-use component::{Answer, Ask, Ctx, Facts, Service, To, once};
+use component::{Ctx, Facts, Reply, Request, Service, To, once};
 use contract::mark::Meaning;
 use contract::{Blob, Duration, Halt, Time, mark};
 use journal::Failure;
@@ -34,9 +34,9 @@ component::hears! {
     /// Messages that a keeper receives.
     pub enum Heard {
         /// From the relay.
-        Batch(Answer<Subscribe>),
+        Batch(Reply<Subscribe>),
         /// From readers.
-        Read(Ask<Read>),
+        Read(Request<Read>),
     }
 }
 
@@ -73,7 +73,7 @@ impl Service for Keeper {
 }
 
 /// A service that runs a keeper.
-pub(crate) trait Keeping: Service<Heard: From<Answer<Subscribe>>> {
+pub(crate) trait Keeping: Service<Heard: From<Reply<Subscribe>>> {
     /// The timer at which it calls [`Keeper::reconnect`].
     const RECONNECT: Self::Timer;
 }
@@ -112,9 +112,9 @@ impl Keeper {
                 ctx.mark(mark!("archive.behind"));
                 Ok(())
             }
-            Heard::Read(Ask { call, question }) => {
+            Heard::Read(Request { call, question }) => {
                 let shown = paging::read(&mut self.store, &question, ctx.message_bytes_max(), &mut ctx.disk())?;
-                call.answer(shown, ctx);
+                call.reply(shown, ctx);
                 Ok(())
             }
         }
@@ -134,7 +134,7 @@ impl Keeper {
     fn subscribe(&self, ctx: &mut Ctx<'_, impl Keeping>) {
         let cursor = Some(self.joiner.cursor(self.store.cursor()));
         let request = Subscribe { server: ARCHIVE.to_owned(), connection: self.connection, cursor };
-        ctx.ask(self.config.relay, request, once(self.config.patience));
+        ctx.request(self.config.relay, request, once(self.config.patience));
     }
 
     /// Sealing cuts the log, after which a restart cannot report its messages. So the caller reports them first.
@@ -156,14 +156,14 @@ impl Keeper {
             && let Some(first) = messages.iter().find_map(|message| Frame::decode(message).ok()?.seq())
             && first > 1
         {
-            ctx.state(Fact::Missed {});
+            ctx.emit(Fact::Missed {});
             ctx.mark(mark!("archive.began_late", first = first));
         }
     }
 
     fn on_batch<S: Keeping>(
         &mut self,
-        Answer { question, answer, .. }: Answer<Subscribe>,
+        Reply { question, answer, .. }: Reply<Subscribe>,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<(), Halt> {
         let Some(batch) = answer.filter(|_| question.connection == self.connection) else {
@@ -229,7 +229,7 @@ fn refuse_to_start(error: StoreError, ctx: &mut Ctx<'_, impl Service>) -> Halt {
 
 /// Tells the oracle and the operator that events may be missing.
 fn missed(why: &'static str, ctx: &mut Ctx<'_, impl Service>) {
-    ctx.state(Fact::Missed {});
+    ctx.emit(Fact::Missed {});
     ctx.mark(mark!("archive.events_lost", why = why));
 }
 
@@ -242,7 +242,7 @@ pub(crate) fn report(news: &[News], ctx: &mut Ctx<'_, impl Service>) {
             News::Compacted(segment) => ctx.mark(mark!("archive.compacted", first = segment.first_seq)),
             News::Lost(why) => ctx.mark(mark!("archive.lost", why = why.to_string())),
             News::Back(segment) => ctx.mark(mark!("archive.back", first = segment.first_seq)),
-            News::Unsure(seq, did) => ctx.state(Fact::Unsure { seq: *seq, did: did.clone() }),
+            News::Unsure(seq, did) => ctx.emit(Fact::Unsure { seq: *seq, did: did.clone() }),
         }
     }
 }
@@ -263,7 +263,7 @@ fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
         Frame::Commit(event) if rules::is_repair(&frame) => {
             ctx.mark(took.into_mark().with(REPAIRED_TO, event.rev.to_owned()));
         }
-        _ => ctx.state(took),
+        _ => ctx.emit(took),
     }
 }
 

@@ -33,7 +33,7 @@ pub enum Read {
         seq: u64,
     },
 }
-component::question!(Read => Shown = "archive.read/1");
+component::request!(Read => Shown = "archive.read/1");
 
 /// The reply to [`Read`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

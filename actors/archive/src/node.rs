@@ -9,7 +9,7 @@ use crate::repair::{self, Repairs};
 use crate::replay;
 use atproto::message::{Replay, Repos, Resolve, Subscribe};
 use atproto::repair::ChunkRequest;
-use component::{Answer, Ask, Ctx, Service};
+use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
@@ -33,17 +33,17 @@ component::hears! {
     #[non_exhaustive]
     pub enum Heard {
         /// From the relay.
-        Batch(Answer<Subscribe>),
+        Batch(Reply<Subscribe>),
         /// From readers.
-        Read(Ask<Read>),
+        Read(Request<Read>),
         /// From readers of long replies.
-        Fetch(Ask<Fetch>),
+        Fetch(Request<Fetch>),
         /// From the relay's fronts.
-        Replay(Ask<Replay>),
+        Replay(Request<Replay>),
         /// From the relay, for a survey.
-        Repos(Answer<Repos>),
+        Repos(Reply<Repos>),
         /// From the directory, for a repair.
-        Resolved(Answer<Resolve>),
+        Resolved(Reply<Resolve>),
     }
 }
 
@@ -95,12 +95,12 @@ impl Service for Node {
             Heard::Repos(_) | Heard::Resolved(_) => {}
             // Readers ask again.
             _ if self.keeper.store.is_behind() => ctx.mark(mark!("archive.behind")),
-            Heard::Replay(Ask { call, question }) => {
+            Heard::Replay(Request { call, question }) => {
                 let count = contract::limit!(ctx, replay::PAGE, 2);
-                call.answer(replay::page(&mut self.keeper.store, &question, count, limit, &mut ctx.disk())?, ctx);
+                call.reply(replay::page(&mut self.keeper.store, &question, count, limit, &mut ctx.disk())?, ctx);
             }
-            Heard::Fetch(Ask { call, question }) => {
-                call.answer(paging::fetch(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);
+            Heard::Fetch(Request { call, question }) => {
+                call.reply(paging::fetch(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);
             }
         }
         Ok(())
@@ -130,7 +130,7 @@ impl Node {
             ctx.mark(mark!("archive.erased", as_of = as_of));
             if self.config.inspect_files {
                 for fact in inspect::files(as_of, &mut ctx.disk()) {
-                    ctx.state(fact);
+                    ctx.emit(fact);
                 }
             }
         }

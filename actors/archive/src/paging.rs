@@ -21,7 +21,7 @@ pub struct Fetch {
     after: u64,
     resume: Option<Part>,
 }
-component::question!(Fetch => Fetched = "archive.fetch/1");
+component::request!(Fetch => Fetched = "archive.fetch/1");
 
 /// The reply to [`Fetch`], for [`Pager::push`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use crate::stream::guard::{self, Guard};
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, Recalled, What};
 use crate::stream::parts::fitting;
 use crate::stream::watchdog::Watchdog;
-use component::{Answer, Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, limit, mark};
 use journal::Log;
 use serde::{Deserialize, Serialize};
@@ -34,17 +34,17 @@ component::hears! {
     /// Messages that the mesh receives.
     pub enum Heard {
         /// From the crawler.
-        Crawl(Ask<Crawl>),
+        Crawl(Request<Crawl>),
         /// From readers.
-        Follow(Ask<Follow>),
+        Follow(Request<Follow>),
         /// A request for the followed servers.
-        Hosts(Ask<Hosts>),
+        Hosts(Request<Hosts>),
         /// From servers.
-        Batch(Answer<Subscribe>),
+        Batch(Reply<Subscribe>),
         /// From the directory.
-        Resolved(Answer<Resolve>),
+        Resolved(Reply<Resolve>),
         /// From workers.
-        Verified(Answer<Verify>),
+        Verified(Reply<Verify>),
     }
 }
 
@@ -129,29 +129,29 @@ impl Service for Mesh {
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if matches!(heard, Heard::Batch(Answer { answer: Some(_), .. })) {
+        if matches!(heard, Heard::Batch(Reply { answer: Some(_), .. })) {
             self.watchdog.progress(ctx);
         }
         // Some request is always open, so at least its timeout gets here.
         self.watchdog.check(&self.intake, ctx);
         self.intake.repeat_lookups(ctx);
         let mut arrival = match heard {
-            Heard::Crawl(Ask { call, question }) => {
+            Heard::Crawl(Request { call, question }) => {
                 for server in question.addresses() {
                     self.intake.open(&server, ctx);
                 }
-                call.answer((), ctx);
+                call.reply((), ctx);
                 return Ok(());
             }
-            Heard::Follow(Ask { call, question }) => {
+            Heard::Follow(Request { call, question }) => {
                 // A repeated request replaces the waiting one.
                 self.waiting.retain(|waiting| waiting.call.id != call.id);
                 self.waiting.push(Waiting { call, after: question.after });
                 self.reply_to_waiting(ctx);
                 return Ok(());
             }
-            Heard::Hosts(Ask { call, question }) => {
-                call.answer(fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
+            Heard::Hosts(Request { call, question }) => {
+                call.reply(fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
             Heard::Batch(answer) => self.intake.on_batch(answer, ctx),
@@ -195,7 +195,7 @@ impl Mesh {
     /// Notes a sighting, if the event is a commit.
     fn add_sighting(&mut self, number: u64, server: (String, u64), did: String, what: What, ctx: &mut Ctx<'_, Self>) {
         let What::Commit(New { head, key }) = what else { return };
-        ctx.state(Fact::Seen { number, did: did.clone(), rev: head.rev.to_string(), commit: id(&head.commit) });
+        ctx.emit(Fact::Seen { number, did: did.clone(), rev: head.rev.to_string(), commit: id(&head.commit) });
         self.sightings.push_back(Sighting { number, server, did, rev: head.rev, commit: head.commit, key });
         if self.sightings.len() > self.config.sightings {
             self.sightings.pop_front();
@@ -208,7 +208,7 @@ impl Mesh {
         for Waiting { call, after } in self.waiting.extract_if(.., |waiting| waiting.after < last) {
             let next = self.sightings.partition_point(|sighting| sighting.number <= after);
             let page = self.sightings.range(next..).take(limit!(ctx, PAGE, 8));
-            call.answer(fitting(page.cloned(), ctx.message_bytes_max()), ctx);
+            call.reply(fitting(page.cloned(), ctx.message_bytes_max()), ctx);
         }
     }
 

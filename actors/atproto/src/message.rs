@@ -21,7 +21,7 @@ pub struct Subscribe {
     /// The last event that the consumer has. 0 asks for all that the server still has, `None` only for new ones.
     pub cursor: Option<u64>,
 }
-component::question!(Subscribe => Batch = "atproto.subscribe/1");
+component::request!(Subscribe => Batch = "atproto.subscribe/1");
 
 /// The events after a cursor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +57,7 @@ impl Resolve {
 }
 
 // An operation or a document in JSON; `None` if there is no such account.
-component::question!(Resolve => Option<Blob> = "atproto.resolve/1");
+component::request!(Resolve => Option<Blob> = "atproto.resolve/1");
 
 /// Asks for all operations of an account that count (`GET /:did/log`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +98,7 @@ impl Operations {
 }
 
 // Operations in JSON, the first one first; none if there is no such account.
-component::question!(Operations => Vec<Blob> = "atproto.operations/1");
+component::request!(Operations => Vec<Blob> = "atproto.operations/1");
 
 /// Hands an operation to the directory (`POST /:did`). The same operation may be handed in again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,7 +109,7 @@ pub struct Submit {
     pub operation: Blob,
 }
 // `Err`: why the directory refuses it.
-component::question!(Submit => Result<(), String> = "atproto.submit/1");
+component::request!(Submit => Result<(), String> = "atproto.submit/1");
 
 /// Asks for the operations of all accounts (`GET /export`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ pub struct Export {
     /// How many it wants, at most.
     pub count: u32,
 }
-component::question!(Export => Exported = "atproto.export/1");
+component::request!(Export => Exported = "atproto.export/1");
 
 /// The reply to [`Export`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,7 +136,7 @@ pub struct Crawl {
     /// Their addresses, as accounts state them.
     pub servers: Vec<String>,
 }
-component::question!(Crawl => () = "atproto.crawl/1");
+component::request!(Crawl => () = "atproto.crawl/1");
 
 impl Crawl {
     /// The addresses in the form in which accounts state them: `wss:` becomes `https:`. Overlong ones are left out.
@@ -158,7 +158,7 @@ pub struct Verify {
     /// A `#commit` or a `#sync`.
     pub message: Blob,
 }
-component::question!(Verify => Verified = "atproto.verify/1");
+component::request!(Verify => Verified = "atproto.verify/1");
 
 /// The reply to [`Verify`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,7 +179,7 @@ pub struct Ask {
     /// The address of its server.
     pub server: String,
 }
-component::question!(Ask => Standing = "atproto.standing/1");
+component::request!(Ask => Standing = "atproto.standing/1");
 
 /// The reply to [`Ask`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,7 +202,7 @@ pub struct Hosts {
     /// How many, at most.
     pub count: u32,
 }
-component::question!(Hosts => Vec<Host> = "atproto.hosts/1");
+component::request!(Hosts => Vec<Host> = "atproto.hosts/1");
 
 /// A server that is followed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,7 +229,7 @@ pub struct Repos {
     /// How many, at most.
     pub count: u32,
 }
-component::question!(Repos => Vec<Repo> = "atproto.repos/1");
+component::request!(Repos => Vec<Repo> = "atproto.repos/1");
 
 /// An account of which a relay has passed on events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,7 +250,7 @@ pub struct Follow {
     /// The last sighting that the reader has.
     pub after: u64,
 }
-component::question!(Follow => Vec<Sighting> = "atproto.follow/1");
+component::request!(Follow => Vec<Sighting> = "atproto.follow/1");
 
 /// A commit that the mesh has seen on its server's own stream, and has verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -275,7 +275,7 @@ pub struct Findings {
     /// The last finding that the reader has.
     pub after: u64,
 }
-component::question!(Findings => Found = "atproto.findings/1");
+component::request!(Findings => Found = "atproto.findings/1");
 
 /// The reply to [`Findings`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -324,7 +324,7 @@ pub struct Write {
     pub change: Change,
 }
 // Whether it was done: an account may be inactive, moving or gone.
-component::question!(Write => bool = "atproto.write/1");
+component::request!(Write => bool = "atproto.write/1");
 
 /// Changes of an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -349,7 +349,7 @@ pub struct Adopt {
     /// Everything about it, encoded by the other server.
     pub account: Blob,
 }
-component::question!(Adopt => () = "atproto.adopt/1");
+component::request!(Adopt => () = "atproto.adopt/1");
 
 /// The directory says that the account is here now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -359,7 +359,7 @@ pub struct Activate {
     /// How often it has moved, so that old requests are recognised.
     pub moves: u32,
 }
-component::question!(Activate => () = "atproto.activate/1");
+component::request!(Activate => () = "atproto.activate/1");
 
 /// Asks an archive for the relay's events after a cursor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -371,7 +371,7 @@ pub struct Replay {
     /// The reply must honour all deletions up to this event of the relay.
     pub head: u64,
 }
-component::question!(Replay => Replayed = "atproto.replay/1");
+component::request!(Replay => Replayed = "atproto.replay/1");
 
 /// The reply to [`Replay`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

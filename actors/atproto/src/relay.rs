@@ -23,7 +23,7 @@ use crate::stream::{limits, outlet, parts};
 use crate::wire::car::write_car;
 use crate::wire::frame::SyncEvent;
 use crate::wire::{Blocks, Cid, Frame, without_carried_records};
-use component::{Answer, Ask, Ctx, Service};
+use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, limit, mark};
 use entry::{Event, Unwritten};
 use journal::Log;
@@ -51,21 +51,21 @@ component::hears! {
     /// Messages that a relay receives.
     pub enum Heard {
         /// From consumers.
-        Subscribe(Ask<Subscribe>),
+        Subscribe(Request<Subscribe>),
         /// From the audit, about a missing commit.
-        Standing(Ask<message::Ask>),
+        Standing(Request<message::Ask>),
         /// From servers that want to be followed.
-        Crawl(Ask<Crawl>),
+        Crawl(Request<Crawl>),
         /// A request for the followed servers.
-        Hosts(Ask<Hosts>),
+        Hosts(Request<Hosts>),
         /// A request for the known accounts.
-        Repos(Ask<Repos>),
+        Repos(Request<Repos>),
         /// From servers.
-        Batch(Answer<Subscribe>),
+        Batch(Reply<Subscribe>),
         /// From the directory.
-        Resolved(Answer<Resolve>),
+        Resolved(Reply<Resolve>),
         /// From workers.
-        Verified(Answer<Verify>),
+        Verified(Reply<Verify>),
     }
 }
 
@@ -136,23 +136,23 @@ impl Service for Relay {
                 self.pace(ctx);
                 return Ok(());
             }
-            Heard::Standing(Ask { call, question }) => {
+            Heard::Standing(Request { call, question }) => {
                 // The audit relies on every processed event being on the stream at or before the reply's `seq`.
                 self.write_all(ctx)?;
-                call.answer(self.standing(&question, ctx)?, ctx);
+                call.reply(self.standing(&question, ctx)?, ctx);
                 return Ok(());
             }
-            Heard::Crawl(Ask { call, question }) => {
+            Heard::Crawl(Request { call, question }) => {
                 self.follow(&question, ctx)?;
-                call.answer((), ctx);
+                call.reply((), ctx);
                 return Ok(());
             }
-            Heard::Hosts(Ask { call, question }) => {
-                call.answer(parts::fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
+            Heard::Hosts(Request { call, question }) => {
+                call.reply(parts::fitting(self.intake.hosts(&question, ctx.now()), ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
-            Heard::Repos(Ask { call, question }) => {
-                call.answer(parts::fitting(self.repos(&question, ctx)?, ctx.message_bytes_max()), ctx);
+            Heard::Repos(Request { call, question }) => {
+                call.reply(parts::fitting(self.repos(&question, ctx)?, ctx.message_bytes_max()), ctx);
                 return Ok(());
             }
             Heard::Batch(answer) => {
@@ -351,13 +351,13 @@ impl Relay {
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
             }
             if let Some(New { head, .. }) = new {
-                ctx.state(Fact::Barred { did: did.clone(), commit: id(&head.commit), why: why.to_owned() });
+                ctx.emit(Fact::Barred { did: did.clone(), commit: id(&head.commit), why: why.to_owned() });
             }
             return false;
         }
         let is_hidden = |New { head, .. }: &&New| self.draw(head.commit.as_bytes()) < self.config.hidden;
         if let Some(New { head, .. }) = new.filter(is_hidden) {
-            ctx.state(Fact::Hidden { did: did.clone(), commit: id(&head.commit) });
+            ctx.emit(Fact::Hidden { did: did.clone(), commit: id(&head.commit) });
             return false;
         }
         true
@@ -391,7 +391,7 @@ fn since(message: &[u8]) -> Option<Tid> {
 
 fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) {
     if let What::Commit(New { head, .. }) = what {
-        ctx.state(Fact::Relayed { seq, did, rev: head.rev.to_string(), commit: id(&head.commit) });
+        ctx.emit(Fact::Relayed { seq, did, rev: head.rev.to_string(), commit: id(&head.commit) });
     }
 }
 

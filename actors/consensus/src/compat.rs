@@ -26,13 +26,13 @@ pub(crate) mod member {
             /// From replicas that look for their cluster.
             Hello(Hello),
             /// From the append process.
-            Log(component::Answer<Request>),
+            Log(component::Reply<Request>),
             /// From clients.
-            Client(component::Ask<Ask>),
+            Client(component::Request<Ask>),
             /// The leader's replies to forwarded client requests.
-            Relayed(component::Answer<Ask>),
+            Relayed(component::Reply<Ask>),
             /// From operators.
-            Admin(component::Ask<admin::Ask>),
+            Admin(component::Request<admin::Ask>),
         }
     }
 
@@ -54,9 +54,9 @@ pub(crate) mod operator {
         /// Messages that an operator receives.
         pub enum Heard {
             /// Replies to admin requests.
-            Admin(component::Answer<admin::Ask>),
+            Admin(component::Reply<admin::Ask>),
             /// Replies to client requests.
-            Service(component::Answer<Ask>),
+            Service(component::Reply<Ask>),
         }
     }
 

@@ -5,7 +5,7 @@
 //! next one reads the log again. A log that cannot be read is never treated as empty.
 
 use crate::planted::{Defect, Planted};
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::{Halt, limit, mark};
 use journal::Log;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub struct Write {
     /// The token that the holder believes it has, for oracles. It has no effect.
     pub traced: u64,
 }
-component::question!(Write => bool = "resource.write/2");
+component::request!(Write => bool = "resource.write/2");
 
 component::config! {
     /// Configuration of a resource.
@@ -48,7 +48,7 @@ pub struct Resource {
 
 impl Service for Resource {
     type Config = Config;
-    type Heard = Ask<Write>;
+    type Heard = Request<Write>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -57,7 +57,7 @@ impl Service for Resource {
         Ok(Resource { config: Arc::clone(config), log, highest })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Write>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, question }: Request<Write>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Write { lock, token, traced } = question;
         let taken = match token {
             Some(token) => self.admits(&lock, token, ctx)?,
@@ -69,7 +69,7 @@ impl Service for Resource {
             let resource = format!("{}/{lock}", self.config.name);
             ctx.mark(mark!("resource.write", resource = resource, lock = lock, token = traced));
         }
-        call.answer(taken, ctx);
+        call.reply(taken, ctx);
         Ok(())
     }
 }

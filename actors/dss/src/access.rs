@@ -36,8 +36,8 @@ impl Transfer {
 }
 
 /// A service that receives the replies of both stores.
-pub trait User: Asker + Service<Heard: From<component::Answer<objects::Ask>>> {}
-impl<S: Asker + Service<Heard: From<component::Answer<objects::Ask>>>> User for S {}
+pub trait User: Asker + Service<Heard: From<component::Reply<objects::Ask>>> {}
+impl<S: Asker + Service<Heard: From<component::Reply<objects::Ask>>>> User for S {}
 
 /// The stores, and the request whose answer is awaited.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl Access {
     /// Asks the object store, until it answers.
     pub fn ask<S: User>(&mut self, question: objects::Ask, ctx: &mut Ctx<'_, S>) {
         let retry = Retry { deadline: None, ..self.config.service.retry };
-        self.awaited = ctx.ask(self.config.store, question, retry);
+        self.awaited = ctx.request(self.config.store, question, retry);
     }
 
     /// Whether this id is that of the awaited read or object request. It tells the replies for several `Access`es apart.
@@ -96,13 +96,13 @@ impl Access {
     }
 
     /// Handles a reply of the routing service; returns it if it is the awaited one.
-    pub fn hear_service<S: User>(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Reply> {
+    pub fn hear_service<S: User>(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Reply> {
         let ended = self.service.hear(heard, ctx)?;
         (ended.ticket == self.awaited).then_some(Reply::Service(ended.outcome))
     }
 
     /// Handles a reply of the object store; returns it if it is the awaited one.
-    pub fn hear_objects(&mut self, heard: component::Answer<objects::Ask>) -> Option<Reply> {
+    pub fn hear_objects(&mut self, heard: component::Reply<objects::Ask>) -> Option<Reply> {
         heard.answer.filter(|_| heard.id == self.awaited).map(Reply::Objects)
     }
 }

@@ -44,9 +44,9 @@ component::hears! {
     /// Messages that a controller receives.
     pub enum Heard {
         /// From the routing service.
-        Service(component::Answer<Ask>),
+        Service(component::Reply<Ask>),
         /// From the object store.
-        Objects(component::Answer<objects::Ask>),
+        Objects(component::Reply<objects::Ask>),
     }
 }
 

@@ -41,7 +41,7 @@ pub enum Ask {
         keys: Vec<String>,
     },
 }
-component::question!(Ask => Answer = "objects.request/1");
+component::request!(Ask => Answer = "objects.request/1");
 
 /// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -119,7 +119,7 @@ impl Recovery {
     pub fn release<U: User>(&mut self, access: &mut Access, ctx: &mut Ctx<'_, U>) {
         let lease = std::mem::take(&mut self.lease);
         if lease != 0 {
-            ctx.state(Fact::Released { lease });
+            ctx.emit(Fact::Released { lease });
             access.write_aside(Operation::Revoke { lease }, ctx);
         }
     }
@@ -171,7 +171,7 @@ impl Recovery {
         assert!(*territory_id == self.territory, "it reads its own territory");
         let territory = territory_id.clone();
         let snapshot = snapshot_uuid.clone();
-        ctx.state(Fact::Reading { territory, snapshot, lsn: *lsn, lease: self.lease });
+        ctx.emit(Fact::Reading { territory, snapshot, lsn: *lsn, lease: self.lease });
         self.phase = Phase::Reading { stream: Stream::new(object.clone()), left };
         self.read_on(access, ctx)
     }
@@ -195,7 +195,7 @@ impl Recovery {
         let Phase::Reading { left, .. } = &mut self.phase else { unreachable!("a snapshot is being read") };
         let Some(Snapshot { territory_id, snapshot_uuid, .. }) = left.pop() else { unreachable!("it is the last one") };
         let why = fault.word().to_owned();
-        ctx.state(Fact::Unusable { territory: territory_id, snapshot: snapshot_uuid, lease: self.lease, why });
+        ctx.emit(Fact::Unusable { territory: territory_id, snapshot: snapshot_uuid, lease: self.lease, why });
         let left = std::mem::take(left);
         self.start(left, access, ctx)
     }

@@ -53,7 +53,7 @@ pub struct Store {
     /// Files that were not looked at since the start, oldest first.
     new: VecDeque<Name>,
     /// Requests that wait until there are none, and then for their turn.
-    waiting: VecDeque<component::Ask<Ask>>,
+    waiting: VecDeque<component::Request<Ask>>,
     /// Files that could not be read yet, or written again.
     unread: VecDeque<Name>,
     /// The number of the newest file at boot.
@@ -63,7 +63,7 @@ pub struct Store {
 
 impl Service for Store {
     type Config = Config;
-    type Heard = component::Ask<Ask>;
+    type Heard = component::Request<Ask>;
     /// Time to look at more files.
     type Timer = ();
 
@@ -74,7 +74,7 @@ impl Service for Store {
         // Objects whose deletion was cut short must not come back.
         ctx.disk().sync_dir(".").map_err(refused)?;
         let doubtful = new.back().map_or(0, |newest| newest.number);
-        ctx.state(Fact::Began {});
+        ctx.emit(Fact::Began {});
         ctx.set_timer((), Duration::ZERO);
         Ok(Store {
             config: Arc::clone(config),
@@ -88,7 +88,7 @@ impl Service for Store {
         })
     }
 
-    fn hear(&mut self, heard: component::Ask<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: component::Request<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.new.is_empty() && self.waiting.is_empty() {
             return self.serve(heard, ctx);
         }
@@ -117,14 +117,14 @@ impl Service for Store {
 }
 
 impl Store {
-    fn serve(&mut self, heard: component::Ask<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn serve(&mut self, heard: component::Request<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         assert!(self.new.is_empty(), "the store knows its files before it answers");
-        let component::Ask { call, question } = heard;
+        let component::Request { call, question } = heard;
         let payload_bytes = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES).max(1);
         match question {
             Ask::Put { key, bytes } => self.put(call, key, &bytes, ctx)?,
             Ask::Get { key, from, len } => self.get(call, &key, from, len.min(payload_bytes as u64), ctx)?,
-            Ask::List { after } => call.answer(self.list(after, payload_bytes), ctx),
+            Ask::List { after } => call.reply(self.list(after, payload_bytes), ctx),
             Ask::Delete { keys } => self.delete(call, keys, ctx)?,
         }
         Ok(())
@@ -151,7 +151,7 @@ impl Store {
                         let _ = ctx.disk().unlink(&other.to_string());
                     }
                     self.objects.insert(key.clone(), kept);
-                    ctx.state(Fact::Stored { key });
+                    ctx.emit(Fact::Stored { key });
                 }
                 Err(Failure::Refused(_)) => self.unread.push_back(name),
                 Err(failure) => return Err(failure),
@@ -195,7 +195,7 @@ impl Store {
 
     fn put(&mut self, call: Call<Ask>, key: String, bytes: &Blob, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.find(&key, ctx)?.is_some() {
-            call.answer(Answer::Exists, ctx);
+            call.reply(Answer::Exists, ctx);
             return Ok(());
         }
         if !self.reserve.admits((bytes.len() + 2 * key.len() + SECTOR) as u64, ctx) {
@@ -206,11 +206,11 @@ impl Store {
         match self.create(&content, ctx) {
             Ok(name) => {
                 self.objects.insert(content.0.clone(), name);
-                ctx.state(Fact::Stored { key: content.0 });
-                call.answer(Answer::Stored, ctx);
+                ctx.emit(Fact::Stored { key: content.0 });
+                call.reply(Answer::Stored, ctx);
             }
             Err(Failure::Refused(error)) => ctx.mark(mark!("objects.put_refused", error = error.to_string())),
-            Err(Failure::TooLong) => call.answer(Answer::TooLong, ctx),
+            Err(Failure::TooLong) => call.reply(Answer::TooLong, ctx),
             // The file may exist. The next boot finds out.
             Err(failure) => return Err(failure.into()),
         }
@@ -240,7 +240,7 @@ impl Store {
     fn get(&mut self, call: Call<Ask>, key: &str, from: u64, len: u64, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(name) = self.find(key, ctx)? else {
             let certain = self.unread.is_empty();
-            call.answer(if certain { Answer::Absent } else { Answer::Damaged }, ctx);
+            call.reply(if certain { Answer::Absent } else { Answer::Damaged }, ctx);
             return Ok(());
         };
         match read(name, ctx) {
@@ -248,16 +248,16 @@ impl Store {
                 let of = bytes.len() as u64;
                 let start = from.min(of);
                 let end = from.saturating_add(len).min(of);
-                call.answer(Answer::Bytes { bytes: bytes[start as usize..end as usize].into(), of }, ctx);
+                call.reply(Answer::Bytes { bytes: bytes[start as usize..end as usize].into(), of }, ctx);
             }
             Ok(_) => {
                 ctx.mark(mark!("objects.damaged", key = key).with_meaning(Meaning::Damage));
-                call.answer(Answer::Damaged, ctx);
+                call.reply(Answer::Damaged, ctx);
             }
             Err(DiskError::Io) => {
                 // Whether that lasts is unknown. A reader has another snapshot, and should not wait for this one.
                 ctx.mark(mark!("objects.unreadable", key = key));
-                call.answer(Answer::Damaged, ctx);
+                call.reply(Answer::Damaged, ctx);
             }
             Err(error) => ctx.mark(mark!("objects.get_refused", error = error.to_string())),
         }
@@ -294,9 +294,9 @@ impl Store {
             let before = self.objects.len();
             self.objects.retain(|key, _| !known.contains(key));
             assert!(self.objects.len() < before, "what was there is gone");
-            ctx.state(Fact::Deleted { keys: known });
+            ctx.emit(Fact::Deleted { keys: known });
         }
-        call.answer(Answer::Deleted, ctx);
+        call.reply(Answer::Deleted, ctx);
         Ok(())
     }
 }

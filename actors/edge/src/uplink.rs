@@ -8,7 +8,7 @@
 //! ```
 
 use crate::message::Submit;
-use component::{Answer, Ask, Call, Ctx, Service, To};
+use component::{Call, Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use std::collections::BTreeMap;
@@ -29,9 +29,9 @@ component::hears! {
     /// Messages that the uplink handles.
     pub enum Heard {
         /// A worker submits a record.
-        Submit(Ask<Submit>),
+        Submit(Request<Submit>),
         /// The primary answers.
-        Submitted(Answer<Submit>),
+        Submitted(Reply<Submit>),
     }
 }
 
@@ -61,12 +61,12 @@ impl Service for Uplink {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Submit(Ask { call, question }) => self.carry(call, question, ctx),
-            Heard::Submitted(Answer { id, answer, .. }) => {
+            Heard::Submit(Request { call, question }) => self.carry(call, question, ctx),
+            Heard::Submitted(Reply { id, answer, .. }) => {
                 if let Some(call) = self.in_flight.remove(&id)
                     && let Some(reply) = answer
                 {
-                    call.answer(reply, ctx);
+                    call.reply(reply, ctx);
                 }
             }
         }
@@ -105,7 +105,7 @@ impl Uplink {
             self.in_flight.insert(call.id, call);
             let timeout = self.config.uplink_timeout;
             let retry = Retry { first: timeout, longest: timeout, deadline: Some(timeout) };
-            ctx.ask_as(call.id, self.config.primary, question, retry);
+            ctx.request_with_id(call.id, self.config.primary, question, retry);
         }
     }
 }

@@ -10,7 +10,7 @@
 //! are delivered twice.
 
 use crate::message::{Commit, Drain, Ended, Nudge, Page, Submit, Submitted};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use std::mem;
@@ -50,11 +50,11 @@ component::hears! {
         /// The buffer needs draining now.
         Nudge(Nudge),
         /// The buffer returns a page, if there is one.
-        Drained(Answer<Drain>),
+        Drained(Reply<Drain>),
         /// The uplink answers a submission.
-        Submitted(Answer<Submit>),
+        Submitted(Reply<Submit>),
         /// The buffer has ended the pass.
-        Ended(Answer<Commit>),
+        Ended(Reply<Commit>),
     }
 }
 
@@ -87,24 +87,24 @@ impl Service for Worker {
             // The worker is already draining.
             Heard::Nudge(Nudge) if !ctx.timer_is_set(()) => {}
             Heard::Nudge(Nudge) => self.wake((), ctx)?,
-            Heard::Drained(Answer { answer: Some(Some(page)), .. }) => {
+            Heard::Drained(Reply { answer: Some(Some(page)), .. }) => {
                 self.page = Some(page);
                 self.deliver(ctx);
             }
-            Heard::Drained(Answer { answer: Some(None), .. }) => self.rest(ctx),
-            Heard::Submitted(Answer { question: Submit(record), answer, .. }) => {
+            Heard::Drained(Reply { answer: Some(None), .. }) => self.rest(ctx),
+            Heard::Submitted(Reply { question: Submit(record), answer, .. }) => {
                 match answer {
                     Some(Submitted::Applied(_) | Submitted::Duplicate(_)) => self.delivered.push(record.id),
                     Some(Submitted::TooLong) | None => self.failed.push(record.id),
                 }
                 self.deliver(ctx);
             }
-            Heard::Drained(Answer { answer: None, .. }) | Heard::Ended(Answer { answer: None, .. }) => {
+            Heard::Drained(Reply { answer: None, .. }) | Heard::Ended(Reply { answer: None, .. }) => {
                 // The buffer may have opened the pass; its gate will time out.
                 ctx.mark(mark!("worker.gave_up"));
                 self.rest(ctx);
             }
-            Heard::Ended(Answer { answer, .. }) => {
+            Heard::Ended(Reply { answer, .. }) => {
                 if answer == Some(Ended::Committed) {
                     ctx.mark(mark!("worker.committed"));
                 }
@@ -117,7 +117,7 @@ impl Service for Worker {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         ctx.cancel_timer(());
-        ctx.ask(self.config.buffer, Drain::Open, self.config.ask());
+        ctx.request(self.config.buffer, Drain::Open, self.config.ask());
         Ok(())
     }
 }
@@ -138,18 +138,18 @@ impl Worker {
         let in_flight = ctx.open::<Submit>();
         let more = page.records.len().min(self.config.window - in_flight);
         for record in page.records.drain(..more) {
-            ctx.ask(self.config.uplink, Submit(record), self.config.submit());
+            ctx.request(self.config.uplink, Submit(record), self.config.submit());
         }
         if in_flight + more > 0 {
             return;
         }
         let pass = page.pass;
         if let Some(from) = page.next {
-            ctx.ask(self.config.buffer, Drain::Turn { pass, from }, self.config.ask());
+            ctx.request(self.config.buffer, Drain::Turn { pass, from }, self.config.ask());
         } else {
             let delivered = mem::take(&mut self.delivered);
             let failed = mem::take(&mut self.failed);
-            ctx.ask(self.config.commit, Commit { pass, delivered, failed }, self.config.ask());
+            ctx.request(self.config.commit, Commit { pass, delivered, failed }, self.config.ask());
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::Config;
 use crate::feeder::{Feeder, Input, Protocol};
-use component::{Answer, Ctx, Service};
+use component::{Ctx, Reply, Service};
 use contract::Halt;
 use edge::message::Scan;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ component::hears! {
     /// Messages that an intake receives.
     pub enum Heard {
         /// From the ledger.
-        Rows(Answer<Scan>),
+        Rows(Reply<Scan>),
         /// From hosts.
-        Reply(Answer<Request>),
+        Reply(Reply<Request>),
     }
 }
 

@@ -4,7 +4,7 @@ use crate::Config;
 use crate::backfill::Backfill;
 use crate::facts::Fact;
 use crate::notes::{Dedup, Note, Notes, check_subgraphs};
-use component::{Answer, Backoff, Ctx, Question, Service, To};
+use component::{Backoff, Ctx, Question, Service, To};
 use contract::mark::Meaning;
 use contract::plan::Directory;
 use contract::{Halt, mark};
@@ -36,10 +36,10 @@ component::config! {
 component::hears! {
     /// Replies from the ledger and from the hosts.
     pub(crate) enum Input {
-        Rows(Answer<Scan>),
-        Reply(Answer<Request>),
-        Followed(Answer<Follow>),
-        Fed(Answer<Feed>),
+        Rows(component::Reply<Scan>),
+        Reply(component::Reply<Request>),
+        Followed(component::Reply<Follow>),
+        Fed(component::Reply<Feed>),
     }
 }
 
@@ -106,8 +106,12 @@ impl Service for Feeder {
                 }
                 self.on_page(ended.answer, ctx)
             }
-            Input::Reply(Answer { question, answer, to, .. }) => self.on_reply(question.subgraph, to, answer, ctx),
-            Input::Fed(Answer { question, answer, to, .. }) => self.on_reply(question.subgraph, to, answer, ctx),
+            Input::Reply(component::Reply { question, answer, to, .. }) => {
+                self.on_reply(question.subgraph, to, answer, ctx)
+            }
+            Input::Fed(component::Reply { question, answer, to, .. }) => {
+                self.on_reply(question.subgraph, to, answer, ctx)
+            }
         }
     }
 
@@ -128,10 +132,10 @@ impl Feeder {
             Some(note) if is_old && ctx.disk().exists(&note.settled_file())? => None,
             last => last,
         };
-        ctx.state(Fact::Began {});
+        ctx.emit(Fact::Began {});
         if let Some(note) = sending {
             // The previous start may have ended between the note and its mark.
-            ctx.state(note.sent());
+            ctx.emit(note.sent());
         }
         let mut feeder = Feeder {
             config: Arc::clone(config),
@@ -182,9 +186,9 @@ impl Feeder {
         let ledger = self.config.ledger;
         let retry = self.backoff.retry(self.config.retry, ctx.now());
         match self.protocol {
-            Protocol::Current => ctx.ask(Directory::known(ledger.process()), Follow::new(cursor, limit), retry),
-            _ if self.unchecked.is_some() => ctx.ask(ledger, cursor.probe(), retry),
-            _ => ctx.ask(ledger, Scan { from: cursor.lsn.saturating_add(1), limit }, retry),
+            Protocol::Current => ctx.request(Directory::known(ledger.process()), Follow::new(cursor, limit), retry),
+            _ if self.unchecked.is_some() => ctx.request(ledger, cursor.probe(), retry),
+            _ => ctx.request(ledger, Scan { from: cursor.lsn.saturating_add(1), limit }, retry),
         };
     }
 
@@ -275,7 +279,7 @@ impl Feeder {
             ctx.set_timer_about((), self.config.look_every);
             return Ok(());
         }
-        ctx.state(note.sent());
+        ctx.emit(note.sent());
         self.rows.pop_front();
         self.sending = Some(note);
         self.advance(ctx)
@@ -310,13 +314,13 @@ impl Feeder {
                 Some(backfill) => backfill.advance(),
                 None => return self.note(Dedup::Since(version), ctx),
             },
-            (Some(note), Reply::Done(_)) => ctx.state(Fact::Taken { record: note.cursor.record }),
+            (Some(note), Reply::Done(_)) => ctx.emit(Fact::Taken { record: note.cursor.record }),
             (Some(note), Reply::TooLate(_)) if self.protocol == Protocol::Released => {
                 return Err(outcome_unknown(&note));
             }
             // The hosts have kept no trace of a change that was sent in the way of 0.1.0.
             (Some(Note { cursor, dedup: Dedup::Since(_), .. }), Reply::TooLate(_)) => {
-                ctx.state(Fact::Unknown { record: cursor.record });
+                ctx.emit(Fact::Unknown { record: cursor.record });
             }
             _ => return Err(Halt::new(format!("a host refuses an edge: {reply:?}"))),
         }

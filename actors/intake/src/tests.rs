@@ -3,7 +3,7 @@
 
 use crate::feeder::{Feeder, NodeConfig};
 use crate::{Config, Intake};
-use component::{Answered, Asked, Question, Serving};
+use component::{Question, ReplyMessage, RequestMessage, Serving};
 use contract::calls::Retry;
 use contract::cell::{Cell, Stop, blueprint};
 use contract::plan::Directory;
@@ -69,8 +69,9 @@ impl Rig {
 
     /// Answers the last request. Returns it, or why the intake has halted.
     fn answer<Q: Question>(&mut self, answer: Q::Answer) -> Result<Q, Stop> {
-        let (_, Asked { id, question, .. }) = self.host.take::<Asked<Q>>().pop().expect("it has asked");
-        let handled = self.cell.deliver(PEER, Box::new(Answered::<Q> { id, answer }), &mut self.host);
+        let (_, RequestMessage { id, question, .. }) =
+            self.host.take::<RequestMessage<Q>>().pop().expect("it has asked");
+        let handled = self.cell.deliver(PEER, Box::new(ReplyMessage::<Q> { id, answer }), &mut self.host);
         handled.map(|()| question)
     }
 }
@@ -140,7 +141,7 @@ fn any_sequence_of_headers_and_entries_resumes_with_the_last_note() {
                 expected = header.take().map(|source| (source, lsn));
             }
         }
-        let feed = Rig::current(host).host.take::<Asked<Feed>>().pop();
+        let feed = Rig::current(host).host.take::<RequestMessage<Feed>>().pop();
         assert_eq!(feed.map(|(_, asked)| (asked.question.source, asked.question.sequence)), expected, "seed {seed}");
     }
 }

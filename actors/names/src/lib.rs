@@ -22,13 +22,13 @@ pub use compat::{judge, judges, team};
 pub use registry::Registry;
 pub use testing::oracles::oracles;
 
-use component::{Answered, Ask, Call, Ctx, Driver, Question, Service};
+use component::{Call, Ctx, Driver, Question, ReplyMessage, Request, Service};
 use contract::{Addr, Blob, Message};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// A service that is started by name. It is a child of its node's [`Registry`], and may have children and timers.
-pub trait Named: Service<Config = Activation<Self>, Heard: From<Ask<Self::Question>>> {
+pub trait Named: Service<Config = Activation<Self>, Heard: From<Request<Self::Question>>> {
     /// Separates its names from those of other types.
     const KIND: &'static str;
     /// The type of its requests. Requests may be repeated, and their ids must be unique among all clients.
@@ -67,7 +67,7 @@ impl<A: Named> Activation<A> {
         answer: <A::Question as Question>::Answer,
         ctx: &mut Ctx<'_, A>,
     ) {
-        let answer = (call.reply_to(), Answered { id: call.id, answer });
+        let answer = (call.reply_to(), ReplyMessage { id: call.id, answer });
         ctx.send(self.registry, Commit { name: self.name.clone(), token: self.token, state, answer });
     }
 }
@@ -87,7 +87,7 @@ impl<Q: Question> Message for Commit<Q> {
 }
 
 /// A reply that waits for its commit.
-type Withheld<Q> = (Addr<Answered<Q>>, Answered<Q>);
+type Withheld<Q> = (Addr<ReplyMessage<Q>>, ReplyMessage<Q>);
 
 component::defects! { P76 UnfencedCommit = "a named actor trusts its lease and commits without the fence" }
 

@@ -14,10 +14,10 @@ pub mod world {
     pub use crate::testing::world::{Config, Input, WorldV2};
 
     use crate::message::Transmit;
-    use component::Ask;
+    use component::Request;
 
     component::forward! {
-        World => WorldV2, Ask<Transmit>, Input::Transmit
+        World => WorldV2, Request<Transmit>, Input::Transmit
     }
 }
 
@@ -25,26 +25,26 @@ pub mod world {
 pub(crate) mod boundary {
     use crate::boundary::{BoundaryV2, Config, Input};
     use crate::message::{Backlog, Cancel, Release, Reserve, Settle, Transmit};
-    use component::{Answer, Ask};
+    use component::{Reply, Request};
     use edge_protocol::message::Ingest;
 
     component::hears! {
         /// The messages of 0.1.0. [`Input`] replaces this type.
         pub enum Heard {
             /// From senders.
-            Release(Ask<Release>),
+            Release(Request<Release>),
             /// From reports.
-            Backlog(Ask<Backlog>),
+            Backlog(Request<Backlog>),
             /// The purse grants or refuses.
-            Reserved(Answer<Reserve>),
+            Reserved(Reply<Reserve>),
             /// The purse knows what some transmissions have cost.
-            Settled(Answer<Settle>),
+            Settled(Reply<Settle>),
             /// The purse has barred a transmission.
-            Cancelled(Answer<Cancel>),
+            Cancelled(Reply<Cancel>),
             /// From a carrier.
-            Returned(Answer<Transmit>),
+            Returned(Reply<Transmit>),
             /// Custody has a piece of evidence.
-            Kept(Answer<Ingest>),
+            Kept(Reply<Ingest>),
         }
     }
 
@@ -57,19 +57,19 @@ pub(crate) mod boundary {
 pub(crate) mod purse {
     use crate::message::{Balances, Cancel, Reserve, Settle};
     use crate::purse::{Config, Input, PurseV2};
-    use component::Ask;
+    use component::Request;
 
     component::hears! {
         /// The messages of 0.1.0. [`Input`] replaces this type.
         pub enum Heard {
             /// A boundary wants to release a transmission.
-            Reserve(Ask<Reserve>),
+            Reserve(Request<Reserve>),
             /// A boundary reports what transmissions have cost.
-            Settle(Ask<Settle>),
+            Settle(Request<Settle>),
             /// A boundary will not release a transmission.
-            Cancel(Ask<Cancel>),
+            Cancel(Request<Cancel>),
             /// From reports.
-            Balances(Ask<Balances>),
+            Balances(Request<Balances>),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::cost::{Account, Amount, Usage};
 use super::evidence::{Declaration, Details, Job};
-use component::{Question, To, question};
+use component::{Question, To, request};
 use contract::Blob;
 use contract::plan::Directory;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub struct Release {
     /// The carrier that takes it to its destination.
     pub via: To<Transmit>,
 }
-question!(Release => Outcome = "outbound.release/2");
+request!(Release => Outcome = "outbound.release/2");
 
 /// Tells a carrier to send a payload. It is asked once and never repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub struct Transmit {
     /// The reduced payload.
     pub payload: Blob,
 }
-question!(Transmit => Outcome = "outbound.transmit/2");
+request!(Transmit => Outcome = "outbound.transmit/2");
 
 /// A [`Release`] with details for the evidence. Its carrier is asked to [`Carry`] the payload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,12 +40,12 @@ pub struct Declare {
     pub(super) release: Release,
     pub(super) details: Details,
 }
-question!(Declare => Outcome = "outbound.release/3");
+request!(Declare => Outcome = "outbound.release/3");
 
 /// A [`Transmit`] whose reply also states the charge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Carry(pub Transmit);
-question!(Carry => Receipt = "outbound.transmit/3");
+request!(Carry => Receipt = "outbound.transmit/3");
 
 /// An outcome and its charge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,7 +135,7 @@ pub struct Reserve {
     /// Each of these is charged the whole amount.
     pub accounts: Vec<Account>,
 }
-question!(Reserve => Grant = "outbound.reserve/2");
+request!(Reserve => Grant = "outbound.reserve/2");
 
 /// The reply to [`Reserve`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,12 +151,12 @@ pub enum Grant {
 /// Says what transmissions have cost, and frees the rest of their reservations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settle(pub Vec<(u64, Amount)>);
-question!(Settle => () = "outbound.settle/2");
+request!(Settle => () = "outbound.settle/2");
 
 /// A [`Settle`] with news of jobs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettleJobs(pub Vec<Settlement>);
-question!(SettleJobs => () = "outbound.settle/3");
+request!(SettleJobs => () = "outbound.settle/3");
 
 /// The final cost of one transmission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -177,14 +177,14 @@ pub struct Cancel {
     /// See [`Reserve::holder`].
     pub holder: u64,
 }
-question!(Cancel => bool = "outbound.cancel/1");
+request!(Cancel => bool = "outbound.cancel/1");
 
 /// Asks the purse what is spent or reserved in the latest period of each budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Balances;
-question!(Balances => Vec<(Account, Amount)> = "outbound.balances/1");
+request!(Balances => Vec<(Account, Amount)> = "outbound.balances/1");
 
 /// Asks a boundary how many pieces of evidence it has not yet handed to custody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backlog;
-question!(Backlog => u64 = "outbound.backlog/1");
+request!(Backlog => u64 = "outbound.backlog/1");

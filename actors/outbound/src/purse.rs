@@ -10,7 +10,7 @@ use super::cost::{Account, Amount};
 use super::evidence::Job;
 use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
 use super::{WRITE_RETRY_DELAY, batch_max};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::mark::Meaning;
 use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
@@ -34,15 +34,15 @@ component::hears! {
     #[non_exhaustive]
     pub enum Input {
         /// A boundary wants to release a transmission.
-        Reserve(Ask<Reserve>),
+        Reserve(Request<Reserve>),
         /// A boundary reports what transmissions have cost.
-        Settle(Ask<Settle>),
+        Settle(Request<Settle>),
         /// A boundary will not release a transmission.
-        Cancel(Ask<Cancel>),
+        Cancel(Request<Cancel>),
         /// From reports.
-        Balances(Ask<Balances>),
+        Balances(Request<Balances>),
         /// After spending, if jobs are involved.
-        SettleJobs(Ask<SettleJobs>),
+        SettleJobs(Request<SettleJobs>),
     }
 }
 
@@ -146,24 +146,24 @@ impl Service for PurseV2 {
             }
         }
         let held = match heard {
-            Input::Reserve(Ask { call, question }) => Held::Reserve(call, self.reserve(question)),
-            Input::Cancel(Ask { call, question }) => Held::Cancel(call, self.cancel(question)),
-            Input::Settle(Ask { call, question: Settle(costs) }) => {
+            Input::Reserve(Request { call, question }) => Held::Reserve(call, self.reserve(question)),
+            Input::Cancel(Request { call, question }) => Held::Cancel(call, self.cancel(question)),
+            Input::Settle(Request { call, question: Settle(costs) }) => {
                 for (transmission, cost) in costs {
                     self.settle(transmission, cost, State::Spent);
                 }
                 Held::Settle(call)
             }
-            Input::SettleJobs(Ask { call, question: SettleJobs(all) }) => {
+            Input::SettleJobs(Request { call, question: SettleJobs(all) }) => {
                 for settlement in all {
                     self.settle_job(settlement, ctx);
                 }
                 Held::SettleJobs(call)
             }
-            Input::Balances(Ask { call, .. }) => {
+            Input::Balances(Request { call, .. }) => {
                 // Periods sort by date, so the latest one of each budget remains.
                 let by_budget = self.balances.iter().map(|(name, balance)| (name.split(' ').next(), balance));
-                call.answer(by_budget.collect::<BTreeMap<_, _>>().into_values().cloned().collect(), ctx);
+                call.reply(by_budget.collect::<BTreeMap<_, _>>().into_values().cloned().collect(), ctx);
                 return Ok(());
             }
         };
@@ -331,10 +331,10 @@ impl PurseV2 {
         assert!(self.log.next() == self.due, "every change is durable before anybody is answered");
         for held in self.held.drain(..) {
             match held {
-                Held::Reserve(call, grant) => call.answer(grant, ctx),
-                Held::Settle(call) => call.answer((), ctx),
-                Held::SettleJobs(call) => call.answer((), ctx),
-                Held::Cancel(call, is_barred) => call.answer(is_barred, ctx),
+                Held::Reserve(call, grant) => call.reply(grant, ctx),
+                Held::Settle(call) => call.reply((), ctx),
+                Held::SettleJobs(call) => call.reply((), ctx),
+                Held::Cancel(call, is_barred) => call.reply(is_barred, ctx),
             }
         }
         Ok(())

@@ -16,7 +16,7 @@
 use crate::limits::{fitting, record_bytes_max};
 use crate::message::{Action, BATCH_MAX, Batch, Claim, Holder, Reply, Request};
 use crate::owners::Kind;
-use component::{Answer, Backoff, Ctx, Service, To};
+use component::{Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, limit};
 use std::collections::VecDeque;
@@ -37,8 +37,8 @@ component::config! {
 }
 
 /// A service that receives the replies of logs.
-pub trait Owner: Service<Heard: From<Answer<Request>>> {}
-impl<S: Service<Heard: From<Answer<Request>>>> Owner for S {}
+pub trait Owner: Service<Heard: From<component::Reply<Request>>> {}
+impl<S: Service<Heard: From<component::Reply<Request>>>> Owner for S {}
 
 /// The log of one actor. At most one request is open at a time.
 #[derive(Clone, Debug)]
@@ -172,7 +172,7 @@ impl Client {
     pub fn release<S: Owner>(&self, holders: &[Holder], below: u64, ctx: &mut Ctx<'_, S>) {
         for &holder in holders {
             let action = Action::Release { holder, below, epoch: self.last_epoch };
-            let id = ctx.ask(self.config.nodes[self.node], Request { log: self.log, action }, self.config.retry);
+            let id = ctx.request(self.config.nodes[self.node], Request { log: self.log, action }, self.config.retry);
             ctx.forget::<Request>(id);
         }
     }
@@ -197,7 +197,7 @@ impl Client {
     }
 
     /// Handles a reply, and returns what the actor must know, in order.
-    pub fn hear<S: Owner>(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, S>) -> Vec<Event> {
+    pub fn hear<S: Owner>(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, S>) -> Vec<Event> {
         let mut events = Vec::new();
         if !matches!(answer.answer, None | Some(Reply::NotOpen)) {
             self.heard = ctx.now();
@@ -346,7 +346,7 @@ impl Client {
         let longer = |deadline: Duration| deadline.max(LONGEST.min(deadline * (1 << self.failures.min(8))));
         let deadline = deadline.map(|deadline| longer(deadline).max(self.backoff.timeout(deadline, ctx.now())));
         let request = Request { log: self.log, action };
-        self.request = ctx.ask(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
+        self.request = ctx.request(self.config.nodes[self.node], request, Retry { deadline, ..self.config.retry });
     }
 
     /// A request that is not sent, and so ends with the pause.

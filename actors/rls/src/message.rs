@@ -23,7 +23,7 @@ pub struct Request {
     /// The operation.
     pub action: Action,
 }
-component::question!(Request => Reply = "rls.log/1");
+component::request!(Request => Reply = "rls.log/1");
 
 /// An operation on a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -309,7 +309,7 @@ pub enum BookieRequest {
         until: u64,
     },
 }
-component::question!(BookieRequest => BookieReply = "rls.bookie/1");
+component::request!(BookieRequest => BookieReply = "rls.bookie/1");
 
 /// Replies of a bookie.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

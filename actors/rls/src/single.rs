@@ -6,7 +6,7 @@
 use crate::limits::{OVERHEAD, fitting, record_bytes_max};
 use crate::message::{Action, Batch, Claim, Holder, Record, Reply, Request, Status};
 use crate::producers::{PRODUCERS_MAX, Producers};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Service};
 use contract::codec::BODY_MAX;
 use contract::{Duration, Halt, Time, limit, mark};
 use journal::{Failure, Log};
@@ -98,12 +98,12 @@ pub struct Single {
     batches: BTreeMap<u64, BatchEnd>,
     /// The first ones are being made.
     appends: VecDeque<Append>,
-    readers: Vec<Ask<Request>>,
+    readers: Vec<component::Request<Request>>,
 }
 
 impl Service for Single {
     type Config = Config;
-    type Heard = Ask<Request>;
+    type Heard = component::Request<Request>;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -118,7 +118,11 @@ impl Service for Single {
         Ok(Single { config: Arc::clone(config), journal, logs, batches, appends, readers })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(
+        &mut self,
+        component::Request { call, question }: component::Request<Request>,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
         let Request { log, action } = question;
         let kept = self.logs.entry(log).or_default();
         match action {
@@ -128,7 +132,7 @@ impl Service for Single {
                 if batch.last().is_none() {
                     ctx.mark(mark!("rls.invalid"));
                 } else if batch.payloads.iter().any(|payload| payload.len() > most) {
-                    call.answer(Reply::TooLong { most }, ctx);
+                    call.reply(Reply::TooLong { most }, ctx);
                 } else if self.appends.iter().all(|it| (it.call.from, it.call.id) != (call.from, call.id)) {
                     self.appends.push_back(Append { call, log, epoch, batch, due: None });
                     self.begin(ctx);
@@ -143,14 +147,14 @@ impl Service for Single {
             Action::Release { holder, below, .. } => {
                 let known = kept.released.entry(holder).or_default();
                 *known = below.max(*known);
-                call.answer(Reply::Released, ctx);
+                call.reply(Reply::Released, ctx);
                 self.trim(log, ctx)
             }
             Action::Status => {
                 let Head { owner, epoch, start, next, .. } = kept.head;
                 let released = kept.released.iter().map(|(holder, below)| (*holder, *below)).collect();
                 let known = Status { open: epoch > 0, epoch, owner, start, next, released, ..Status::default() };
-                call.answer(Reply::Status(Status { logs: u32::MAX, ledgers: 1, ..known }), ctx);
+                call.reply(Reply::Status(Status { logs: u32::MAX, ledgers: 1, ..known }), ctx);
                 Ok(())
             }
         }
@@ -160,9 +164,9 @@ impl Service for Single {
         match timer {
             Timer::Commit => self.commit(ctx),
             Timer::Idle => {
-                for Ask { call, question: Request { log, .. } } in std::mem::take(&mut self.readers) {
+                for component::Request { call, question: Request { log, .. } } in std::mem::take(&mut self.readers) {
                     let from = self.logs.get(&log).map_or(1, |kept| kept.next());
-                    call.answer(Reply::Rows { from, records: Vec::new() }, ctx);
+                    call.reply(Reply::Rows { from, records: Vec::new() }, ctx);
                 }
                 Ok(())
             }
@@ -189,12 +193,12 @@ impl Single {
         let kept = self.logs.entry(log).or_default();
         let known = (kept.head.owner, kept.head.epoch);
         let Some(owned) = claim.grant(known, kept.head.epoch + 1) else {
-            call.answer(Reply::Replaced { epoch: kept.head.epoch }, ctx);
+            call.reply(Reply::Replaced { epoch: kept.head.epoch }, ctx);
             return Ok(());
         };
         let opened = Reply::Opened { epoch: owned.1, next: kept.next() };
         if owned == known || self.add(vec![Entry::Owned(log, owned)], ctx)? {
-            call.answer(opened, ctx);
+            call.reply(opened, ctx);
         }
         Ok(())
     }
@@ -243,11 +247,11 @@ impl Single {
         // If the disk refuses, the replies would be wrong. Whoever asked asks again.
         if entries.is_empty() || self.add(entries, ctx)? {
             for (call, reply) in answers {
-                call.answer(reply, ctx);
+                call.reply(reply, ctx);
             }
         }
         self.begin(ctx);
-        for Ask { call, question } in std::mem::take(&mut self.readers) {
+        for component::Request { call, question } in std::mem::take(&mut self.readers) {
             self.serve(call, question, ctx);
         }
         Ok(())
@@ -276,14 +280,14 @@ impl Single {
         let Some(kept) = self.logs.get(&question.log) else { return };
         let start = kept.next() - kept.records.len() as u64;
         if from < start {
-            call.answer(Reply::Trimmed { start }, ctx);
+            call.reply(Reply::Trimmed { start }, ctx);
         } else if from < kept.next() {
             let wanted = kept.records.iter().skip((from - start) as usize).take(limit as usize);
             let count = fitting(ctx.message_bytes_max(), wanted.clone().map(|record| record.payload.len()));
             let records = wanted.take(count).cloned().collect();
-            call.answer(Reply::Rows { from, records }, ctx);
+            call.reply(Reply::Rows { from, records }, ctx);
         } else {
-            self.readers.push(Ask { call, question });
+            self.readers.push(component::Request { call, question });
             if !ctx.timer_is_set(Timer::Idle) {
                 ctx.set_timer(Timer::Idle, LONG_POLL);
             }

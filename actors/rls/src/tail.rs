@@ -4,7 +4,7 @@
 
 use crate::client::{Config, Owner};
 use crate::message::{Action, Claim, Holder, Reply, Request};
-use component::{Answer, Backoff, Ctx};
+use component::{Backoff, Ctx};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, limit};
 use std::collections::BTreeSet;
@@ -74,7 +74,11 @@ impl Tail {
     ///
     /// # Errors
     /// The first LSN that the log still has, if the next record was trimmed. The tail has ended then.
-    pub fn hear<S: Owner>(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, S>) -> Result<Vec<(u64, Blob)>, u64> {
+    pub fn hear<S: Owner>(
+        &mut self,
+        answer: component::Reply<Request>,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Result<Vec<(u64, Blob)>, u64> {
         let mut found = Vec::new();
         let overdue = self.overdue.take();
         match (answer.question.action, answer.answer) {
@@ -95,7 +99,7 @@ impl Tail {
             (Action::Status, Some(Reply::Status(status))) if status.open => {
                 self.question = overdue.unwrap_or(answer.id);
                 let request = Request { log: self.log, action: self.next_read(ctx) };
-                ctx.ask_as(self.question, self.config.nodes[self.node], request, self.retry(ctx.now()));
+                ctx.request_with_id(self.question, self.config.nodes[self.node], request, self.retry(ctx.now()));
             }
             // It was opened, or a pause has ended.
             (Action::Open(_), Some(Reply::Opened { .. })) | (Action::Status, _) if overdue.is_none() => self.read(ctx),
@@ -130,7 +134,7 @@ impl Tail {
     /// Says that this holder no longer needs the records before LSN `below`. Nobody answers, so repeat it now and then.
     pub fn release<S: Owner>(&self, holder: Holder, below: u64, ctx: &mut Ctx<'_, S>) {
         let request = Request { log: self.log, action: Action::Release { holder, below, epoch: None } };
-        let id = ctx.ask(self.config.nodes[self.node], request, self.config.retry);
+        let id = ctx.request(self.config.nodes[self.node], request, self.config.retry);
         ctx.forget::<Request>(id);
     }
 
@@ -149,7 +153,7 @@ impl Tail {
 
     fn ask<S: Owner>(&mut self, action: Action, ctx: &mut Ctx<'_, S>) {
         let request = Request { log: self.log, action };
-        self.question = ctx.ask(self.config.nodes[self.node], request, self.retry(ctx.now()));
+        self.question = ctx.request(self.config.nodes[self.node], request, self.retry(ctx.now()));
     }
 
     /// Gives up soon enough to try another node if this one is gone.

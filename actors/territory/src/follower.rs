@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::loading::{Loaded, Loading};
 use crate::planted::Planted;
 use crate::state::State;
-use component::{Answer, Ctx};
+use component::Ctx;
 use consensus::rcs::message::Ask;
 use contract::Halt;
 use dss::access::{self, Access, Reply, Transfer, User};
@@ -77,7 +77,7 @@ impl Follower {
     /// Handles a reply of the routing service: see [`Follower::hear_objects`].
     pub fn hear_service<S: Follows>(
         &mut self,
-        answer: Answer<Ask>,
+        answer: component::Reply<Ask>,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Option<Loaded>, Halt> {
         let reply = self.access.hear_service(answer, ctx);
@@ -88,7 +88,7 @@ impl Follower {
     /// it needs another [`Follower::start`].
     pub fn hear_objects<S: Follows>(
         &mut self,
-        answer: Answer<objects::Ask>,
+        answer: component::Reply<objects::Ask>,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Option<Loaded>, Halt> {
         let reply = self.access.hear_objects(answer);
@@ -117,7 +117,7 @@ impl Follower {
     /// If an entry is not one of a territory.
     pub fn hear_entries<S: Follows>(
         &mut self,
-        answer: Answer<Request>,
+        answer: component::Reply<Request>,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Vec<(u64, Entry)>, Halt> {
         let Phase::Following(tail) = &mut self.phase else { return Ok(Vec::new()) };
@@ -140,7 +140,7 @@ impl Follower {
     /// If an entry is not one of a territory.
     pub fn hear_log<S: Follows>(
         &mut self,
-        answer: Answer<Request>,
+        answer: component::Reply<Request>,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Vec<(u64, Event)>, Halt> {
         let mut events = Vec::new();

@@ -1,6 +1,6 @@
 //! Finds the host of a subgraph by asking one after the other. Those that do not have it say so at once.
 
-use component::{Answer, Backoff, Ctx, Question, Service, To, once};
+use component::{Backoff, Ctx, Question, Reply, Service, To, once};
 use contract::Duration;
 use contract::calls::Retry;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ impl Default for Locator {
 impl Locator {
     /// Asks about a subgraph, once. Unless [`Locator::found`] is told that this was the right host, the next request goes to
     /// another one.
-    pub fn ask<Q: Question, S: Service<Heard: From<Answer<Q>>>>(
+    pub fn ask<Q: Question, S: Service<Heard: From<Reply<Q>>>>(
         &mut self,
         subgraph: u32,
         hosts: &[To<Q>],
@@ -37,7 +37,7 @@ impl Locator {
         let next = self.next.entry(subgraph).or_default();
         let place = std::mem::replace(next, (*next + 1) % (hosts.len() + 1));
         if let Some(host) = hosts.get(place) {
-            return ctx.ask(*host, question, once(self.backoff.timeout(retry.longest, ctx.now())));
+            return ctx.request(*host, question, once(self.backoff.timeout(retry.longest, ctx.now())));
         }
         // The right host may have replied too late.
         self.backoff.timed_out(ctx.now());

@@ -13,7 +13,7 @@ pub struct Request {
     /// The change; without it, only the version is returned.
     pub change: Option<Change>,
 }
-component::question!(Request => Reply = "territory.request/1");
+component::request!(Request => Reply = "territory.request/1");
 
 /// A change from a source that numbers its changes, and sends the next only after the reply to this one.
 ///
@@ -31,7 +31,7 @@ pub struct Feed {
     /// Its `since` is ignored. One with a `step` is [`Reply::Refused`].
     pub change: Change,
 }
-component::question!(Feed => Reply = "territory.feed/1");
+component::request!(Feed => Reply = "territory.feed/1");
 
 impl Feed {
     /// A feed with these fields.
@@ -69,7 +69,7 @@ pub struct Mandate {
     /// The version of `subgraph` that was known when this was first sent; without it, only the version is returned.
     pub since: Option<u64>,
 }
-component::question!(Mandate => Mandated = "territory.mandate/1");
+component::request!(Mandate => Mandated = "territory.mandate/1");
 
 /// Replies to [`Mandate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,7 +103,7 @@ pub struct Read {
     pub last: (u32, u32),
 }
 // `None`: this host does not have the subgraph.
-component::question!(Read => Option<Page> = "territory.read/1");
+component::request!(Read => Option<Page> = "territory.read/1");
 
 /// The reply to [`Read`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ pub struct Page {
 /// Asks a host what it does, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inspect;
-component::question!(Inspect => Status = "territory.inspect/1");
+component::request!(Inspect => Status = "territory.inspect/1");
 
 /// The reply to [`Inspect`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,7 +169,7 @@ pub struct Fetch {
     pub order: (u64, u64),
 }
 // `None`: the host has no such copy.
-component::question!(Fetch => Option<Part> = "territory.fetch/1");
+component::request!(Fetch => Option<Part> = "territory.fetch/1");
 
 /// The manager tells a host what it is to do. It says so again and again, and each time the host answers how far it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,7 +181,7 @@ pub struct Order {
     /// The territory that the host serves, if it is to serve one.
     pub duty: Option<Duty>,
 }
-component::question!(Order => Report = "territory.order/1");
+component::request!(Order => Report = "territory.order/1");
 
 /// The assignment of a territory to a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -278,7 +278,7 @@ pub struct Relocate {
     /// The territory.
     pub to: u32,
 }
-component::question!(Relocate => Relocated = "territory.relocate/1");
+component::request!(Relocate => Relocated = "territory.relocate/1");
 
 /// Replies to [`Relocate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -301,4 +301,4 @@ pub struct Ordain {
     pub rules: String,
 }
 // `None`: another manager is the elected one.
-component::question!(Ordain => Option<u64> = "territory.ordain/1");
+component::request!(Ordain => Option<u64> = "territory.ordain/1");

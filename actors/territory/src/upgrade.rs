@@ -5,7 +5,7 @@
 
 use crate::message::{Order, Report};
 use component::ask::{Asking, Hear, Heard, Overdue};
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::message::Refused;
 use contract::{Halt, Payload, ProcessId, Protocol};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub(crate) const FORMAT: u8 = 3;
 /// Asks a node for the newest format that it reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Format;
-component::question!(Format => u8 = "territory.format/1");
+component::request!(Format => u8 = "territory.format/1");
 
 /// An order in a cluster whose nodes all read [`FORMAT`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub(crate) struct FullOrder {
     /// The manager's `decay_time`.
     pub decay_ms: NonZeroU64,
 }
-component::question!(FullOrder => Report = "territory.order/2");
+component::request!(FullOrder => Report = "territory.order/2");
 
 /// Adds a message to a released enum of messages, which must not get new variants.
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ pub(crate) struct Versioned<S>(S);
 
 impl<S: Service> Service for Versioned<S> {
     type Config = S::Config;
-    type Heard = Plus<Ask<Format>, S::Heard>;
+    type Heard = Plus<Request<Format>, S::Heard>;
     type Timer = S::Timer;
 
     fn boot(config: &Arc<S::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -76,7 +76,7 @@ impl<S: Service> Service for Versioned<S> {
 
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Plus::Added(ask) => ask.call.answer(FORMAT, ctx),
+            Plus::Added(ask) => ask.call.reply(FORMAT, ctx),
             Plus::Rest(heard) => self.0.hear(heard, &mut ctx.lend())?,
         }
         Ok(())

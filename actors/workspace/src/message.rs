@@ -30,7 +30,7 @@ pub enum Ask {
     Litter { domain: String },
 }
 
-component::question!(Ask => Answer = "workspace.ask/1");
+component::request!(Ask => Answer = "workspace.ask/1");
 
 /// A program's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

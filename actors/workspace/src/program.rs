@@ -206,7 +206,7 @@ impl Program {
             }
         };
         for (request, answer) in work.requests().iter().zip(answers) {
-            request.call.answer(answer.fitted(&request.question, ctx.message_bytes_max()), ctx);
+            request.call.reply(answer.fitted(&request.question, ctx.message_bytes_max()), ctx);
         }
         self.advance(ctx);
     }

@@ -16,7 +16,7 @@ use shared::Tried;
 pub use ledger::Memory;
 
 /// A request and the call to answer.
-pub type Request = component::Ask<Ask>;
+pub type Request = component::Request<Ask>;
 
 /// An operation.
 #[derive(Clone, Debug)]

@@ -17,7 +17,7 @@ fn rig() -> Rig {
         counts: vec![("workspace", 1), ("editor", 2)],
         struck: vec![NodeId(0)],
         requests: 120,
-        judges: [workspace::judges(), oracles::all()]
+        judges: [workspace::oracles(), oracles::all()]
             .concat()
             .into_iter()
             .filter(|kind| JUDGES.contains(&kind.name))

@@ -2,7 +2,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | send a request, and handle its reply or a timeout | [`question!`], [`hears!`], [`Ctx::request`] |
+//! | send a request, and handle its reply or a timeout | [`request!`], [`hears!`], [`Ctx::request`] |
 //! | wait longer after a timeout, so that slow work can finish | [`Backoff`] |
 //! | react to requests, replies, messages and timers | [`Service`] |
 //! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |
@@ -10,7 +10,7 @@
 //! | generate load, as much and as fast as a scenario says | [`Client`] |
 //! | say which processes run on a node | [`roles!`] |
 //! | emit facts for oracles | [`facts!`] |
-//! | check these facts | [`Judge`], and [`history`] for the operations of clients |
+//! | check these facts | [`Oracle`], and [`history`] for the operations of clients |
 //! | show operators numbers about a running node | [`metrics`] |
 //! | notice a restore from a backup | [`operator`] |
 //! | test an oracle | [`trial`] |
@@ -53,6 +53,11 @@ pub use facts::{Facts, Unreadable};
 pub use family::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};
 pub use judge::{Judge, judge};
 pub use service::{Ctx, Service, Serving};
+
+// These are the names that the book teaches. The items keep their released names, which also appear in `Debug` output.
+pub use ask::{Answer as Reply, Answered as ReplyMessage, Ask as Request, Asked as RequestMessage};
+pub use judge::{Judge as Oracle, judge as oracle};
+pub use question as request;
 
 /// Used by the macros, so that a component needs to depend only on this crate.
 pub use contract;

@@ -20,7 +20,7 @@ fn oracles(file: &TextFile) -> Vec<&str> {
 fn rejects(file: &TextFile, oracle: &str, name: &str) -> bool {
     // An oracle that wraps others is built by a function of its own name.
     let wrapper = format!("check({}::<", oracle.to_lowercase());
-    let of_it = [format!("judge::<{oracle}>"), format!("::{oracle}>()"), format!("kind(\"{name}\")"), wrapper];
+    let of_it = [format!("::<{oracle}>"), format!("::{oracle}>()"), format!("kind(\"{name}\")"), wrapper];
     let inline_tests = file.text.split_once("#[cfg(test)]").map_or("", |(_, tests)| tests);
     let tests = if file.is_test() { &file.text } else { inline_tests };
     tests.contains("<- ") && of_it.iter().any(|it| tests.contains(it))

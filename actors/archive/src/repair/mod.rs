@@ -16,7 +16,7 @@ use atproto::repair::{Download, Export, FetchError, REPOSITORY_BYTES, Schedule, 
 use atproto::stream::gateway_index;
 use atproto::wire::Blocks;
 use component::config::{Given, Place, Source};
-use component::{Answer, Ctx, To, once};
+use component::{Ctx, Reply, To, once};
 use contract::plan::PlanError;
 use contract::{Duration, Halt, Time, limit, mark};
 use diff::Target;
@@ -124,7 +124,7 @@ impl Repairs {
             }
             let Some(did) = self.next(ctx.now()) else { break };
             if self.needs_fetch(&did, keeper, ctx)? {
-                ctx.ask(directory, Resolve { did: did.clone() }, once(TIMEOUT));
+                ctx.request(directory, Resolve { did: did.clone() }, once(TIMEOUT));
                 self.running.insert(did, Step::Lookup);
             }
         }
@@ -152,7 +152,7 @@ impl Repairs {
         }
     }
 
-    pub fn on_page(&mut self, reply: Answer<Repos>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+    pub fn on_page(&mut self, reply: Reply<Repos>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         self.surveyor.on_page(reply, keeper, ctx)?;
         self.survey(keeper, ctx);
         Ok(())
@@ -184,12 +184,7 @@ impl Repairs {
         Ok(false)
     }
 
-    pub fn on_home(
-        &mut self,
-        reply: Answer<Resolve>,
-        keeper: &mut Keeper,
-        ctx: &mut Ctx<'_, Node>,
-    ) -> Result<(), Halt> {
+    pub fn on_home(&mut self, reply: Reply<Resolve>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         let home = reply.answer.flatten().and_then(|document| reply.question.home(&document));
         let did = reply.question.did;
         let (Some((key, server)), Optional(Some(gateways))) = (home, &self.config.servers) else {
@@ -212,7 +207,7 @@ impl Repairs {
 
     pub fn on_chunk(
         &mut self,
-        reply: Answer<Subscribe>,
+        reply: Reply<Subscribe>,
         keeper: &mut Keeper,
         ctx: &mut Ctx<'_, Node>,
     ) -> Result<(), Halt> {

@@ -8,7 +8,7 @@ use crate::store::{Mark, Store, Survey};
 use atproto::message::{Repo, Repos};
 use atproto::wire::Frame;
 use atproto::wire::frame::AccountEvent;
-use component::{Answer, Ctx, To, once};
+use component::{Ctx, Reply, To, once};
 use contract::{Disk, Duration, Halt, Time, limit, mark};
 use std::collections::BTreeSet;
 
@@ -38,11 +38,11 @@ impl Surveyor {
             marks.had_overflow &= !self.from.is_empty();
             marks.switched = Some(BTreeSet::new());
             let count = limit!(ctx, PAGE, 2);
-            self.request = Some(ctx.ask(relay, Repos { from: self.from.clone(), count }, once(TIMEOUT)));
+            self.request = Some(ctx.request(relay, Repos { from: self.from.clone(), count }, once(TIMEOUT)));
         }
     }
 
-    pub fn on_page(&mut self, reply: Answer<Repos>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+    pub fn on_page(&mut self, reply: Reply<Repos>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         if self.request.take_if(|id| *id == reply.id).is_none() || keeper.store.marks.had_gap {
             return Ok(());
         }

@@ -7,7 +7,7 @@ use crate::paging::{Fetch, Page, Pager};
 use crate::rules;
 use crate::segment::{Dictionary, Subject, Unpacker};
 use atproto::wire::Frame;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, mark};
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ const RETRY: Retry = Retry { first: Duration::from_millis(500), longest: Duratio
 
 impl Service for Reader {
     type Config = Config;
-    type Heard = Answer<Read>;
+    type Heard = Reply<Read>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -48,12 +48,12 @@ impl Service for Reader {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(question) = self.next(ctx) {
-            ctx.ask_as(self.id(), self.config.archive, question, RETRY);
+            ctx.request_with_id(self.id(), self.config.archive, question, RETRY);
         }
         Ok(())
     }
 
-    fn hear(&mut self, Answer { question, answer, .. }: Answer<Read>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Reply { question, answer, .. }: Reply<Read>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(shown) = answer else { unreachable!("readers never give up") };
         self.report(question, Page { shown, after: 0, more_after: None, last_gap: 0 }, ctx)
     }
@@ -82,7 +82,7 @@ pub(crate) struct PagingReader {
 
 impl Service for PagingReader {
     type Config = PagingConfig;
-    type Heard = Answer<Fetch>;
+    type Heard = Reply<Fetch>;
     type Timer = ();
 
     fn boot(config: &Arc<PagingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -99,16 +99,16 @@ impl Service for PagingReader {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.pager = self.reader.next(ctx).map(|read| Pager::new(self.proof(ctx).unwrap_or(read)));
         if let Some(pager) = &self.pager {
-            ctx.ask(self.config.pages, pager.request(), RETRY);
+            ctx.request(self.config.pages, pager.request(), RETRY);
         }
         Ok(())
     }
 
-    fn hear(&mut self, Answer { answer, .. }: Answer<Fetch>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Reply { answer, .. }: Reply<Fetch>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let (Some(reply), Some(pager)) = (answer, &mut self.pager) else { unreachable!("readers never give up") };
         let page = pager.push(reply);
         if page.as_ref().is_none_or(|page| page.more_after.is_some()) {
-            ctx.ask(self.config.pages, pager.request(), RETRY);
+            ctx.request(self.config.pages, pager.request(), RETRY);
         }
         let (read, Some(page)) = (pager.read().clone(), page) else { return Ok(()) };
         self.note_hidden(&read, &page);
@@ -155,7 +155,7 @@ impl Reader {
             return None;
         }
         self.asked += 1;
-        ctx.state(Fact::Asks { id: self.id() });
+        ctx.emit(Fact::Asks { id: self.id() });
         Some(self.question(ctx))
     }
 
@@ -170,7 +170,7 @@ impl Reader {
         match (question, what) {
             (Read::Record { did, path }, What::Message(found)) => {
                 let cid = found.map_or(0, |bytes| record(&bytes, &did, &path));
-                ctx.state(Fact::Got { id, as_of, did, path, cid, missing });
+                ctx.emit(Fact::Got { id, as_of, did, path, cid, missing });
             }
             (Read::Stream { after, count }, What::Messages(messages)) => {
                 let to = last.min(after + u64::from(count));
@@ -180,22 +180,22 @@ impl Reader {
                 }
                 self.after = if to == as_of { 0 } else { to };
                 let messages = describe(&messages);
-                ctx.state(Fact::Saw { id, as_of, did: None, from: after + 1, to, messages, missing });
+                ctx.emit(Fact::Saw { id, as_of, did: None, from: after + 1, to, messages, missing });
             }
             (Read::Account { did }, What::Packed(packed, open)) => {
                 let mut messages = unpack(&packed)?;
                 messages.extend(open);
                 let messages = describe(&messages);
-                ctx.state(Fact::Saw { id, as_of, did: Some(did), from: skipped + 1, to: last, messages, missing });
+                ctx.emit(Fact::Saw { id, as_of, did: Some(did), from: skipped + 1, to: last, messages, missing });
             }
             (Read::Proof { seq }, What::Proof(Some(proven))) => {
                 let is_valid = proven.proof.seq == seq && proven.proof.is_valid(&proven.root);
-                ctx.state(Fact::Proved { id, seq, is_valid });
+                ctx.emit(Fact::Proved { id, seq, is_valid });
             }
             (Read::Proof { .. }, What::Proof(None)) => {}
             (question, what) => return Err(Halt::new(format!("{question:?} was answered with {what:?}"))),
         }
-        ctx.state(inspect::Fact::Received { as_of, records });
+        ctx.emit(inspect::Fact::Received { as_of, records });
         if more_after.is_none() {
             ctx.set_timer_about((), self.config.rate);
         }

@@ -10,7 +10,7 @@ use crate::service::{Service, probe};
 use anyhow::{Error, ensure};
 use atproto::message::{Export, Exported, Operations, Resolve};
 use atproto::stream::parts::fitting;
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Blob, Context, Duration, Halt, Time, mark, message};
 use host::ProcessHandle;
@@ -50,11 +50,11 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// An account was looked up.
-    Resolved(Addr<Answered<Resolve>>, Answered<Resolve>),
+    Resolved(Addr<ReplyMessage<Resolve>>, ReplyMessage<Resolve>),
     /// An account's operations.
-    Operations(Addr<Answered<Operations>>, Answered<Operations>),
+    Operations(Addr<ReplyMessage<Operations>>, ReplyMessage<Operations>),
     /// A page of all operations.
-    Exported(Addr<Answered<Export>>, Answered<Export>),
+    Exported(Addr<ReplyMessage<Export>>, ReplyMessage<Export>),
     /// The directory could not be asked.
     Failed(String),
     /// The configuration is unusable, so the process halts.
@@ -66,21 +66,21 @@ message!(Done = "atproto.accounts/1");
 #[derive(Clone, Debug)]
 pub enum Waiting {
     /// See [`Inbox`].
-    Resolve(Asked<Resolve>),
+    Resolve(RequestMessage<Resolve>),
     /// See [`Inbox`].
-    Operations(Asked<Operations>),
+    Operations(RequestMessage<Operations>),
     /// See [`Inbox`].
-    Export(Asked<Export>),
+    Export(RequestMessage<Export>),
 }
 
 host::gateway! {
     thread accounts: Waiting, room OPEN_MAX, runs serve {
         /// Looks up an account's document.
-        Resolve(Asked<Resolve>) => Waiting::Resolve,
+        Resolve(RequestMessage<Resolve>) => Waiting::Resolve,
         /// Fetches an account's history.
-        Operations(Asked<Operations>) => Waiting::Operations,
+        Operations(RequestMessage<Operations>) => Waiting::Operations,
         /// Fetches a page of the export.
-        Export(Asked<Export>) => Waiting::Export,
+        Export(RequestMessage<Export>) => Waiting::Export,
     }
     reports {
         /// From its own thread.
@@ -143,7 +143,7 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
 
 async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> anyhow::Result<Done> {
     Ok(match waiting {
-        Waiting::Resolve(Asked { id, reply_to, question }) => {
+        Waiting::Resolve(RequestMessage { id, reply_to, question }) => {
             let document = directory.document(&question.did).await.map_err(Error::msg)?;
             // A relay of an earlier release would take it for proof that there is no such account.
             ensure!(
@@ -151,10 +151,10 @@ async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> an
                 "{}: the reply is not its DID document; check the directory's address and proxy",
                 question.did
             );
-            Done::Resolved(reply_to, Answered { id, answer: document.map(|json| Blob::from(json.to_vec())) })
+            Done::Resolved(reply_to, ReplyMessage { id, answer: document.map(|json| Blob::from(json.to_vec())) })
         }
         // Other accounts have no history.
-        Waiting::Operations(Asked { id, reply_to, question }) => {
+        Waiting::Operations(RequestMessage { id, reply_to, question }) => {
             let path = question.did.starts_with("did:plc:").then(|| format!("/{}/log", question.did));
             let json = if let Some(path) = path { directory.get(&path).await? } else { None };
             let operations: Vec<&RawValue> = match &json {
@@ -162,9 +162,9 @@ async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> an
                 None => Vec::new(),
             };
             let operations = operations.iter().map(|operation| Blob::from(operation.get().as_bytes().to_vec()));
-            Done::Operations(reply_to, Answered { id, answer: question.reply(operations.collect(), bytes_max) })
+            Done::Operations(reply_to, ReplyMessage { id, answer: question.reply(operations.collect(), bytes_max) })
         }
-        Waiting::Export(Asked { id, reply_to, question: Export { after, count } }) => {
+        Waiting::Export(RequestMessage { id, reply_to, question: Export { after, count } }) => {
             let answer = match directory.get(&format!("/export?after={after}&count={count}")).await {
                 Ok(lines) => {
                     let lines = lines.unwrap_or_default();
@@ -176,7 +176,7 @@ async fn answer(directory: &Directory, waiting: Waiting, bytes_max: usize) -> an
                 Err(HttpError::Status { status: StatusCode::TOO_MANY_REQUESTS, .. }) => Exported::TooMany,
                 Err(error) => return Err(error.into()),
             };
-            Done::Exported(reply_to, Answered { id, answer })
+            Done::Exported(reply_to, ReplyMessage { id, answer })
         }
     })
 }

@@ -6,7 +6,7 @@ use crate::servers::Done;
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::{Chunk, ChunkRequest};
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use host::ProcessHandle;
 use http_body_util::BodyExt;
 use hyper::Response;
@@ -27,10 +27,10 @@ const IDLE: Duration = Duration::from_secs(15);
 
 /// The running downloads, by connection.
 #[derive(Default)]
-pub(crate) struct Downloads(BTreeMap<u64, Sender<Asked<Subscribe>>>);
+pub(crate) struct Downloads(BTreeMap<u64, Sender<RequestMessage<Subscribe>>>);
 
 impl Downloads {
-    pub(crate) fn serve(&mut self, asked: Asked<Subscribe>, http: &Http, mailbox: &ProcessHandle) {
+    pub(crate) fn serve(&mut self, asked: RequestMessage<Subscribe>, http: &Http, mailbox: &ProcessHandle) {
         self.0.retain(|_, download| !download.is_closed());
         let connection = asked.question.connection;
         if !self.0.contains_key(&connection) && self.0.len() < DOWNLOADS_MAX {
@@ -44,9 +44,9 @@ impl Downloads {
     }
 }
 
-async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: ProcessHandle) {
+async fn run(mut requests: Receiver<RequestMessage<Subscribe>>, http: Http, mailbox: ProcessHandle) {
     let mut download = Download::default();
-    let mut last: Option<Answered<Subscribe>> = None;
+    let mut last: Option<ReplyMessage<Subscribe>> = None;
     while let Ok(Some(asked)) = timeout(IDLE, requests.recv()).await {
         // A late copy of an earlier request has had its reply.
         let Some(request) = ChunkRequest::of(&asked.question).filter(|it| it.offset >= download.offset) else {
@@ -60,7 +60,7 @@ async fn run(mut requests: Receiver<Asked<Subscribe>>, http: Http, mailbox: Proc
         let began = Instant::now();
         let chunk = download.chunk(request, &http).await.unwrap_or_else(|error| Chunk::Failed(format!("{error:#}")));
         let has_more = matches!(chunk, Chunk::Body { status: 200, is_last: false, .. });
-        let reply = last.insert(Answered { id: asked.id, answer: chunk.into() });
+        let reply = last.insert(ReplyMessage { id: asked.id, answer: chunk.into() });
         mailbox.put(Done::Answered(asked.reply_to, reply.clone()));
         // A copy of a slow request may be on its way, and would start the download again.
         if !has_more && began.elapsed() < SLOW {

@@ -14,7 +14,7 @@ use anyhow::anyhow;
 use atproto::message::{Ask, Host, Hosts, Standing, Subscribe};
 use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use host::ProcessHandle;
@@ -53,9 +53,9 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// The status of a server and an account.
-    Answered(Addr<Answered<Ask>>, Answered<Ask>),
+    Answered(Addr<ReplyMessage<Ask>>, ReplyMessage<Ask>),
     /// The servers that it follows.
-    Hosts(Addr<Answered<Hosts>>, Answered<Hosts>),
+    Hosts(Addr<ReplyMessage<Hosts>>, ReplyMessage<Hosts>),
     /// A request to the relay has failed.
     Failed(String),
 }
@@ -65,21 +65,21 @@ message!(Done = "atproto.relays/1");
 #[derive(Clone, Debug)]
 pub enum Question {
     /// See [`Inbox`].
-    Ask(Asked<Ask>),
+    Ask(RequestMessage<Ask>),
     /// See [`Inbox`].
-    Hosts(Asked<Hosts>),
+    Hosts(RequestMessage<Hosts>),
 }
 
 host::gateway! {
-    thread stream: Asked<Subscribe>, room OPEN_MAX, runs follow {
+    thread stream: RequestMessage<Subscribe>, room OPEN_MAX, runs follow {
         /// Reads the relay's stream.
-        Subscribe(Asked<Subscribe>),
+        Subscribe(RequestMessage<Subscribe>),
     }
     thread questions: Question, room OPEN_MAX, runs serve {
         /// Fetches the status of a server and an account.
-        Ask(Asked<Ask>) => Question::Ask,
+        Ask(RequestMessage<Ask>) => Question::Ask,
         /// Lists the relay's servers.
-        Hosts(Asked<Hosts>) => Question::Hosts,
+        Hosts(RequestMessage<Hosts>) => Question::Hosts,
     }
     reports {
         /// From the thread that reads the stream.
@@ -95,15 +95,15 @@ host::gateway! {
 fn on_done(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(), Halt> {
     match done {
         Done::Answered(reply_to, answered) => ctx.send(reply_to, answered),
-        Done::Hosts(reply_to, Answered { id, answer }) => {
-            ctx.send(reply_to, Answered { id, answer: fitting(answer, ctx.message_bytes_max()) });
+        Done::Hosts(reply_to, ReplyMessage { id, answer }) => {
+            ctx.send(reply_to, ReplyMessage { id, answer: fitting(answer, ctx.message_bytes_max()) });
         }
         Done::Failed(why) => ctx.mark(mark!("relays.failed", why = why)),
     }
     Ok(())
 }
 
-async fn follow(Config { address, reach, door: mailbox }: Config, requests: Requests<Asked<Subscribe>>) {
+async fn follow(Config { address, reach, door: mailbox }: Config, requests: Requests<RequestMessage<Subscribe>>) {
     match Service::open(&address, reach) {
         Ok(Client { address, dialer, .. }) => {
             let config = servers::Config { reach, may_be_relay: true, door: mailbox };
@@ -119,17 +119,17 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
     tokio::spawn(probe(relay.http.clone(), "/xrpc/_health", mailbox.health().clone()));
     let pools = Pools::default();
     while let Some(question) = requests.recv().await {
-        let (Question::Ask(Asked { id, .. }) | Question::Hosts(Asked { id, .. })) = &question;
+        let (Question::Ask(RequestMessage { id, .. }) | Question::Hosts(RequestMessage { id, .. })) = &question;
         let Some(place) = pools.enter("relay", OPEN_MAX, *id) else { continue };
         let relay = relay.clone();
         let mailbox = mailbox.clone();
         tokio::spawn(async move {
             let done = match question {
-                Question::Ask(Asked { id, reply_to, question }) => {
-                    standing(&relay, &question).await.map(|answer| Done::Answered(reply_to, Answered { id, answer }))
-                }
-                Question::Hosts(Asked { id, reply_to, question }) => {
-                    hosts(&relay.http, &question).await.map(|answer| Done::Hosts(reply_to, Answered { id, answer }))
+                Question::Ask(RequestMessage { id, reply_to, question }) => standing(&relay, &question)
+                    .await
+                    .map(|answer| Done::Answered(reply_to, ReplyMessage { id, answer })),
+                Question::Hosts(RequestMessage { id, reply_to, question }) => {
+                    hosts(&relay.http, &question).await.map(|answer| Done::Hosts(reply_to, ReplyMessage { id, answer }))
                 }
             };
             mailbox.put(done.unwrap_or_else(|error| Done::Failed(format!("{error:#}"))));

@@ -14,7 +14,7 @@ use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;
 use atproto::stream::parts;
 use atproto::stream::status::StatusRequest;
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use contract::cell::{self, Blueprint};
 use contract::{Actor, Addr, Context, Halt, mark, message};
 use host::ProcessHandle;
@@ -54,7 +54,7 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// A request is answered.
-    Answered(Addr<Answered<Subscribe>>, Answered<Subscribe>),
+    Answered(Addr<ReplyMessage<Subscribe>>, ReplyMessage<Subscribe>),
     /// There is a connection to a server.
     Connected(String),
     /// There is none any more, or it could not be made.
@@ -65,9 +65,9 @@ pub enum Done {
 message!(Done = "atproto.servers/1");
 
 host::gateway! {
-    thread servers: Asked<Subscribe>, room OPEN_MAX, runs serve {
+    thread servers: RequestMessage<Subscribe>, room OPEN_MAX, runs serve {
         /// A request.
-        Asked(Asked<Subscribe>),
+        Asked(RequestMessage<Subscribe>),
     }
     reports {
         /// From its own thread.
@@ -86,7 +86,7 @@ pub(crate) fn on_done<A: Actor>(_: &mut A, done: Done, ctx: &mut Context<'_, A>)
     Ok(())
 }
 
-async fn serve(config: Config, requests: Requests<Asked<Subscribe>>) {
+async fn serve(config: Config, requests: Requests<RequestMessage<Subscribe>>) {
     match Dialer::new(config.reach) {
         Ok(dialer) => follow(config, dialer, None, requests).await,
         Err(why) => _ = config.door.put(Done::Failed(why)),
@@ -98,7 +98,7 @@ pub(crate) async fn follow(
     Config { may_be_relay, door: mailbox, .. }: Config,
     dialer: Dialer,
     only: Option<String>,
-    mut requests: Requests<Asked<Subscribe>>,
+    mut requests: Requests<RequestMessage<Subscribe>>,
 ) {
     let dials = Arc::new(Semaphore::new(DIALS));
     // Two readers, such as a relay and the mesh, each have a connection of their own.
@@ -143,7 +143,7 @@ pub(crate) async fn follow(
 }
 
 /// Asks a server whether an account is active. After a failure there is no reply, so the request is repeated.
-async fn status(http: &Http, asked: &Asked<Subscribe>) -> Option<Done> {
+async fn status(http: &Http, asked: &RequestMessage<Subscribe>) -> Option<Done> {
     let request = StatusRequest::of(&asked.question)?;
     let refusals = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED];
     let lost = |why| Some(Done::Lost(request.server.to_owned(), why));
@@ -157,7 +157,7 @@ async fn status(http: &Http, asked: &Asked<Subscribe>) -> Option<Done> {
         Err(error) => return lost(error.to_string()),
     };
     let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
-    Some(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: request.reply(is_active, &time) }))
+    Some(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer: request.reply(is_active, &time) }))
 }
 
 /// The connection of one process to one server.
@@ -171,11 +171,11 @@ struct Reader {
 }
 
 impl Reader {
-    async fn stay_connected(mut self, mut requests: Receiver<Asked<Subscribe>>) {
+    async fn stay_connected(mut self, mut requests: Receiver<RequestMessage<Subscribe>>) {
         let mut next_dial = Instant::now();
         let mut has_resumed = false;
         while let Some(mut asked) = requests.recv().await {
-            let cursor = |asked: &Asked<Subscribe>| asked.question.cursor.unwrap_or(0);
+            let cursor = |asked: &RequestMessage<Subscribe>| asked.question.cursor.unwrap_or(0);
             while !self.upstream.as_ref().is_some_and(|upstream| upstream.is_at(cursor(&asked))) {
                 self.upstream = None;
                 sleep_until(next_dial).await;
@@ -199,7 +199,7 @@ impl Reader {
                 if std::mem::take(&mut has_resumed) {
                     batch.messages.insert(0, parts::reconnected());
                 }
-                self.mailbox.put(Done::Answered(asked.reply_to, Answered { id: asked.id, answer: batch }));
+                self.mailbox.put(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer: batch }));
             }
             if let Some(why) = upstream.end() {
                 self.mailbox.put(Done::Lost(asked.question.server, why));

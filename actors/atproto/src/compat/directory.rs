@@ -1,7 +1,7 @@
 //! The released paths and inbox of the simulated directory.
 
 use crate::message::{Export, Operations, Resolve, Submit};
-use component::Ask;
+use component::Request;
 
 pub use crate::testing::directory::{Config, DirectoryV2, Input};
 
@@ -9,10 +9,10 @@ component::hears! {
     /// [`Input`] without the requests of the workload `mishaps`.
     #[allow(missing_docs, reason = "see `Input`")]
     pub enum Heard {
-        Submit(Ask<Submit>),
-        Resolve(Ask<Resolve>),
-        Operations(Ask<Operations>),
-        Export(Ask<Export>),
+        Submit(Request<Submit>),
+        Resolve(Request<Resolve>),
+        Operations(Request<Operations>),
+        Export(Request<Export>),
     }
 }
 

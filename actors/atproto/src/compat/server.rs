@@ -1,7 +1,7 @@
 //! The released paths and inbox of the simulated server.
 
 use crate::message::{Activate, Adopt, Crawl, Submit, Subscribe, Write};
-use component::{Answer, Ask};
+use component::{Reply, Request};
 
 pub use crate::stream::gateway_index as process;
 pub use crate::testing::server::{Config, Input, ServerV2, account, address, repository};
@@ -10,14 +10,14 @@ component::hears! {
     /// [`Input`] without the requests of the workload `mishaps`.
     #[allow(missing_docs, reason = "see `Input`")]
     pub enum Heard {
-        Subscribe(Ask<Subscribe>),
-        Write(Ask<Write>),
-        Submitted(Answer<Submit>),
-        Adopt(Ask<Adopt>),
-        Adopted(Answer<Adopt>),
-        Activate(Ask<Activate>),
-        Activated(Answer<Activate>),
-        Noted(Answer<Crawl>),
+        Subscribe(Request<Subscribe>),
+        Write(Request<Write>),
+        Submitted(Reply<Submit>),
+        Adopt(Request<Adopt>),
+        Adopted(Reply<Adopt>),
+        Activate(Request<Activate>),
+        Activated(Reply<Activate>),
+        Noted(Reply<Crawl>),
     }
 }
 

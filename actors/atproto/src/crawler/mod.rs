@@ -13,7 +13,7 @@ use crate::identity::directory::Entry;
 use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::{Crawl, Export, Exported};
 use crate::stream::parts::fitting;
-use component::{Answer, Backoff, Ctx, Service, To, once};
+use component::{Backoff, Ctx, Reply, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, Time, mark};
 use pace::Pace;
@@ -45,9 +45,9 @@ component::hears! {
     /// Messages that a crawler receives.
     pub enum Heard {
         /// From the directory.
-        Exported(Answer<Export>),
+        Exported(Reply<Export>),
         /// The mesh has noted the servers.
-        Noted(Answer<Crawl>),
+        Noted(Reply<Crawl>),
     }
 }
 
@@ -108,7 +108,7 @@ impl Service for Crawler {
                 self.read(answer, ctx);
                 self.schedule(ctx);
             }
-            Heard::Noted(Answer { question, .. }) => {
+            Heard::Noted(Reply { question, .. }) => {
                 for server in &question.servers {
                     self.unannounced.remove(server);
                 }
@@ -145,7 +145,7 @@ impl Crawler {
         let count = (end - after) as u32;
         // A repetition is a request like any other, so it has to wait for its turn.
         let timeout = self.backoff.timeout(self.config.answer_within, ctx.now());
-        let id = ctx.ask(self.config.directory, Export { after, count }, once(timeout));
+        let id = ctx.request(self.config.directory, Export { after, count }, once(timeout));
         self.open.insert(id, ctx.now());
         self.pace.sent(ctx.now());
     }
@@ -160,8 +160,8 @@ impl Crawler {
         ctx.wake_at(Timer::Ask, self.pace.due().max(ctx.now() + pause));
     }
 
-    fn read(&mut self, answer: Answer<Export>, ctx: &mut Ctx<'_, Self>) {
-        let Answer { id, question: Export { after, count }, answer, .. } = answer;
+    fn read(&mut self, answer: Reply<Export>, ctx: &mut Ctx<'_, Self>) {
+        let Reply { id, question: Export { after, count }, answer, .. } = answer;
         let now = ctx.now();
         let end = after.saturating_add(count.into());
         let sent = self.open.remove(&id).unwrap_or(now);
@@ -224,7 +224,7 @@ impl Crawler {
     fn announce(&self, ctx: &mut Ctx<'_, Self>) {
         if !self.unannounced.is_empty() && ctx.open::<Crawl>() == 0 {
             let servers = fitting(self.unannounced.iter().take(ANNOUNCED_MAX).cloned(), ctx.message_bytes_max());
-            ctx.ask(self.config.mesh, Crawl { servers }, RETRY);
+            ctx.request(self.config.mesh, Crawl { servers }, RETRY);
         }
     }
 }

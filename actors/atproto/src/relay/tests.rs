@@ -20,7 +20,7 @@ use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
 use component::config::defaults;
 use component::metrics::Meter;
-use component::{Answered, Ask, Asked, Ctx, Question, Service, Serving};
+use component::{Ctx, Question, ReplyMessage, Request, RequestMessage, Service, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, Halt, ProcessId};
@@ -31,11 +31,11 @@ use std::sync::Arc;
 /// Adds an event, if there is one, and tidies up. The reply to a mere tidying is whether the relay must wait.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Add(Option<Blob>);
-component::question!(Add => bool = "test.add/1");
+component::request!(Add => bool = "test.add/1");
 
 component::hears! {
     /// From the test.
-    pub enum Heard { Add(Ask<Add>), Subscribe(Ask<Subscribe>) }
+    pub enum Heard { Add(Request<Add>), Subscribe(Request<Subscribe>) }
 }
 
 #[derive(Clone, Debug)]
@@ -58,11 +58,11 @@ impl Service for Owner {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Subscribe(ask) => self.0.serve(&ask, ctx),
-            Heard::Add(Ask { question: Add(None), call }) => {
+            Heard::Add(Request { question: Add(None), call }) => {
                 self.0.erase(ctx)?;
-                call.answer(self.0.waits_for_archive(ctx), ctx);
+                call.reply(self.0.waits_for_archive(ctx), ctx);
             }
-            Heard::Add(Ask { question: Add(Some(message)), .. }) => {
+            Heard::Add(Request { question: Add(Some(message)), .. }) => {
                 let (server, did) = Default::default();
                 let event = Event { seq: self.0.next(), server, did, what: What::Identity, message };
                 self.0.append(&[Unwritten { event, progress: Progress::default(), statuses: Vec::new() }], ctx)?;
@@ -93,9 +93,9 @@ impl Rig {
     }
 
     fn ask<Q: Question>(&mut self, question: Q) -> Option<Q::Answer> {
-        let asked = Asked { id: 1, reply_to: Directory::known(ProcessId(1)), question };
+        let asked = RequestMessage { id: 1, reply_to: Directory::known(ProcessId(1)), question };
         self.cell.deliver(ProcessId(1), Box::new(asked), &mut self.host).unwrap();
-        self.host.take::<Answered<Q>>().pop().map(|(_, reply)| reply.answer)
+        self.host.take::<ReplyMessage<Q>>().pop().map(|(_, reply)| reply.answer)
     }
 
     fn add(&mut self, event: Vec<u8>) {
@@ -285,8 +285,8 @@ impl Rig {
 
     /// Replies to the relay's last subscription with no events.
     fn advance_server(&mut self, cursor: u64) {
-        let (_, request) = self.host.take::<Asked<Subscribe>>().pop().unwrap();
-        let reply = Answered::<Subscribe> { id: request.id, answer: Batch { messages: Vec::new(), cursor } };
+        let (_, request) = self.host.take::<RequestMessage<Subscribe>>().pop().unwrap();
+        let reply = ReplyMessage::<Subscribe> { id: request.id, answer: Batch { messages: Vec::new(), cursor } };
         self.cell.deliver(PEER, Box::new(reply), &mut self.host).unwrap();
     }
 

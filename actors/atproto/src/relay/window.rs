@@ -11,7 +11,7 @@ use crate::stream::outlet::{self, Outlet};
 use crate::stream::parts;
 use crate::wire::without_carried_records;
 use component::operator::restored_at;
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::{Duration, Halt, Time, mark};
 use journal::Log;
 use std::collections::BTreeMap;
@@ -190,7 +190,7 @@ impl Window {
         Ok(())
     }
 
-    pub(super) fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, S>) {
+    pub(super) fn serve<S: Service>(&mut self, ask: &Request<Subscribe>, ctx: &mut Ctx<'_, S>) {
         if let Some(cursor) = ask.question.cursor.filter(|_| ask.question.server == outlet::ARCHIVE).map(parts::plain)
             && (cursor >= self.seq() || self.archive.is_none_or(|archive| archive.cursor != cursor))
         {
@@ -199,7 +199,7 @@ impl Window {
         }
         if ask.question.server == outlet::REPLAY {
             let visible = |message: &_| self.deletions.visible(message);
-            ask.call.answer(self.outlet.replay(ask.question.cursor, ctx.message_bytes_max(), visible), ctx);
+            ask.call.reply(self.outlet.replay(ask.question.cursor, ctx.message_bytes_max(), visible), ctx);
         } else {
             self.outlet.retain_for(ask.question.connection, ask.question.cursor, &self.config, ctx.now());
             self.outlet.serve(ask, &self.config, ctx);

@@ -3,7 +3,7 @@
 //! The request is a [`Subscribe`] whose `server` is no address. A gateway of an earlier release cannot dial it and stays silent.
 
 use crate::message::{Batch, Subscribe};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Time, codec};
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl Download {
     /// Requests the first chunk.
     pub fn start<S>(gateway: To<Subscribe>, url: String, bytes_max: usize, ctx: &mut Ctx<'_, S>) -> Download
     where
-        S: Service<Heard: From<Answer<Subscribe>>>,
+        S: Service<Heard: From<Reply<Subscribe>>>,
     {
         let connection = ctx.random();
         let began = ctx.now();
@@ -95,10 +95,10 @@ impl Download {
         download
     }
 
-    fn request<S: Service<Heard: From<Answer<Subscribe>>>>(&self, ctx: &mut Ctx<'_, S>) {
+    fn request<S: Service<Heard: From<Reply<Subscribe>>>>(&self, ctx: &mut Ctx<'_, S>) {
         let server = format!("{PREFIX}{} {}", ctx.message_bytes_max().saturating_sub(OVERHEAD).max(1), self.url);
         let request = Subscribe { server, connection: self.connection, cursor: Some(self.body.len() as u64) };
-        ctx.ask(self.gateway, request, RETRY);
+        ctx.request(self.gateway, request, RETRY);
     }
 
     /// Whether a request belongs to this download.
@@ -109,7 +109,7 @@ impl Download {
     /// Takes in a reply. Returns the whole body, or `None` after requesting the next chunk.
     pub fn advance<S>(&mut self, reply: Option<Batch>, ctx: &mut Ctx<'_, S>) -> Result<Option<Vec<u8>>, FetchError>
     where
-        S: Service<Heard: From<Answer<Subscribe>>>,
+        S: Service<Heard: From<Reply<Subscribe>>>,
     {
         let (status, is_last) = match reply.and_then(|batch| codec::decode(batch.messages.first()?).ok()) {
             None => return Err(FetchError::Transient("the server does not reply".to_owned())),

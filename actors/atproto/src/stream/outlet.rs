@@ -15,7 +15,7 @@ use super::parts;
 use crate::message::{Batch, Subscribe};
 use crate::wire::Frame;
 use crate::wire::frame::{Notice, StreamError};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::{Blob, Duration, Time, limit, mark};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -144,18 +144,18 @@ impl Outlet {
     }
 
     /// Answers a consumer, or keeps it waiting if it has everything.
-    pub fn serve<S: Service>(&mut self, ask: &Ask<Subscribe>, config: &Config, ctx: &mut Ctx<'_, S>) {
+    pub fn serve<S: Service>(&mut self, ask: &Request<Subscribe>, config: &Config, ctx: &mut Ctx<'_, S>) {
         let call = ask.call;
         let connection = ask.question.connection;
         let asked = ask.question.cursor.unwrap_or(self.seq);
         let cursor = parts::plain(asked);
         if cursor > self.head() {
-            return call.answer(refusal("FutureCursor", cursor), ctx);
+            return call.reply(refusal("FutureCursor", cursor), ctx);
         }
         let behind = (self.events.len() - self.index_after(cursor)) as u64;
         if behind > config.buffer && ask.question.server != FEED && self.current.remove(&connection) {
             ctx.mark(mark!("outlet.consumer_full", limit = "buffer"));
-            return call.answer(refusal("ConsumerTooSlow", cursor), ctx);
+            return call.reply(refusal("ConsumerTooSlow", cursor), ctx);
         }
         if behind == 0 {
             self.waiting.retain(|waiting| waiting.call.id != call.id);
@@ -165,7 +165,7 @@ impl Outlet {
                 self.current.pop_first();
             }
         } else {
-            call.answer(self.after(asked, batch_max(ctx), ctx.message_bytes_max()), ctx);
+            call.reply(self.after(asked, batch_max(ctx), ctx.message_bytes_max()), ctx);
         }
     }
 
@@ -178,7 +178,7 @@ impl Outlet {
     pub fn keep_alive<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
         self.readers.retain(|_, reader| ctx.now() < reader.until);
         for Waiting { call, cursor } in std::mem::take(&mut self.waiting) {
-            call.answer(self.after(cursor, batch_max(ctx), ctx.message_bytes_max()), ctx);
+            call.reply(self.after(cursor, batch_max(ctx), ctx.message_bytes_max()), ctx);
         }
     }
 

@@ -7,7 +7,7 @@ use crate::wire::commit::CommitError;
 use crate::wire::frame::CommitEvent;
 use crate::wire::verify::{Rejection, verify_first, verify_signer};
 use crate::wire::{Commit, Frame, verify_commit, verify_sync};
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::Halt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,18 +32,18 @@ pub struct Worker {
 
 impl Service for Worker {
     type Config = Config;
-    type Heard = Ask<Verify>;
+    type Heard = Request<Verify>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Worker { config: Arc::clone(config), keys: BTreeMap::new(), cache: Keys::default() })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Verify>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, question }: Request<Verify>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Verify { key, message } = question;
         // After a miss, the intake sends the key itself.
         let key = self.cache.resolve(key, &mut ctx.disk());
-        call.answer(key.map_or(Verified::OtherKey, |key| self.verify(key, &message)), ctx);
+        call.reply(key.map_or(Verified::OtherKey, |key| self.verify(key, &message)), ctx);
         Ok(())
     }
 }

@@ -10,7 +10,7 @@ use crate::message::{Export, Exported, Operations, Resolve, Submit};
 use crate::stream::parts::fitting;
 use crate::testing::workload::mishaps::{Mishap, UNRESOLVABLE};
 use crate::wire::Cid;
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::time::nanos;
 use contract::{Blob, Duration, Halt, ProcessId, Time, mark};
 use journal::Log;
@@ -44,15 +44,15 @@ component::hears! {
     #[non_exhaustive]
     pub enum Input {
         /// A new operation.
-        Submit(Ask<Submit>),
+        Submit(Request<Submit>),
         /// From those who need an account's key or server.
-        Resolve(Ask<Resolve>),
+        Resolve(Request<Resolve>),
         /// From those who must know whether an account has moved.
-        Operations(Ask<Operations>),
+        Operations(Request<Operations>),
         /// From those who read all operations.
-        Export(Ask<Export>),
+        Export(Request<Export>),
         /// From the workload `mishaps`.
-        Mishap(Ask<Mishap>),
+        Mishap(Request<Mishap>),
     }
 }
 
@@ -166,26 +166,26 @@ impl Service for DirectoryV2 {
             last = directory.apply(account).or(last);
         }
         if let Some(fact) = last {
-            ctx.state(fact);
+            ctx.emit(fact);
         }
         Ok(directory)
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Submit(Ask { call, question }) => {
+            Input::Submit(Request { call, question }) => {
                 let submitted = self.submit(&question, ctx)?;
                 if let Err(error) = submitted {
                     ctx.mark(mark!("directory.refused", did = question.did, why = error.to_string()));
                 }
-                call.answer(submitted.map_err(|error| error.to_string()), ctx);
+                call.reply(submitted.map_err(|error| error.to_string()), ctx);
             }
-            Input::Resolve(Ask { call, question }) => self.resolve(call, &question.did, ctx),
-            Input::Operations(Ask { call, question }) => {
+            Input::Resolve(Request { call, question }) => self.resolve(call, &question.did, ctx),
+            Input::Operations(Request { call, question }) => {
                 let log = self.accounts.get(&*question.did).map(Account::log).unwrap_or_default();
-                call.answer(question.reply(log, ctx.message_bytes_max()), ctx);
+                call.reply(question.reply(log, ctx.message_bytes_max()), ctx);
             }
-            Input::Mishap(Ask { call, question }) => {
+            Input::Mishap(Request { call, question }) => {
                 match question {
                     Mishap::Slow(lasts) if self.faults.late.is_empty() => {
                         self.faults.slow_until = ctx.now() + lasts;
@@ -195,16 +195,16 @@ impl Service for DirectoryV2 {
                     Mishap::ErrorPage(lasts) => self.faults.failing_until = ctx.now() + lasts,
                     _ => {}
                 }
-                call.answer(None, ctx);
+                call.reply(None, ctx);
             }
-            Input::Export(Ask { call, question }) => {
+            Input::Export(Request { call, question }) => {
                 let exported = if self.allows(call.from, ctx.now()) && ctx.now() >= self.faults.refusing_until {
                     Exported::Lines(fitting(self.export(question), ctx.message_bytes_max()))
                 } else {
                     ctx.mark(mark!("directory.too_many"));
                     Exported::TooMany
                 };
-                call.answer(exported, ctx);
+                call.reply(exported, ctx);
             }
         }
         Ok(())
@@ -212,7 +212,7 @@ impl Service for DirectoryV2 {
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         for (call, operation) in self.faults.late.drain(..) {
-            call.answer(operation, ctx);
+            call.reply(operation, ctx);
         }
         Ok(())
     }
@@ -226,11 +226,11 @@ impl DirectoryV2 {
             ctx.mark(mark!("directory.ignored"));
         } else if ctx.now() < self.faults.failing_until {
             let page = ERROR_PAGES[ctx.random_below(ERROR_PAGES.len() as u64) as usize];
-            call.answer(Some(page.as_bytes().into()), ctx);
+            call.reply(Some(page.as_bytes().into()), ctx);
         } else if ctx.now() < self.faults.slow_until {
             self.faults.late.push((call, operation));
         } else {
-            call.answer(operation, ctx);
+            call.reply(operation, ctx);
         }
     }
 
@@ -252,7 +252,7 @@ impl DirectoryV2 {
         let Submit { did, operation } = submit.clone();
         self.log.append(&Accepted { did, operation, created_at }, ctx)?;
         if let Some(fact) = self.apply(account) {
-            ctx.state(fact);
+            ctx.emit(fact);
         }
         Ok(Ok(()))
     }

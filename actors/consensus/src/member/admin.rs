@@ -36,7 +36,7 @@ pub enum Ask {
     /// Describe this lease, under the same conditions.
     Lease(u64),
 }
-component::question!(Ask => Answer = "consensus.admin/2");
+component::request!(Ask => Answer = "consensus.admin/2");
 
 /// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,7 +142,7 @@ impl MemberV2 {
     pub(super) fn on_admin(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let request = Received { from: call.from, call: call.id, ask };
         if self.received.contains(&request) {
-            call.answer(Answer::Accepted, ctx);
+            call.reply(Answer::Accepted, ctx);
             return Ok(());
         }
         let answer = match &mut self.phase {
@@ -156,7 +156,7 @@ impl MemberV2 {
             }
             self.received.push_back(request);
         }
-        call.answer(answer, ctx);
+        call.reply(answer, ctx);
         Ok(())
     }
 }

@@ -29,7 +29,7 @@ pub enum Request {
         change: Ask,
     },
 }
-component::question!(Request => Reply = "consensus.change/1");
+component::request!(Request => Reply = "consensus.change/1");
 
 /// Replies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl MemberV2 {
             (Phase::Serving(serving), Request::Apply { ticket, change }) => serving.redeem(ticket, change, ctx)?,
             _ => Reply::Answered(Answer::NotLeader { leader: None }),
         };
-        call.answer(reply, ctx);
+        call.reply(reply, ctx);
         Ok(())
     }
 }
@@ -82,7 +82,7 @@ impl Serving {
         }
         let answer = self.administer(change, ctx)?;
         if answer == Answer::Accepted {
-            ctx.state(Fact::Accepted { ticket });
+            ctx.emit(Fact::Accepted { ticket });
         }
         Ok(Reply::Answered(answer))
     }

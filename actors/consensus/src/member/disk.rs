@@ -54,10 +54,10 @@ impl Disk {
     }
 
     fn ask(&self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
-        ctx.ask(self.log, Request { session: self.session, ask }, self.retry);
+        ctx.request(self.log, Request { session: self.session, ask }, self.retry);
     }
 
-    pub(super) fn hear(&mut self, heard: component::Answer<Request>, ctx: &mut Ctx<'_, MemberV2>) -> Event {
+    pub(super) fn hear(&mut self, heard: component::Reply<Request>, ctx: &mut Ctx<'_, MemberV2>) -> Event {
         let Request { session, ask } = heard.question;
         // Replies to requests of earlier sessions are ignored.
         let Some(answer) = heard.answer.filter(|_| session == self.session) else { return Event::None };

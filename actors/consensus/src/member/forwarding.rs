@@ -7,7 +7,7 @@ use super::relay::WaitingStep;
 use super::serving::Serving;
 use crate::rcs::bulk::{Progress, Step};
 use crate::rcs::message::{Answer, Ask};
-use component::{Answered, Asked, Call, Ctx, once};
+use component::{Call, Ctx, ReplyMessage, RequestMessage, once};
 use contract::plan::Directory;
 use contract::{ProcessId, mark};
 
@@ -27,7 +27,7 @@ impl Serving {
     pub(super) fn forward_request(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
         let Some(leader) = self.relay_target(call.from) else { return };
         // The client retries if it is still waiting.
-        let id = ctx.ask(Directory::known(leader), ask, once(self.config.tuning.longest_election()));
+        let id = ctx.request(Directory::known(leader), ask, once(self.config.tuning.longest_election()));
         self.relay.requests.insert(id, call);
     }
 
@@ -36,30 +36,30 @@ impl Serving {
         let Some(leader) = self.relay_target(call.from) else { return false };
         let id = ctx.random() | STEP_BIT;
         let reply_to = Directory::known(self.config.peers[self.config.me as usize].process());
-        ctx.send(Directory::known(leader), Asked { id, reply_to, question: step });
+        ctx.send(Directory::known(leader), RequestMessage { id, reply_to, question: step });
         self.relay.steps.insert(id, WaitingStep { call, until: ctx.now() + self.config.tuning.longest_election() });
         true
     }
 
     /// Passes the leader's reply on to the client.
-    pub(super) fn on_relayed(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn on_relayed(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
         let Some(call) = self.relay.requests.remove(&heard.id) else { return };
         // The client already knows which member to ask instead.
         if let Some(answer) = heard.answer.filter(|answer| !matches!(answer, Answer::Retry { .. })) {
             ctx.mark(mark!("member.relayed"));
-            call.answer(answer, ctx);
+            call.reply(answer, ctx);
         }
     }
 
     /// Takes another member's reply to a forwarded step or to a probe.
-    pub(super) fn on_progress(&mut self, heard: Answered<Step>, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn on_progress(&mut self, heard: ReplyMessage<Step>, ctx: &mut Ctx<'_, MemberV2>) {
         if heard.id & STEP_BIT == 0 {
             self.on_probed(heard.id, ctx);
         } else if let Some(step) = self.relay.steps.remove(&heard.id)
             && !matches!(heard.answer, Progress::Retry { .. })
         {
             ctx.mark(mark!("member.step_relayed"));
-            step.call.answer(heard.answer, ctx);
+            step.call.reply(heard.answer, ctx);
         }
     }
 }

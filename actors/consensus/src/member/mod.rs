@@ -119,19 +119,19 @@ component::hears! {
         /// From replicas that look for their cluster.
         Hello(Hello),
         /// From the append process.
-        Log(component::Answer<Request>),
+        Log(component::Reply<Request>),
         /// From clients.
-        Client(component::Ask<Ask>),
+        Client(component::Request<Ask>),
         /// The leader's replies to forwarded client requests.
-        Relayed(component::Answer<Ask>),
+        Relayed(component::Reply<Ask>),
         /// From operators.
-        Admin(component::Ask<admin::Ask>),
+        Admin(component::Request<admin::Ask>),
         /// From clients with large requests or replies.
-        Bulk(component::Ask<bulk::Step>),
+        Bulk(component::Request<bulk::Step>),
         /// From operators, with tickets.
-        Change(component::Ask<change::Request>),
+        Change(component::Request<change::Request>),
         /// Another member's reply to a probe of its version, or to a forwarded step.
-        Probed(component::Answered<bulk::Step>),
+        Probed(component::ReplyMessage<bulk::Step>),
         /// From a member whose disk is full.
         Full(Full),
         /// From another member, after a restore.
@@ -191,13 +191,13 @@ impl Service for MemberV2 {
         match (heard, &mut self.phase) {
             (Input::Log(answer), _) => self.on_disk(answer, ctx)?,
             (Input::Hello(hello), _) => self.on_hello(hello, ctx),
-            (Input::Admin(component::Ask { call, question }), _) => self.on_admin(call, question, ctx)?,
-            (Input::Client(component::Ask { call, question }), Phase::Serving(serving)) => {
+            (Input::Admin(component::Request { call, question }), _) => self.on_admin(call, question, ctx)?,
+            (Input::Client(component::Request { call, question }), Phase::Serving(serving)) => {
                 serving.on_client(Caller::Plain(call), bulk::Request::Plain(question), ctx)?;
             }
-            (Input::Client(asked), _) => asked.call.answer(Answer::Retry { leader: None }, ctx),
+            (Input::Client(asked), _) => asked.call.reply(Answer::Retry { leader: None }, ctx),
             (Input::Bulk(asked), Phase::Serving(serving)) => serving.on_bulk_step(asked.call, asked.question, ctx)?,
-            (Input::Bulk(asked), _) => asked.call.answer(bulk::Progress::Retry { leader: None }, ctx),
+            (Input::Bulk(asked), _) => asked.call.reply(bulk::Progress::Retry { leader: None }, ctx),
             (Input::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
             (Input::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
             (Input::Change(asked), _) => self.on_change(asked.call, asked.question, ctx)?,
@@ -225,7 +225,7 @@ impl Service for MemberV2 {
 }
 
 impl MemberV2 {
-    fn on_disk(&mut self, answer: component::Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn on_disk(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (self.disk.hear(answer, ctx), &mut self.phase) {
             (Event::Loaded { disk, founding, recovered }, _) => {
                 self.phase = match founding {

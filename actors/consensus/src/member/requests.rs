@@ -50,7 +50,7 @@ impl Serving {
             Step::Fetch { reply, offset } => {
                 // The reply to a forwarded request is at the leader.
                 if self.transfers.has_reply(reply) || !self.forward_step(call, Step::Fetch { reply, offset }, ctx) {
-                    call.answer(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
+                    call.reply(self.transfers.fetch(reply, offset, &self.store, ctx), ctx);
                 }
                 return Ok(());
             }
@@ -73,7 +73,7 @@ impl Serving {
                 let why = format!("a request of {} bytes is too large, or not of this version", part.total);
                 self.transfers.answer(caller, Answer::Refused(Refusal::Invalid(why)), ctx);
             }
-            Err(progress) => call.answer(progress, ctx),
+            Err(progress) => call.reply(progress, ctx),
         }
         Ok(())
     }

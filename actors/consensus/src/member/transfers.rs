@@ -75,14 +75,14 @@ impl Transfers {
 
     pub(super) fn reply(&mut self, caller: Caller, reply: Reply, ctx: &mut Ctx<'_, MemberV2>) {
         match (caller, reply) {
-            (Caller::Plain(call), Reply::Plain(answer)) => call.answer(fitted(answer, ctx), ctx),
+            (Caller::Plain(call), Reply::Plain(answer)) => call.reply(fitted(answer, ctx), ctx),
             (Caller::Plain(_), _) => unreachable!("an ordinary request has an ordinary answer"),
             (Caller::Bulk { call, .. }, Reply::Plain(Answer::Retry { leader })) => {
-                call.answer(Progress::Retry { leader }, ctx);
+                call.reply(Progress::Retry { leader }, ctx);
             }
             (Caller::Bulk { call, request }, reply) => {
                 self.requests.remove(&request);
-                call.answer(self.begin_reply(Outgoing::of(&reply), ctx), ctx);
+                call.reply(self.begin_reply(Outgoing::of(&reply), ctx), ctx);
             }
         }
     }
@@ -98,12 +98,12 @@ impl Transfers {
         match caller {
             Caller::Plain(call) => {
                 ctx.mark(mark!("member.answer_too_large"));
-                call.answer(Answer::Refused(Refusal::Invalid(TOO_LARGE.to_owned())), ctx);
+                call.reply(Answer::Refused(Refusal::Invalid(TOO_LARGE.to_owned())), ctx);
             }
             Caller::Bulk { call, request } => {
                 ctx.mark(mark!("member.revision_in_slices"));
                 self.requests.remove(&request);
-                call.answer(self.begin_reply(Outgoing::of_revision(watch, revision), ctx), ctx);
+                call.reply(self.begin_reply(Outgoing::of_revision(watch, revision), ctx), ctx);
             }
         }
     }

@@ -10,7 +10,7 @@ use super::MemberV2;
 use super::serving::Serving;
 use crate::raft::restore::is_jump;
 use crate::rcs::bulk::Step;
-use component::{Asked, Ctx};
+use component::{Ctx, RequestMessage};
 use contract::plan::Directory;
 use contract::{Open, mark};
 use std::collections::BTreeSet;
@@ -93,7 +93,7 @@ impl Serving {
         let Some(peer) = self.config.peers.get(slot as usize) else { return };
         let reply_to = Directory::known(self.config.peers[self.config.me as usize].process());
         let question = Step::Fetch { reply: 0, offset: 0 };
-        ctx.send(Directory::known(peer.process()), Asked { id: slot.into(), reply_to, question });
+        ctx.send(Directory::known(peer.process()), RequestMessage { id: slot.into(), reply_to, question });
     }
 
     pub(super) fn on_probed(&mut self, slot: u64, ctx: &mut Ctx<'_, MemberV2>) {

@@ -89,7 +89,7 @@ pub enum Step {
         offset: u64,
     },
 }
-component::question!(Step => Progress = "rcs.bulk/1");
+component::request!(Step => Progress = "rcs.bulk/1");
 
 /// A member's reply to a [`Step`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -27,8 +27,8 @@ component::config! {
 }
 
 /// A service that receives the members' answers.
-pub trait Asker: Service<Heard: From<component::Answer<Ask>>> {}
-impl<S: Service<Heard: From<component::Answer<Ask>>>> Asker for S {}
+pub trait Asker: Service<Heard: From<component::Reply<Ask>>> {}
+impl<S: Service<Heard: From<component::Reply<Ask>>>> Asker for S {}
 
 /// The members, and the open requests to them.
 #[derive(Clone, Debug)]
@@ -100,8 +100,8 @@ impl Members {
     }
 
     /// Handles a reply or a timeout; returns how the request ended, if it did.
-    pub fn hear<S: Asker>(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Ended> {
-        let component::Answer { id, question, from, answer, .. } = heard;
+    pub fn hear<S: Asker>(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, S>) -> Option<Ended> {
+        let component::Reply { id, question, from, answer, .. } = heard;
         let Some(mut open) = self.open.remove(&id) else { unreachable!("every question is asked here") };
         let from = self.config.members.iter().position(|member| member.process() == from).unwrap_or(open.to);
         match answer {
@@ -176,7 +176,7 @@ impl Members {
         let polls = matches!(question, Ask::Watch(_));
         let poll_time = if polls { self.config.poll_patience } else { Duration::ZERO };
         open.next = ctx.now() + poll_time + self.config.retry.wait(open.attempts, ctx.random());
-        ctx.ask_as(id, self.config.members[open.to], question, once(open.timeout(ctx.now())));
+        ctx.request_with_id(id, self.config.members[open.to], question, once(open.timeout(ctx.now())));
         self.open.insert(id, open);
     }
 

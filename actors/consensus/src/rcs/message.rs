@@ -22,7 +22,7 @@ pub enum Ask {
     /// A watch for changes.
     Watch(Watch),
 }
-component::question!(Ask => Answer = "rcs.request/2");
+component::request!(Ask => Answer = "rcs.request/2");
 
 /// Identifies an operation of a session, so that a repeated one is recognised (Ongaro's thesis, section 6.3).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

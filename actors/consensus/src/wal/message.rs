@@ -22,7 +22,7 @@ pub struct Request {
     /// The request.
     pub ask: Ask,
 }
-component::question!(Request => Answer = "consensus.wal/2");
+component::request!(Request => Answer = "consensus.wal/2");
 
 /// Requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

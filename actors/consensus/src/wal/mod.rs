@@ -116,7 +116,7 @@ impl From<Failure> for TaskError {
 
 impl Service for Log {
     type Config = Config;
-    type Heard = component::Ask<Request>;
+    type Heard = component::Request<Request>;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -173,14 +173,14 @@ impl Service for Log {
         })
     }
 
-    fn hear(&mut self, heard: component::Ask<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let component::Ask { call, question: Request { session: asked, ask } } = heard;
+    fn hear(&mut self, heard: component::Request<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let component::Request { call, question: Request { session: asked, ask } } = heard;
         if ask == Ask::Open {
             self.open(call, ctx);
             return Ok(());
         }
         let Some(session) = self.session.as_mut().filter(|session| session.id == asked) else {
-            call.answer(Answer::Ended, ctx);
+            call.reply(Answer::Ended, ctx);
             return Ok(());
         };
         match ask {
@@ -189,25 +189,25 @@ impl Service for Log {
                 // A reply starts at `from` or is empty.
                 let asked = if from < self.kept.log.first() { u64::MAX } else { from };
                 let entries = fitting(self.kept.log.from(asked), self.config.reply_bytes);
-                call.answer(Answer::Entries(entries), ctx);
+                call.reply(Answer::Entries(entries), ctx);
             }
             Ask::Page { page } => {
                 // A missing page is requested only by a late duplicate, after the snapshot was replaced: nobody waits
                 // for it.
                 if let Some(data) = self.kept.pages().get(page as usize) {
-                    call.answer(Answer::Page(data.clone()), ctx);
+                    call.reply(Answer::Page(data.clone()), ctx);
                 }
             }
             Ask::Stage { seq: seq @ AHEAD.., page, data } => {
                 return self.write_ahead(call, seq - AHEAD, page, data, ctx);
             }
-            Ask::Stage { seq, .. } if seq <= session.done() => call.answer(Answer::Staged, ctx),
+            Ask::Stage { seq, .. } if seq <= session.done() => call.reply(Answer::Staged, ctx),
             Ask::Stage { seq, page, data } if session.awaits(seq, self.config.window) => {
                 session.stage(seq, page, data);
-                call.answer(Answer::Staged, ctx);
+                call.reply(Answer::Staged, ctx);
                 return self.advance(ctx);
             }
-            Ask::Save { seq, .. } if seq <= session.done() => call.answer(Answer::Saved, ctx),
+            Ask::Save { seq, .. } if seq <= session.done() => call.reply(Answer::Saved, ctx),
             Ask::Save { seq, task } if session.awaits(seq, self.config.window) => {
                 session.add(seq, task, call);
                 return self.advance(ctx);
@@ -263,7 +263,7 @@ impl Log {
                 id
             }
         };
-        call.answer(Answer::Opened { session, held: Box::new(self.kept.held()) }, ctx);
+        call.reply(Answer::Opened { session, held: Box::new(self.kept.held()) }, ctx);
     }
 
     fn write_ahead(
@@ -275,11 +275,11 @@ impl Log {
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
         if index <= self.kept.covered().index {
-            call.answer(Answer::Staged, ctx);
+            call.reply(Answer::Staged, ctx);
             return Ok(());
         }
         match self.ahead.add(index, page, data, &mut self.names, &mut ctx.disk()) {
-            Ok(()) => call.answer(Answer::Staged, ctx),
+            Ok(()) => call.reply(Answer::Staged, ctx),
             // The member will send it again.
             Err(Failure::Refused(error)) => ctx.mark(mark!("wal.append_failed", error = error.to_string())),
             Err(failure) => return Err(halt(failure)),
@@ -300,12 +300,12 @@ impl Log {
             match done {
                 Ok(()) => {
                     session.finish();
-                    call.answer(Answer::Saved, ctx);
+                    call.reply(Answer::Saved, ctx);
                     ctx.set_timer(Timer::Seal, self.config.seal_after);
                 }
                 Err(TaskError::Invalid(why)) => {
                     ctx.mark(mark!("wal.refused", why = why));
-                    call.answer(Answer::Ended, ctx);
+                    call.reply(Answer::Ended, ctx);
                     self.session = None;
                 }
                 Err(TaskError::Disk(Failure::Refused(error))) => {

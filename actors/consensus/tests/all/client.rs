@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use component::Asked;
+use component::RequestMessage;
 use consensus::planted::Planted;
 use consensus::rcs::client::Outcome;
 use consensus::rcs::message::{
@@ -37,14 +37,14 @@ impl Bench {
     }
 
     /// The one request that was sent since the last call.
-    fn sent(&mut self) -> (u32, Asked<Ask>) {
+    fn sent(&mut self) -> (u32, RequestMessage<Ask>) {
         let mut sent = self.all_sent();
         assert_eq!(sent.len(), 1);
         sent.remove(0)
     }
 
     /// Answers the request for a session, and returns the write that follows.
-    fn open(&mut self, session: u64) -> (u32, Asked<Ask>) {
+    fn open(&mut self, session: u64) -> (u32, RequestMessage<Ask>) {
         let (member, asked) = self.sent();
         assert!(matches!(asked.question, Ask::Do { operation: Operation::OpenSession, .. }));
         assert!(self.reply(member, asked.id, done(Done::Session(session))).is_none());
@@ -65,7 +65,7 @@ fn done(done: Done) -> Answer {
     Answer::Done { revision: 5, done }
 }
 
-fn id(request: &Asked<Ask>) -> (u64, u64) {
+fn id(request: &RequestMessage<Ask>) -> (u64, u64) {
     match &request.question {
         Ask::Do { id: OperationId { session, number, .. }, .. } => (*session, *number),
         other => panic!("a write: {other:?}"),
@@ -192,7 +192,7 @@ fn a_write_that_was_never_sent_is_known_not_to_be_done() {
     bench.write("a");
     let ended = (0..100).find_map(|_| bench.wait().pop()).unwrap();
     assert_eq!(ended.outcome, Outcome::Unsent);
-    let opened = |(_, request): &(u32, Asked<Ask>)| {
+    let opened = |(_, request): &(u32, RequestMessage<Ask>)| {
         matches!(request.question, Ask::Do { operation: Operation::OpenSession, .. })
     };
     assert!(bench.all_sent().iter().all(opened));
@@ -240,7 +240,7 @@ fn a_watch_waits_as_long_as_members_may_let_it_wait() {
 
 /// A message in flight: to a member, or back.
 enum Flight {
-    Asked(u32, Asked<Ask>),
+    Asked(u32, RequestMessage<Ask>),
     Answered(u32, u64, Answer),
 }
 
@@ -253,7 +253,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn serve(&mut self, member: u32, request: Asked<Ask>) {
+    fn serve(&mut self, member: u32, request: RequestMessage<Ask>) {
         let answer = match request.question {
             _ if member != self.leader => Answer::Retry { leader: Some(self.leader) },
             Ask::Do { id, operation } => {

@@ -4,7 +4,7 @@
 //! has a digest of all record ids up to its position.
 
 use crate::message::{Record, Rows, Scan};
-use component::question;
+use component::request;
 use serde::{Deserialize, Serialize};
 
 /// The position of a reader. Store it with the results of reading.
@@ -64,7 +64,7 @@ pub struct Follow {
     /// The maximum number of rows.
     pub limit: u64,
 }
-question!(Follow => Followed = "edge.follow/1");
+request!(Follow => Followed = "edge.follow/1");
 
 impl Follow {
     /// Asks for up to `limit` rows behind `cursor`.

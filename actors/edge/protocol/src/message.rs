@@ -2,7 +2,7 @@
 //!
 //! Every request is safe to repeat. A process that cannot serve one now does not answer, and the sender retries.
 
-use component::question;
+use component::request;
 use contract::{Blob, Duration, Wall, message};
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +26,7 @@ pub struct Record {
 /// A client asks a buffer to take custody of a record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Ingest(pub Record);
-question!(Ingest => Ingested = "edge.ingest/1");
+request!(Ingest => Ingested = "edge.ingest/1");
 
 /// The buffer's reply to [`Ingest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ pub enum Drain {
         from: u64,
     },
 }
-question!(Drain => Option<Page> = "edge.drain/1");
+request!(Drain => Option<Page> = "edge.drain/1");
 
 /// A worker ends a pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ pub struct Commit {
     /// Records to retry later.
     pub failed: Vec<u64>,
 }
-question!(Commit => Ended = "edge.commit/1");
+request!(Commit => Ended = "edge.commit/1");
 
 /// The id of a recovery pass. A restarted buffer has another epoch, so old ids never match new passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub enum Ended {
 /// A worker submits a record to the primary's ledger, through the uplink.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Submit(pub Record);
-question!(Submit => Submitted = "edge.submit/1");
+request!(Submit => Submitted = "edge.submit/1");
 
 /// The ledger's reply to [`Submit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,12 +125,12 @@ pub struct Scan {
     /// The maximum number of rows.
     pub limit: u64,
 }
-question!(Scan => Rows = "edge.scan/1");
+request!(Scan => Rows = "edge.scan/1");
 
 /// A program reads the record with this id from the ledger, and its log sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fetch(pub u64);
-question!(Fetch => Option<(u64, Record)> = "edge.fetch/1");
+request!(Fetch => Option<(u64, Record)> = "edge.fetch/1");
 
 /// Part of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,7 +144,7 @@ pub struct Rows {
 /// A program asks a buffer or the ledger how many records it holds, and which of these it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Locate(pub Vec<u64>);
-question!(Locate => Located = "edge.locate/1");
+request!(Locate => Located = "edge.locate/1");
 
 /// The reply to [`Locate`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,7 +162,7 @@ pub struct Cordon {
     /// The cordon begins only if the buffer is empty, and `cluster up` ends it.
     pub is_provisional: bool,
 }
-question!(Cordon => Cordoned = "edge.cordon/1");
+request!(Cordon => Cordoned = "edge.cordon/1");
 
 impl Cordon {
     /// For an operator who may only be asking.
@@ -213,7 +213,7 @@ impl Located {
 mod tests {
     use super::*;
     use crate::cursor::{Cursor, Follow, Followed};
-    use component::{Answered, Asked};
+    use component::{ReplyMessage, RequestMessage};
     use contract::ProcessId;
     use contract::codec::encode;
     use contract::plan::Directory;
@@ -223,10 +223,10 @@ mod tests {
         let (id, bytes) = (u64::MAX, 1 << 16);
         let record = Record { id, taken_at: Wall(i64::MAX), payload: vec![0; bytes].into() };
         assert!(encode(&(id, &record)).unwrap().len() <= ROW_BYTES + bytes);
-        let reply = Answered::<Scan> { id, answer: Rows { rows: vec![(id, record.clone())], next: Some(id) } };
-        let request = Asked { id, reply_to: Directory::known(ProcessId(u32::MAX)), question: Submit(record) };
+        let reply = ReplyMessage::<Scan> { id, answer: Rows { rows: vec![(id, record.clone())], next: Some(id) } };
+        let request = RequestMessage { id, reply_to: Directory::known(ProcessId(u32::MAX)), question: Submit(record) };
         let answer = Followed::Rows { cursor: Cursor::new(id, id, Some(id)), page: reply.answer.clone(), timeline: id };
-        for message in [encode(&reply), encode(&Answered::<Follow> { id, answer }), encode(&request)] {
+        for message in [encode(&reply), encode(&ReplyMessage::<Follow> { id, answer }), encode(&request)] {
             assert!(message.unwrap().len() <= ENVELOPE_BYTES + ROW_BYTES + bytes);
         }
     }

@@ -6,7 +6,7 @@ use super::{Buffer, Config, Heard, recovery};
 use crate::message::{Commit, Cordon, Cordoned, Drain, Ingest, Locate};
 use crate::planted::storage::{Defect, Planted};
 use crate::storage::DIRECTORY;
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::{Disk, DiskError, Duration, Halt, Open, Time, mark};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -29,11 +29,11 @@ component::config! {
 component::hears! {
     /// [`Heard`], and the messages that were added later.
     pub(crate) enum Input {
-        Ingest(Ask<Ingest>),
-        Drain(Ask<Drain>),
-        Commit(Ask<Commit>),
-        Locate(Ask<Locate>),
-        Cordon(Ask<Cordon>),
+        Ingest(Request<Ingest>),
+        Drain(Request<Drain>),
+        Commit(Request<Commit>),
+        Locate(Request<Locate>),
+        Cordon(Request<Cordon>),
     }
 }
 
@@ -75,7 +75,7 @@ impl Service for EdgeBuffer {
             Input::Commit(ask) => Heard::Commit(ask),
             Input::Locate(ask) => Heard::Locate(ask),
             Input::Cordon(ask) => {
-                ask.call.answer(self.on_cordon(ask.question, ctx), ctx);
+                ask.call.reply(self.on_cordon(ask.question, ctx), ctx);
                 return Ok(());
             }
         };

@@ -21,7 +21,7 @@ use crate::message::{
 use crate::places::Places;
 use crate::planted::{Planted, storage};
 use crate::storage::{Store, weight};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Service};
 use contract::{Addr, Duration, Halt, mark};
 use journal::{Names, Reserve};
 use std::collections::BTreeMap;
@@ -57,13 +57,13 @@ component::hears! {
     /// Messages that the buffer handles.
     pub enum Heard {
         /// A client hands in a record.
-        Ingest(Ask<Ingest>),
+        Ingest(component::Request<Ingest>),
         /// A worker asks for a page.
-        Drain(Ask<Drain>),
+        Drain(component::Request<Drain>),
         /// A worker ends a pass.
-        Commit(Ask<Commit>),
+        Commit(component::Request<Commit>),
         /// A program asks where records are.
-        Locate(Ask<Locate>),
+        Locate(component::Request<Locate>),
     }
 }
 
@@ -110,18 +110,18 @@ impl Service for Buffer {
         self.check();
         self.waiting.expire(ctx.now());
         match heard {
-            Heard::Ingest(Ask { call, question: Ingest(record) }) => self.on_ingest(call, record, ctx),
-            Heard::Drain(Ask { call, question }) => call.answer(self.on_drain(call, question, ctx)?, ctx),
-            Heard::Commit(Ask { call, question }) => {
+            Heard::Ingest(component::Request { call, question: Ingest(record) }) => self.on_ingest(call, record, ctx),
+            Heard::Drain(component::Request { call, question }) => call.reply(self.on_drain(call, question, ctx)?, ctx),
+            Heard::Commit(component::Request { call, question }) => {
                 let ended = self.on_commit(call.from, &question, ctx);
-                call.answer(ended, ctx);
+                call.reply(ended, ctx);
                 // A nudge during the pass had no effect. After a pass without progress, the workers' timers back off.
                 if ended == Ended::Committed && !question.delivered.is_empty() && !self.waiting.is_empty() {
                     self.nudged = false;
                     self.nudge(ctx);
                 }
             }
-            Heard::Locate(Ask { call, question }) => call.answer(self.locate(&question), ctx),
+            Heard::Locate(component::Request { call, question }) => call.reply(self.locate(&question), ctx),
         }
         self.admit_waiting(ctx);
         self.check();
@@ -139,7 +139,7 @@ impl Buffer {
         let is_known = self.is_durable(id) || self.stranded.records.contains_key(&id);
         if record.payload.len() > self.config.record_bytes_max.min(sendable) && !is_known {
             ctx.mark(mark!("edge.record_too_long", id = id, bytes = record.payload.len()));
-            return call.answer(Ingested::TooLong, ctx);
+            return call.reply(Ingested::TooLong, ctx);
         }
         if self.is_cordoned {
             return self.wait(call, record, ctx);
@@ -181,7 +181,7 @@ impl Buffer {
 
     fn accept(&self, id: u64, call: Call<Ingest>, ctx: &mut Ctx<'_, Self>) {
         self.config.places.accepted(id, "buffer", ctx);
-        call.answer(Ingested::Accepted, ctx);
+        call.reply(Ingested::Accepted, ctx);
     }
 
     /// The number of records in custody. A record in two places counts twice.

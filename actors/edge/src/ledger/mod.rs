@@ -20,7 +20,7 @@ use crate::message::{ENVELOPE_BYTES, Fetch, Locate, Located, Place, ROW_BYTES, R
 use crate::places::Places;
 use crate::planted::Planted;
 use crate::storage::{BATCH_BYTES, weight};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::{Duration, Halt, Time, limit, mark};
 use index::{Index, is_filler};
 use journal::{Failure, Log, Reserve};
@@ -53,13 +53,13 @@ component::hears! {
     /// Messages that the ledger handles.
     pub enum Heard {
         /// An uplink submits a record.
-        Submit(Ask<Submit>),
+        Submit(Request<Submit>),
         /// A client reads the ledger.
-        Scan(Ask<Scan>),
+        Scan(Request<Scan>),
         /// A program reads one record.
-        Fetch(Ask<Fetch>),
+        Fetch(Request<Fetch>),
         /// A program asks which records are here.
-        Locate(Ask<Locate>),
+        Locate(Request<Locate>),
     }
 }
 
@@ -89,24 +89,24 @@ impl Service for Ledger {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Submit(Ask { call, question: Submit(record) }) => self.on_submit(call, record, ctx),
-            Heard::Scan(Ask { call, question }) => {
+            Heard::Submit(Request { call, question: Submit(record) }) => self.on_submit(call, record, ctx),
+            Heard::Scan(Request { call, question }) => {
                 if let Some(rows) = self.scan(question, ctx)? {
-                    call.answer(rows, ctx);
+                    call.reply(rows, ctx);
                 }
                 Ok(())
             }
-            Heard::Fetch(Ask { call, question: Fetch(id) }) => {
+            Heard::Fetch(Request { call, question: Fetch(id) }) => {
                 let from = self.index.lsn_of.get(&id).copied().unwrap_or(u64::MAX);
                 if let Some(mut page) = self.scan(Scan { from, limit: 1 }, ctx)? {
-                    call.answer(page.rows.pop(), ctx);
+                    call.reply(page.rows.pop(), ctx);
                 }
                 Ok(())
             }
-            Heard::Locate(Ask { call, question }) => {
+            Heard::Locate(Request { call, question }) => {
                 let places = [(Place::Delivered, self.index.lsn_of.len())];
                 let find = |id| self.index.lsn_of.contains_key(&id).then_some(Place::Delivered);
-                call.answer(Located::answer(&question, &places, find), ctx);
+                call.reply(Located::answer(&question, &places, find), ctx);
                 Ok(())
             }
         }
@@ -122,12 +122,12 @@ impl Ledger {
         let lsn = self.index.lsn_of.get(&record.id).copied();
         if record.payload.len() > self.config.record_bytes_max {
             ctx.mark(mark!("edge.ledger_record_too_long", id = record.id, bytes = record.payload.len()));
-            call.answer(Submitted::TooLong, ctx);
+            call.reply(Submitted::TooLong, ctx);
         } else if lsn.is_some() || self.group.iter().any(|(waiting, _)| waiting.id == record.id) {
             ctx.mark(mark!("edge.ledger_duplicate", id = record.id));
             // A duplicate of a submission that still waits for its sync gets no reply; its sender retries.
             if let Some(lsn) = lsn {
-                call.answer(Submitted::Duplicate(lsn), ctx);
+                call.reply(Submitted::Duplicate(lsn), ctx);
             }
         } else {
             self.group.push((record, call));
@@ -157,7 +157,7 @@ impl Ledger {
             let is_new = self.index.add(lsn, &record);
             assert!(is_new, "a record has one log sequence number");
             ctx.mark(mark!("edge.ledger_applied", id = record.id, lsn = lsn));
-            call.answer(Submitted::Applied(lsn), ctx);
+            call.reply(Submitted::Applied(lsn), ctx);
         }
         assert!(self.index.next() == self.log.next(), "sequence numbers are dense");
         Ok(())

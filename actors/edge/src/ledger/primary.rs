@@ -6,7 +6,7 @@ use crate::cursor::{Follow, Followed};
 use crate::message::{Fetch, Locate, Scan, Submit};
 use crate::planted::storage::{Defect, Planted};
 use component::config::Place;
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::knobs::Knob;
 use contract::plan::PlanError;
 use contract::{Halt, mark};
@@ -41,11 +41,11 @@ impl component::Settings for Readers {
 component::hears! {
     /// [`Heard`], and the messages that were added later.
     pub(crate) enum Input {
-        Submit(Ask<Submit>),
-        Scan(Ask<Scan>),
-        Fetch(Ask<Fetch>),
-        Locate(Ask<Locate>),
-        Follow(Ask<Follow>),
+        Submit(Request<Submit>),
+        Scan(Request<Scan>),
+        Fetch(Request<Fetch>),
+        Locate(Request<Locate>),
+        Follow(Request<Follow>),
     }
 }
 
@@ -87,7 +87,7 @@ impl Service for Primary {
             Input::Scan(ask) => Heard::Scan(ask),
             Input::Fetch(ask) => Heard::Fetch(ask),
             Input::Locate(ask) => Heard::Locate(ask),
-            Input::Follow(Ask { call, question }) => return self.on_follow(call, question, ctx),
+            Input::Follow(Request { call, question }) => return self.on_follow(call, question, ctx),
         };
         self.ledger.hear(heard, &mut ctx.lend())
     }
@@ -101,7 +101,7 @@ impl Primary {
     fn on_follow(&mut self, call: Call<Follow>, follow: Follow, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let trusted = self.defects.has(Defect::TrustsCursor).then_some(follow.cursor);
         let Some(cursor) = trusted.or(self.ledger.index.check(follow.cursor)) else {
-            call.answer(Followed::Replaced, ctx);
+            call.reply(Followed::Replaced, ctx);
             return Ok(());
         };
         let scan = Scan { from: cursor.lsn + 1, limit: follow.limit };
@@ -112,7 +112,7 @@ impl Primary {
             page.rows.truncate(end);
         }
         let timeline = timeline.unwrap_or_else(|| self.ledger.index.origin());
-        call.answer(Followed::Rows { cursor, page, timeline }, ctx);
+        call.reply(Followed::Rows { cursor, page, timeline }, ctx);
         Ok(())
     }
 }

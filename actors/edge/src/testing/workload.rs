@@ -6,7 +6,7 @@
 //! content, it reports that. It keeps its progress in memory only, so faults must not kill it.
 
 use crate::message::{ENVELOPE_BYTES, Ingest, Ingested, Record, Rows, Scan};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Blob, Duration, Halt, Time, Value, Wall, mark};
@@ -41,9 +41,9 @@ component::hears! {
     /// Messages that the client handles.
     pub enum Heard {
         /// A buffer answers.
-        Ingested(Answer<Ingest>),
+        Ingested(Reply<Ingest>),
         /// The primary returns rows.
-        Rows(Answer<Scan>),
+        Rows(Reply<Scan>),
     }
 }
 
@@ -88,7 +88,7 @@ impl Service for Client {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Ingested(Answer { id, answer, .. }) => {
+            Heard::Ingested(Reply { id, answer, .. }) => {
                 let waited = self.sent_at.remove(&id).map_or(Duration::ZERO, |sent| ctx.now().since(sent));
                 let outcome = if answer == Some(Ingested::Accepted) {
                     let new = self.accepted.insert(id);
@@ -103,8 +103,8 @@ impl Service for Client {
                 ctx.complete(Done { id, outcome, output: Value::from(id) });
                 self.advance(ctx);
             }
-            Heard::Rows(Answer { answer: Some(page), .. }) => self.on_rows(page, ctx),
-            Heard::Rows(Answer { answer: None, .. }) => {}
+            Heard::Rows(Reply { answer: Some(page), .. }) => self.on_rows(page, ctx),
+            Heard::Rows(Reply { answer: None, .. }) => {}
         }
         Ok(())
     }
@@ -156,9 +156,9 @@ impl Client {
         let question = Ingest(Record { id, taken_at: Wall::default(), payload });
         if ctx.choose("client.asks_two_edges") {
             // Whichever answers first counts; retries go only to `edge`.
-            ctx.ask_as(id, edges[other], question.clone(), self.config.retry());
+            ctx.request_with_id(id, edges[other], question.clone(), self.config.retry());
         }
-        ctx.ask_as(id, edges[edge], question, self.config.retry());
+        ctx.request_with_id(id, edges[edge], question, self.config.retry());
     }
 
     fn scan_id(&self) -> u64 {
@@ -166,7 +166,7 @@ impl Client {
     }
 
     fn read_page(&self, from: u64, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.primary, Scan { from, limit: self.config.scan_page }, self.config.retry());
+        ctx.request(self.config.primary, Scan { from, limit: self.config.scan_page }, self.config.retry());
     }
 
     fn on_rows(&mut self, Rows { rows, next }: Rows, ctx: &mut Ctx<'_, Self>) {

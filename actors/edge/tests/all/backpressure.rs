@@ -2,7 +2,7 @@
 
 use crate::buffer::{A, config, plan};
 use crate::support::{Rig, addr};
-use component::Asked;
+use component::RequestMessage;
 use contract::Duration;
 use edge::buffer::Config;
 use edge::message::{Commit, Locate, Nudge, Place};
@@ -42,7 +42,7 @@ fn the_next_pass_starts_at_once_unless_the_last_one_delivered_nothing() {
         let mut rig = overfilled();
         let pass = rig.open(A).pass;
         assert_eq!(rig.ingest(6), None);
-        rig.send(A, Asked { id: 0, reply_to: addr(A), question: Commit { pass, delivered, failed } }).unwrap();
+        rig.send(A, RequestMessage { id: 0, reply_to: addr(A), question: Commit { pass, delivered, failed } }).unwrap();
         assert_eq!(rig.take::<Nudge>().len(), nudges);
     }
 }

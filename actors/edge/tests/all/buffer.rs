@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use component::{Answered, Asked, Serving};
+use component::{ReplyMessage, RequestMessage, Serving};
 use contract::cell::{Blueprint, blueprint};
 use contract::{DiskError, Duration};
 use edge::buffer::{Buffer, Config};
@@ -159,12 +159,12 @@ fn a_pass_makes_volatile_records_durable_and_then_releases_their_acks() {
     let mut rig = rig();
     rig.world.disk.fail("create", "", 2, DiskError::NoSpace);
     rig.ingest(1);
-    rig.send(A, Asked { id: 7, reply_to: addr(A), question: Drain::Open }).unwrap();
+    rig.send(A, RequestMessage { id: 7, reply_to: addr(A), question: Drain::Open }).unwrap();
     let calls = rig.world.disk.calls.clone();
     let synced = calls.iter().rposition(|call| call == "sync staging.log-new").unwrap();
     let renamed = calls.iter().rposition(|call| call == "rename staging.log").unwrap();
     assert!(synced < renamed && calls[renamed + 1] == "sync_dir .", "{calls:?}");
-    let acked = rig.take::<Answered<Ingest>>();
+    let acked = rig.take::<ReplyMessage<Ingest>>();
     assert_eq!(acked.len(), 1);
     assert_eq!(acked[0].1.answer, Ingested::Accepted);
     rig.power_loss();
@@ -389,7 +389,7 @@ fn names_that_cannot_be_synced_after_a_rename_halt_the_buffer() {
     let mut rig = rig();
     rig.ingest(1);
     rig.world.disk.fail("sync_dir", "", 1, DiskError::Io);
-    let halt = rig.send(A, Asked { id: 1, reply_to: addr(A), question: Drain::Open }).unwrap_err().reason;
+    let halt = rig.send(A, RequestMessage { id: 1, reply_to: addr(A), question: Drain::Open }).unwrap_err().reason;
     assert!(halt.contains("what is durable is unknown"), "{halt}");
     rig.boot().unwrap();
     assert_eq!(rig.staging(), [1]);

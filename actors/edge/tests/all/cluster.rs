@@ -15,7 +15,7 @@ fn rig() -> Rig {
         counts: vec![("edge", 2), ("primary", 1), ("ingest", 2)],
         struck: (0..=2).map(NodeId).collect(),
         requests: REQUESTS,
-        judges: [edge::judges(), oracles::all()].concat(),
+        judges: [edge::oracles(), oracles::all()].concat(),
         pid_max: 4_096,
         // An accepted record has a single copy until the primary has it, so damage to an edge's disk may lose it.
         survives: |kind| !kind.damages(),

@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use component::{Answered, Asked, Question, Serving};
+use component::{Question, ReplyMessage, RequestMessage, Serving};
 use contract::Duration;
 use contract::cell::blueprint;
 use edge::message::{Commit, Drain, Ended, Nudge, Page, PassId, Record, Submit, Submitted};
@@ -33,17 +33,17 @@ fn uplink(down: Duration) -> Rig {
 
 /// Takes the requests asked since the last call, with their ids.
 fn asked<Q: Question>(rig: &mut Rig) -> Vec<(u64, Q)> {
-    rig.take::<Asked<Q>>().into_iter().map(|(_, asked)| (asked.id, asked.question)).collect()
+    rig.take::<RequestMessage<Q>>().into_iter().map(|(_, asked)| (asked.id, asked.question)).collect()
 }
 
 fn answer<Q: Question>(rig: &mut Rig, from: u32, id: u64, answer: Q::Answer) {
-    rig.send(from, Answered::<Q> { id, answer }).unwrap();
+    rig.send(from, ReplyMessage::<Q> { id, answer }).unwrap();
 }
 
 /// Submits a record under each of these ids; returns the ids of the requests that the uplink forwards.
 fn submit(rig: &mut Rig, ids: &[u64]) -> Vec<u64> {
     for &id in ids {
-        rig.send(WORKER, Asked { id, reply_to: addr(WORKER), question: Submit(record(id)) }).unwrap();
+        rig.send(WORKER, RequestMessage { id, reply_to: addr(WORKER), question: Submit(record(id)) }).unwrap();
     }
     asked::<Submit>(rig).into_iter().map(|(id, _)| id).collect()
 }
@@ -51,7 +51,7 @@ fn submit(rig: &mut Rig, ids: &[u64]) -> Vec<u64> {
 /// Answers as the primary does; returns what the worker then receives.
 fn applied(rig: &mut Rig, id: u64) -> Vec<(u64, Submitted)> {
     answer::<Submit>(rig, PRIMARY, id, Submitted::Applied(4));
-    rig.take::<Answered<Submit>>().into_iter().map(|(_, answered)| (answered.id, answered.answer)).collect()
+    rig.take::<ReplyMessage<Submit>>().into_iter().map(|(_, answered)| (answered.id, answered.answer)).collect()
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use component::{Answered, Serving};
+use component::{ReplyMessage, Serving};
 use contract::cell::{Blueprint, blueprint};
 use contract::{DiskError, Duration};
 use edge::ledger::{Config, Ledger};
@@ -125,7 +125,7 @@ fn grouped_submissions_share_one_sync_and_are_answered_after_it() {
     assert_eq!(submit(&mut rig, 1), None, "a repetition joins its original");
     assert_eq!(submit(&mut rig, 2), None);
     rig.wait(Duration::from_millis(5)).unwrap();
-    let answers: Vec<_> = rig.take::<Answered<Submit>>().into_iter().map(|(_, answered)| answered.answer).collect();
+    let answers: Vec<_> = rig.take::<ReplyMessage<Submit>>().into_iter().map(|(_, answered)| answered.answer).collect();
     assert_eq!(answers, [1, 2].map(Submitted::Applied));
     assert_eq!(syncs(&rig), before + 1);
     submit(&mut rig, 3);
@@ -207,7 +207,7 @@ fn queued_submissions_share_a_sync_until_their_burst_ends() {
     }
     assert_eq!([submit(&mut rig, 65), submit(&mut rig, 66)], [None, None]);
     rig.wait(Duration::ZERO).unwrap();
-    assert_eq!((rig.take::<Answered<Submit>>().len(), rig.count("custody.stored")), (2, 65));
+    assert_eq!((rig.take::<ReplyMessage<Submit>>().len(), rig.count("custody.stored")), (2, 65));
     rig.wait(Duration::from_secs(1)).unwrap();
     assert_eq!(submit(&mut rig, 67), Some(Submitted::Applied(67)));
 }

@@ -9,7 +9,7 @@
 use crate::fact::Fact;
 use crate::{Activation, Addressed, Named};
 use component::{
-    Answer, Ask, Beyond, Call, Client, Ctx, Driver, Ended, Handle, Restart, Service, Stopping, Supervision, To, once,
+    Beyond, Call, Client, Ctx, Driver, Ended, Handle, Reply, Request, Restart, Service, Stopping, Supervision, To, once,
 };
 use contract::{Duration, Halt, codec};
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// An order for the team of this name. The reply is its number among the team's orders.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order(pub String);
-component::question!(Order => u64 = "team.order/1");
+component::request!(Order => u64 = "team.order/1");
 
 impl Addressed for Order {
     fn name(&self) -> &str {
@@ -30,7 +30,7 @@ impl Addressed for Order {
 /// The work for an order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Work;
-component::question!(Work => () = "team.work/1");
+component::request!(Work => () = "team.work/1");
 
 component::config! {
     /// Configuration of all teams.
@@ -54,9 +54,9 @@ component::hears! {
     /// Messages that a team receives.
     pub enum Heard {
         /// From clients.
-        Order(Ask<Order>),
+        Order(Request<Order>),
         /// From members.
-        Done(Answer<Work>),
+        Done(Reply<Work>),
     }
 }
 
@@ -101,11 +101,11 @@ impl Service for Team {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Order(Ask { call, .. }) => {
+            Heard::Order(Request { call, .. }) => {
                 let member = &self.members[ctx.random_below(self.members.len() as u64) as usize];
-                self.working.insert(ctx.ask(member.to(), Work, once(Duration::from_secs(2))), call);
+                self.working.insert(ctx.request(member.to(), Work, once(Duration::from_secs(2))), call);
             }
-            Heard::Done(Answer { id, answer, .. }) => {
+            Heard::Done(Reply { id, answer, .. }) => {
                 let Some(call) = self.working.remove(&id).filter(|_| answer.is_some()) else { return Ok(()) };
                 let number = self.done.iter().position(|id| *id == call.id).unwrap_or(self.done.len());
                 if number == self.done.len() {
@@ -128,7 +128,7 @@ struct Post {
 
 component::hears! {
     enum Told {
-        Work(Ask<Work>),
+        Work(Request<Work>),
         Ended(Ended),
         Stopping(Stopping),
     }
@@ -169,11 +169,11 @@ impl Service for Member {
 
     fn hear(&mut self, told: Told, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match told {
-            Told::Work(Ask { call, .. }) if self.0.leads.is_none() => {
+            Told::Work(Request { call, .. }) if self.0.leads.is_none() => {
                 assert!(ctx.random_below(1_000) >= self.0.mistakes, "a member makes a mistake");
-                call.answer((), ctx);
+                call.reply((), ctx);
             }
-            Told::Work(Ask { call, .. }) => {
+            Told::Work(Request { call, .. }) => {
                 let name = ASSISTANTS[ctx.random_below(2) as usize];
                 let Some(assistant) = self.assistant(name, ctx) else { return Ok(()) };
                 call.pass_on(assistant.to(), Work, ctx);
@@ -222,6 +222,6 @@ impl Client for Customer {
     }
 
     fn answered(&mut self, order: u64, Order(name): Order, number: u64, ctx: &mut Ctx<'_, Driver<Self>>) {
-        ctx.state(Fact::Numbered { name, order, number });
+        ctx.emit(Fact::Numbered { name, order, number });
     }
 }

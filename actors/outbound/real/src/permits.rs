@@ -3,7 +3,7 @@
 //! The bytes that leave come out of a [`Permit`], which only the boundary's `Carry` creates. Dropping the permit
 //! reports the outcome, so it is also reported when a client hangs up and its task is cancelled.
 
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use contract::plan::Directory;
 use contract::{Blob, Duration, Payload};
 use host::ProcessHandle;
@@ -41,7 +41,7 @@ pub(super) struct Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         // If this is lost, the boundary records the outcome as unknown.
-        self.handle.put(Answered::<Carry> { id: self.question, answer: self.receipt.clone() });
+        self.handle.put(ReplyMessage::<Carry> { id: self.question, answer: self.receipt.clone() });
     }
 }
 
@@ -78,7 +78,7 @@ impl Permits {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
             state.last = Some(id);
-            if state.handle.put(Asked { id, reply_to: Directory::known(ProcessHandle::OUTSIDE), question }) {
+            if state.handle.put(RequestMessage { id, reply_to: Directory::known(ProcessHandle::OUTSIDE), question }) {
                 state.waiting.insert(id, tell);
             } else {
                 return (id, Err(Refusal::Unrecorded));
@@ -91,17 +91,17 @@ impl Permits {
 
     fn hear(&self, message: Box<dyn Payload>) {
         let mut state = self.lock();
-        let (transmission, told) = match message.into_any().downcast::<Asked<Carry>>() {
+        let (transmission, told) = match message.into_any().downcast::<RequestMessage<Carry>>() {
             Ok(asked) => {
-                let Asked { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
+                let RequestMessage { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
                 let receipt = Outcome::Refused(Refusal::Unsent).into();
                 let handle = state.handle.clone();
                 (transmission, Ok(Permit { payload, receipt, handle, question }))
             }
-            Err(other) => match other.downcast::<Answered<Declare>>().map(|answered| *answered) {
-                Ok(Answered { id, answer: Outcome::Refused(why) }) => (id, Err(why)),
+            Err(other) => match other.downcast::<ReplyMessage<Declare>>().map(|answered| *answered) {
+                Ok(ReplyMessage { id, answer: Outcome::Refused(why) }) => (id, Err(why)),
                 // An outcome without a permit: another session has used this id.
-                Ok(Answered { id, .. }) if state.waiting.contains_key(&id) => {
+                Ok(ReplyMessage { id, .. }) if state.waiting.contains_key(&id) => {
                     state.last = None;
                     (id, Err(Refusal::Unrecorded))
                 }

@@ -17,7 +17,7 @@ use super::facts::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
 use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
 use super::{WRITE_RETRY_DELAY, batch_max, short};
-use component::{Answer, Ask, Call, Ctx, Service, To, once};
+use component::{Call, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use edge_protocol::message::{Ingest, Ingested, Record};
@@ -56,25 +56,25 @@ component::hears! {
     #[non_exhaustive]
     pub enum Input {
         /// From senders.
-        Release(Ask<Release>),
+        Release(Request<Release>),
         /// From reports.
-        Backlog(Ask<Backlog>),
+        Backlog(Request<Backlog>),
         /// The purse grants or refuses.
-        Reserved(Answer<Reserve>),
+        Reserved(Reply<Reserve>),
         /// The purse knows what some transmissions have cost.
-        Settled(Answer<Settle>),
+        Settled(Reply<Settle>),
         /// The purse has barred a transmission.
-        Cancelled(Answer<Cancel>),
+        Cancelled(Reply<Cancel>),
         /// From a carrier.
-        Returned(Answer<Transmit>),
+        Returned(Reply<Transmit>),
         /// Custody has a piece of evidence.
-        Kept(Answer<Ingest>),
+        Kept(Reply<Ingest>),
         /// From senders, with details.
-        Declare(Ask<Declare>),
+        Declare(Request<Declare>),
         /// From a carrier, with the charge.
-        Carried(Answer<Carry>),
+        Carried(Reply<Carry>),
         /// The purse knows of some costs and jobs.
-        SettledJobs(Answer<SettleJobs>),
+        SettledJobs(Reply<SettleJobs>),
     }
 }
 
@@ -185,33 +185,33 @@ impl Service for BoundaryV2 {
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Release(Ask { call, question }) => {
+            Input::Release(Request { call, question }) => {
                 self.on_release(Caller::Release(call), Declare { release: question, details: Details::default() }, ctx);
             }
-            Input::Declare(Ask { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
-            Input::Backlog(Ask { call, .. }) => call.answer(self.backlog() as u64, ctx),
-            Input::Reserved(Answer { question: Reserve { transmission, .. }, answer, .. }) => match answer {
+            Input::Declare(Request { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
+            Input::Backlog(Request { call, .. }) => call.reply(self.backlog() as u64, ctx),
+            Input::Reserved(Reply { question: Reserve { transmission, .. }, answer, .. }) => match answer {
                 Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
                 Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
                 Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
                 None => self.refuse(transmission, Refusal::Unrecorded, ctx),
             },
-            Input::Cancelled(Answer { question, answer, .. }) => {
+            Input::Cancelled(Reply { question, answer, .. }) => {
                 self.on_cancelled(question.transmission, answer == Some(true), ctx);
             }
-            Input::Returned(Answer { question, answer, .. }) => {
+            Input::Returned(Reply { question, answer, .. }) => {
                 self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown).into());
             }
-            Input::Carried(Answer { question: Carry(question), answer, .. }) => {
+            Input::Carried(Reply { question: Carry(question), answer, .. }) => {
                 self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown.into()));
             }
-            Input::SettledJobs(Answer { question: SettleJobs(all), .. }) => _ = self.unsettled.drain(..all.len()),
-            Input::Settled(Answer { question: Settle(costs), .. }) => _ = self.unsettled.drain(..costs.len()),
-            Input::Kept(Answer { id, answer: Some(Ingested::Accepted), .. }) => {
+            Input::SettledJobs(Reply { question: SettleJobs(all), .. }) => _ = self.unsettled.drain(..all.len()),
+            Input::Settled(Reply { question: Settle(costs), .. }) => _ = self.unsettled.drain(..costs.len()),
+            Input::Kept(Reply { id, answer: Some(Ingested::Accepted), .. }) => {
                 self.offered.remove(&id);
                 self.shorten(ctx)?;
             }
-            Input::Kept(Answer { question: Ingest(record), .. }) => {
+            Input::Kept(Reply { question: Ingest(record), .. }) => {
                 let remedy = format!("raise its `record_bytes_max` to {} or more", record.payload.len());
                 return Err(Halt::new(format!("evidence is too long for the edge: {remedy}")));
             }
@@ -282,7 +282,11 @@ impl BoundaryV2 {
             }
             Ok(accounts) => {
                 let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
-                ctx.ask(self.config.reserve, Reserve { transmission, holder: self.holder, amount, accounts }, within);
+                ctx.request(
+                    self.config.reserve,
+                    Reserve { transmission, holder: self.holder, amount, accounts },
+                    within,
+                );
             }
         }
     }
@@ -304,8 +308,8 @@ impl BoundaryV2 {
         let once = once(self.config.answer_within);
         let Some(Cargo { via, request }) = open.cargo.clone() else { return };
         match open.call {
-            Some(Caller::Declare(_)) => ctx.ask(readdress(via), Carry(request), once),
-            _ => ctx.ask(via, request, once),
+            Some(Caller::Declare(_)) => ctx.request(readdress(via), Carry(request), once),
+            _ => ctx.request(via, request, once),
         };
     }
 
@@ -322,7 +326,7 @@ impl BoundaryV2 {
         let Some(open) = self.open.get_mut(&transmission) else { unreachable!("only what is open is refused") };
         assert!(open.entry.is_none(), "what was released is not refused");
         open.refusal = Some(why);
-        ctx.ask(self.config.cancel, Cancel { transmission, holder: self.holder }, FOREVER);
+        ctx.request(self.config.cancel, Cancel { transmission, holder: self.holder }, FOREVER);
     }
 
     fn on_cancelled(&mut self, transmission: u64, is_barred: bool, ctx: &mut Ctx<'_, Self>) {
@@ -344,11 +348,7 @@ impl BoundaryV2 {
         let Piece { transmission, evidence, details } = piece;
         match evidence {
             Evidence::Leaves(declaration) => {
-                ctx.state(Fact::Evident {
-                    transmission,
-                    hash: short(&declaration.hash),
-                    bytes: declaration.most.bytes,
-                });
+                ctx.emit(Fact::Evident { transmission, hash: short(&declaration.hash), bytes: declaration.most.bytes });
                 let recovered = Open { call: None, cargo: None, declaration, details, entry: None, refusal: None };
                 self.open.entry(transmission).or_insert(recovered).entry = Some(number);
                 // The payload leaves only here, once its evidence is durable (O1).
@@ -388,15 +388,15 @@ impl BoundaryV2 {
             let costs = self.unsettled.iter().take(batch_max(ctx)).map(|queued| queued.item);
             // A purse of 0.1.0 understands only `Settle`.
             if costs.clone().any(|it| it.job.is_some()) {
-                ctx.ask(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
+                ctx.request(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
             } else {
-                ctx.ask(self.config.settle, Settle(costs.map(|it| (it.transmission, it.cost)).collect()), FOREVER);
+                ctx.request(self.config.settle, Settle(costs.map(|it| (it.transmission, it.cost)).collect()), FOREVER);
             }
         }
         while self.offered.len() < self.config.custody_window
             && let Some(Queued { entry, item: record }) = self.unoffered.pop_front()
         {
-            self.offered.insert(ctx.ask(self.config.custody, Ingest(record), FOREVER), entry);
+            self.offered.insert(ctx.request(self.config.custody, Ingest(record), FOREVER), entry);
         }
     }
 
@@ -422,9 +422,9 @@ impl BoundaryV2 {
 }
 
 fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, BoundaryV2>) {
-    ctx.state(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
+    ctx.emit(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
     match call {
-        Caller::Release(call) => call.answer(outcome, ctx),
-        Caller::Declare(call) => call.answer(outcome, ctx),
+        Caller::Release(call) => call.reply(outcome, ctx),
+        Caller::Declare(call) => call.reply(outcome, ctx),
     }
 }

@@ -73,7 +73,7 @@ impl Sender {
     /// Draws a [`Call`] in a vendor's format, or else a bare prompt, which may start a job.
     fn draw<C: Client>(&self, is_call: bool, ctx: &mut Ctx<'_, Driver<C>>) -> (To<Release>, Declare) {
         let Config { budget_bytes: bytes, budget_tokens: tokens, budget_money, .. } = self.config;
-        ctx.state(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
+        ctx.emit(Fact::Budget { bytes, tokens, money: budget_money * MONEY_UNIT });
         let boundary = ctx.random_below(self.config.boundaries.len() as u64) as usize;
         let purpose = if ctx.random_below(20) == 0 { "gossip" } else { "review" };
         if is_call {

@@ -8,7 +8,7 @@ use crate::message::{Carry, Outcome, Receipt, Refusal, Transmit};
 use crate::planted::Planted;
 use crate::policy::Policy;
 use crate::short;
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::Halt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,9 +26,9 @@ component::hears! {
     #[non_exhaustive]
     pub enum Input {
         /// A payload of a `Release`.
-        Transmit(Ask<Transmit>),
+        Transmit(Request<Transmit>),
         /// A payload of a `Declare`.
-        Carry(Ask<Carry>),
+        Carry(Request<Carry>),
     }
 }
 
@@ -61,14 +61,14 @@ impl Service for WorldV2 {
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Transmit(Ask { call, question }) => {
+            Input::Transmit(Request { call, question }) => {
                 if let Some(receipt) = self.serve(call.id, question, ctx) {
-                    call.answer(receipt.outcome, ctx);
+                    call.reply(receipt.outcome, ctx);
                 }
             }
-            Input::Carry(Ask { call, question: Carry(question) }) => {
+            Input::Carry(Request { call, question: Carry(question) }) => {
                 if let Some(receipt) = self.serve(call.id, question, ctx) {
-                    call.answer(receipt, ctx);
+                    call.reply(receipt, ctx);
                 }
             }
         }
@@ -94,9 +94,9 @@ impl WorldV2 {
         let exchange =
             Exchange::run(transmission, &payload, &self.policy, self.planted, &mut |it| ctx.random_below(it));
         if let Some(Exchange { bill, receipt, facts }) = exchange {
-            ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: bill.tokens, money: bill.money });
+            ctx.emit(Fact::Arrived { transmission, hash, bytes, tokens: bill.tokens, money: bill.money });
             for fact in facts {
-                ctx.state(fact);
+                ctx.emit(fact);
             }
             return (ctx.random_below(1_000) >= self.config.unanswered).then_some(receipt);
         }
@@ -106,7 +106,7 @@ impl WorldV2 {
         let input = bytes / 2 + 900;
         let output = ctx.random_below(limit + 1);
         let money = (input + 4 * output) * 1_000_000;
-        ctx.state(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
+        ctx.emit(Fact::Arrived { transmission, hash, bytes, tokens: input + output, money });
         if ctx.random_below(1_000) < self.config.unanswered {
             return None;
         }

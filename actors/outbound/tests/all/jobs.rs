@@ -1,6 +1,6 @@
 //! A purse with more jobs than it can remember.
 
-use component::{Answered, Asked, Question, Serving};
+use component::{Question, ReplyMessage, RequestMessage, Serving};
 use contract::ProcessId;
 use contract::cell::blueprint;
 use contract::plan::Directory;
@@ -29,12 +29,12 @@ impl Purse {
         let host = &mut self.host;
         host.disk.power_loss();
         let mut cell = blueprint::<Serving<PurseV2>>(Arc::new(Config { remembered: 2 })).boot(host).unwrap();
-        let asked = Asked { id: 1, reply_to: Directory::known(ProcessId(1)), question };
+        let asked = RequestMessage { id: 1, reply_to: Directory::known(ProcessId(1)), question };
         cell.deliver(ProcessId(1), Box::new(asked), host).unwrap();
         while let Some(alarm) = host.next_alarm(host.now) {
             cell.fire(alarm, host).unwrap();
         }
-        host.take::<Answered<Q>>().pop().unwrap().1.answer
+        host.take::<ReplyMessage<Q>>().pop().unwrap().1.answer
     }
 
     fn send(&mut self, cost: Amount, job: Job) {

@@ -2,7 +2,7 @@
 //! not answered, and its sender repeats it.
 
 use crate::streams::{Failure, Streams};
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use host::ProcessHandle;
@@ -50,16 +50,16 @@ pub fn blueprint(config: Config) -> Arc<dyn Blueprint> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// A request was served.
-    Served(Addr<Answered<Request>>, Answered<Request>),
+    Served(Addr<ReplyMessage<Request>>, ReplyMessage<Request>),
     /// S2 could not be used.
     Failed(String),
 }
 message!(Done = "rls.done/1");
 
 host::gateway! {
-    thread streams: Asked<Request>, room OPEN_MAX, runs serve {
+    thread streams: RequestMessage<Request>, room OPEN_MAX, runs serve {
         /// A request.
-        Asked(Asked<Request>),
+        Asked(RequestMessage<Request>),
     }
     reports {
         /// From its own thread.
@@ -76,7 +76,7 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     Ok(())
 }
 
-async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Requests<Asked<Request>>) {
+async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Requests<RequestMessage<Request>>) {
     let streams = loop {
         match Streams::connect(&url, logs).await {
             Ok(streams) => break streams,
@@ -86,7 +86,7 @@ async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Request
     };
     tokio::spawn(monitor(streams.clone(), mailbox.health().clone()));
     let pending = Arc::new(Mutex::new(BTreeSet::new()));
-    while let Some(Asked { id, reply_to, question }) = waiting.recv().await {
+    while let Some(RequestMessage { id, reply_to, question }) = waiting.recv().await {
         // One answer serves a request and its retries, which would multiply the load on a slow server.
         if !pending.lock().await.insert((reply_to, id)) {
             continue;
@@ -98,7 +98,7 @@ async fn serve(Config { url, logs, door: mailbox }: Config, mut waiting: Request
             pending.lock().await.remove(&(reply_to, id));
             match served {
                 Ok(None) => {}
-                Ok(Some(answer)) => _ = mailbox.put(Done::Served(reply_to, Answered { id, answer })),
+                Ok(Some(answer)) => _ = mailbox.put(Done::Served(reply_to, ReplyMessage { id, answer })),
                 Err(error) => {
                     if !matches!(error, Failure::Fenced) {
                         mailbox.health().failed(REQUESTS, format!("log {log}: {error}"));

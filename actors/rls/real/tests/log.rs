@@ -261,7 +261,7 @@ fn reads_fail_after_a_restore_until_the_program_starts_over() {
 }
 
 mod full {
-    use component::{Ask, Ctx, Service};
+    use component::{Ctx, Service};
     use contract::Halt;
     use rls::message::{BookieReply, BookieRequest, Sealed};
     use rls::producers::Producers;
@@ -272,19 +272,19 @@ mod full {
 
     impl Service for Bookie {
         type Config = ();
-        type Heard = Ask<BookieRequest>;
+        type Heard = component::Request<BookieRequest>;
         type Timer = ();
 
         fn boot(_: &std::sync::Arc<()>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
             Ok(Bookie)
         }
 
-        fn hear(&mut self, ask: Ask<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        fn hear(&mut self, ask: component::Request<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
             let empty =
                 Sealed { confirmed: 0, tail: Vec::new(), producers: Producers::default(), sure: true, more: false };
             match ask.question {
-                BookieRequest::Seal { .. } => ask.call.answer(BookieReply::Sealed(empty), ctx),
-                _ => ask.call.answer(BookieReply::Lacks(Some(1)), ctx),
+                BookieRequest::Seal { .. } => ask.call.reply(BookieReply::Sealed(empty), ctx),
+                _ => ask.call.reply(BookieReply::Lacks(Some(1)), ctx),
             }
             Ok(())
         }

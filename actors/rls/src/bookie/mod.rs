@@ -18,7 +18,7 @@ use crate::fact::Fact;
 use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::mark::Meaning;
 use contract::{DiskError, Duration, Halt, Time, mark};
 use journal::{Failure, Reserve};
@@ -90,7 +90,7 @@ struct Space {
 
 impl Service for Bookie {
     type Config = Config;
-    type Heard = Ask<BookieRequest>;
+    type Heard = Request<BookieRequest>;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -105,7 +105,7 @@ impl Service for Bookie {
         } else if lost {
             ctx.mark(mark!("rls.journal_damaged").with_meaning(Meaning::Damage));
         }
-        ctx.state(Fact::Found { disk: store.disk(), has: store.stretches() });
+        ctx.emit(Fact::Found { disk: store.disk(), has: store.stretches() });
         Ok(Bookie {
             config: Arc::clone(config),
             is_new: store.disk() == random,
@@ -117,10 +117,14 @@ impl Service for Bookie {
         })
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<BookieRequest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(
+        &mut self,
+        Request { call, question }: Request<BookieRequest>,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
         match question {
             BookieRequest::Hello { writes: Some(ledger), .. } if self.is_superseded(ledger) => {
-                call.answer(BookieReply::Fenced, ctx);
+                call.reply(BookieReply::Fenced, ctx);
             }
             BookieRequest::Hello { start, .. } => self.on_hello(call, start, ctx)?,
             BookieRequest::Add { ledger, disk, first, records, confirmed, copy } => {
@@ -128,15 +132,15 @@ impl Service for Bookie {
                 if first.max(confirmed) > LSN_MAX {
                     ctx.mark(mark!("rls.invalid"));
                 } else if disk != self.store.disk() {
-                    call.answer(BookieReply::Stranger, ctx);
+                    call.reply(BookieReply::Stranger, ctx);
                 } else if copy && records.is_empty() && confirmed == LSN_MAX {
                     self.shorten(ledger, first, ctx)?;
-                    call.answer(BookieReply::Added, ctx);
+                    call.reply(BookieReply::Added, ctx);
                 } else if self.config.planted.has(Defect::AcceptsAfterSeal) && self.store.is_needed(ledger) {
                     self.add(call, ledger, confirmed, (first..).zip(records), ctx)?;
                 } else if fenced || !self.store.is_needed(ledger) {
                     ctx.mark(mark!("rls.add_fenced"));
-                    call.answer(BookieReply::Fenced, ctx);
+                    call.reply(BookieReply::Fenced, ctx);
                 } else if copy && confirmed <= first {
                     // A takeover on full disks sends these. Only they may use the reserve, so they get their own group.
                     self.flush(ctx)?;
@@ -159,12 +163,12 @@ impl Service for Bookie {
             BookieRequest::Fetch { ledger, from, until } => {
                 let bytes = self.config.page_bytes.min(record_bytes_max(ctx.message_bytes_max()));
                 let records = self.store.read(Stretch { ledger, from, until }, bytes, &mut ctx.disk())?;
-                call.answer(BookieReply::Fetched(records), ctx);
+                call.reply(BookieReply::Fetched(records), ctx);
             }
             BookieRequest::Check { ledger, disk, from, until } => {
                 let missing = || (from..until).find(|&lsn| !self.store.has(ledger, lsn));
                 let known = disk == self.store.disk();
-                call.answer(if known { BookieReply::Lacks(missing()) } else { BookieReply::Stranger }, ctx);
+                call.reply(if known { BookieReply::Lacks(missing()) } else { BookieReply::Stranger }, ctx);
             }
         }
         Ok(())
@@ -191,7 +195,7 @@ impl Bookie {
     fn on_hello(&mut self, call: Call<BookieRequest>, start: LedgerId, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.store.is_later(start) {
             self.flush(ctx)?;
-            ctx.state(Fact::Dropped { start });
+            ctx.emit(Fact::Dropped { start });
             self.write(&[Item::Start(start)], ctx)?;
         }
         self.compact(ctx)?;
@@ -203,9 +207,9 @@ impl Bookie {
         }
         let disk = self.store.disk();
         if !has_room || self.refused == Some(DiskError::NoSpace) {
-            call.answer(BookieReply::Lacks(Some(disk)), ctx);
+            call.reply(BookieReply::Lacks(Some(disk)), ctx);
         } else if self.refused.is_none() {
-            call.answer(BookieReply::Here { disk }, ctx);
+            call.reply(BookieReply::Here { disk }, ctx);
         }
         Ok(())
     }
@@ -253,7 +257,7 @@ impl Bookie {
                 Some(false) => {
                     let why = "this disk has another record there: replace it";
                     ctx.mark(mark!("rls.add_failed", log = ledger.log, lsn = lsn, why = why));
-                    call.answer(BookieReply::Stranger, ctx);
+                    call.reply(BookieReply::Stranger, ctx);
                     return Ok(());
                 }
             }
@@ -282,7 +286,7 @@ impl Bookie {
         let is_durable = items.is_empty() || (self.has_room(&items, ctx) && self.write_group(&items, ctx)?);
         if is_durable {
             for call in calls {
-                call.answer(BookieReply::Added, ctx);
+                call.reply(BookieReply::Added, ctx);
             }
         }
         Ok(())
@@ -328,7 +332,7 @@ impl Bookie {
             Ok(()) => {
                 let kept = Stretch::join(items.iter().filter_map(Item::place));
                 if !kept.is_empty() {
-                    ctx.state(Fact::Kept { disk: self.store.disk(), has: kept });
+                    ctx.emit(Fact::Kept { disk: self.store.disk(), has: kept });
                 }
                 if items != [Item::Rest] {
                     ctx.set_timer(Timer::Rest, self.config.seal_after);
@@ -375,7 +379,7 @@ impl Bookie {
         let count = fitting(ctx.message_bytes_max(), known.tail.iter().map(|(_, record)| record.payload.len()));
         known.more |= count < known.tail.len();
         known.tail.truncate(count);
-        call.answer(BookieReply::Sealed(known), ctx);
+        call.reply(BookieReply::Sealed(known), ctx);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use crate::admin::{Lists, Survey};
 use crate::chain::Member;
 use crate::message::BookieRequest;
 use component::config::{Given, Place, Source};
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Ctx, Reply, Request, Service, To};
 use consensus::rcs::message::{self as rcs, Read};
 use contract::calls::Retry;
 use contract::plan::PlanError;
@@ -44,9 +44,9 @@ component::hears! {
     /// Messages that the process receives.
     pub(crate) enum Heard {
         /// From logs.
-        Request(Ask<BookieRequest>),
+        Request(Request<BookieRequest>),
         /// From the routing service.
-        Lists(Answer<rcs::Ask>),
+        Lists(Reply<rcs::Ask>),
     }
 }
 
@@ -101,10 +101,10 @@ impl Service for BookieNode {
 impl BookieNode {
     fn read(&self, id: u64, read: Read, ctx: &mut Ctx<'_, Self>) {
         let members = &self.config.members.0;
-        ctx.ask_as(id, members[self.turn % members.len()], rcs::Ask::Read(read), RETRY);
+        ctx.request_with_id(id, members[self.turn % members.len()], rcs::Ask::Read(read), RETRY);
     }
 
-    fn on_lists(&mut self, reply: Answer<rcs::Ask>, ctx: &mut Ctx<'_, Self>) {
+    fn on_lists(&mut self, reply: Reply<rcs::Ask>, ctx: &mut Ctx<'_, Self>) {
         let rcs::Ask::Read(read) = reply.question else { unreachable!("it only reads") };
         let was_paused = std::mem::take(&mut self.is_paused);
         match reply.answer {

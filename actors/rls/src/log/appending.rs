@@ -26,7 +26,7 @@ impl TerritoryLog {
     pub(super) fn on_append(&mut self, call: Call<Request>, epoch: u64, batch: Batch, ctx: &mut Ctx<'_, Self>) {
         let writer = match &mut self.phase {
             Phase::Writing(writer) if self.takeover.is_complete && epoch == self.list.chain.epoch => writer,
-            _ => return call.answer(Reply::NotOpen, ctx),
+            _ => return call.reply(Reply::NotOpen, ctx),
         };
         let Some(end) = batch.last() else { return ctx.mark(mark!("rls.invalid")) };
         let is_own = |pending: &&mut Pending| pending.record.producer == batch.producer;
@@ -43,7 +43,7 @@ impl TerritoryLog {
             let waits = writer.pending.iter_mut().rev().filter(is_own).find(|pending| pending.record.number <= end);
             return match (waits, committed) {
                 (Some(pending), _) => pending.call = Some(call),
-                (None, Some(last)) => call.answer(Reply::Appended { number: last.number, lsn: last.lsn }, ctx),
+                (None, Some(last)) => call.reply(Reply::Appended { number: last.number, lsn: last.lsn }, ctx),
                 (None, None) => unreachable!("a number is known from a record"),
             };
         }
@@ -56,7 +56,7 @@ impl TerritoryLog {
         // Only new records are refused: `record_bytes` may have been lowered since the others were appended.
         let most = self.config.record_bytes.min(record_bytes_max(ctx.message_bytes_max()));
         if batch.payloads.iter().any(|payload| payload.len() > most) {
-            return call.answer(Reply::TooLong { most }, ctx);
+            return call.reply(Reply::TooLong { most }, ctx);
         }
         // The next three conditions are temporary, so the client gets no reply, and retries.
         if batch.first > last + 1 {
@@ -140,7 +140,7 @@ impl TerritoryLog {
             self.producers.note(&pending.record, lsn);
             let number = pending.record.number;
             if let Some(call) = pending.call {
-                call.answer(Reply::Appended { number, lsn }, ctx);
+                call.reply(Reply::Appended { number, lsn }, ctx);
             }
         }
         let next = writer.confirmed;

@@ -122,7 +122,7 @@ impl TerritoryLog {
             Finished::Refused(why) => self.on_full(&why, ctx),
             Finished::Written { revision } => {
                 self.set_list(chain, revision, ctx);
-                ctx.state(Fact::listed(self.territory, revision, self.config.write_quorum, &self.list.chain));
+                ctx.emit(Fact::listed(self.territory, revision, self.config.write_quorum, &self.list.chain));
                 if matches!(self.phase, Phase::Claiming { .. }) {
                     ctx.mark(mark!(
                         "leader.elected",

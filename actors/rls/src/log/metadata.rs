@@ -187,7 +187,7 @@ impl Metadata {
         self.job = Some(job);
     }
 
-    pub(super) fn hear(&mut self, reply: component::Answer<Ask>, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
+    pub(super) fn hear(&mut self, reply: component::Reply<Ask>, ctx: &mut Ctx<'_, TerritoryLog>) -> Option<Finished> {
         let ended = self.service.hear(reply, ctx).filter(|ended| ended.ticket == self.ticket)?;
         let job = self.job.take()?;
         let Outcome::Answered(answer) = ended.outcome else { return Some(Finished::Unknown) };

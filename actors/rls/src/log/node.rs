@@ -4,7 +4,7 @@
 
 use super::TerritoryLog;
 use crate::message::{Action, Batch, BookieRequest, Reply, Request};
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Ctx, Service, To};
 use consensus::rcs::message as rcs;
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
@@ -36,13 +36,13 @@ component::hears! {
     /// Messages that the process receives.
     pub(crate) enum Heard {
         /// From clients.
-        Asked(Ask<Request>),
+        Asked(component::Request<Request>),
         /// From the routing service.
-        List(Answer<rcs::Ask>),
+        List(component::Reply<rcs::Ask>),
         /// From bookies.
-        Bookie(Answer<BookieRequest>),
+        Bookie(component::Reply<BookieRequest>),
         /// From the other nodes.
-        Probed(Answer<Request>),
+        Probed(component::Reply<Request>),
     }
 }
 
@@ -73,7 +73,7 @@ impl Service for LogNode {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let was_held_back = self.log.metadata.is_held_back();
         match heard {
-            Heard::Asked(ask) if ask.question == PROBE => ask.call.answer(Reply::NotOpen, ctx),
+            Heard::Asked(ask) if ask.question == PROBE => ask.call.reply(Reply::NotOpen, ctx),
             Heard::Asked(ask) => self.log.hear(ask.into(), &mut ctx.lend())?,
             Heard::List(reply) => self.log.hear(reply.into(), &mut ctx.lend())?,
             Heard::Bookie(reply) => self.log.hear(reply.into(), &mut ctx.lend())?,
@@ -99,12 +99,12 @@ impl LogNode {
         }
         for &node in &self.unconfirmed {
             if self.asked.insert(node) {
-                ctx.ask(node, PROBE, RETRY);
+                ctx.request(node, PROBE, RETRY);
             }
         }
     }
 
-    fn on_probed(&mut self, reply: &Answer<Request>, ctx: &mut Ctx<'_, Self>) {
+    fn on_probed(&mut self, reply: &component::Reply<Request>, ctx: &mut Ctx<'_, Self>) {
         self.asked.remove(&reply.to);
         if !matches!(reply.answer, Some(Reply::NoLog { .. })) {
             self.unconfirmed.remove(&reply.to);

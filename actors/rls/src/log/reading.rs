@@ -58,14 +58,14 @@ impl TerritoryLog {
 
     /// Answers a read, or lets it wait for its first record.
     pub(super) fn on_read(&mut self, call: Call<Request>, from: u64, limit: u64, ctx: &mut Ctx<'_, Self>) {
-        let Some(end) = self.readable_until() else { return call.answer(Reply::NotOpen, ctx) };
+        let Some(end) = self.readable_until() else { return call.reply(Reply::NotOpen, ctx) };
         let start = self.list.chain.start();
         if from < start {
-            return call.answer(Reply::Trimmed { start }, ctx);
+            return call.reply(Reply::Trimmed { start }, ctx);
         }
         if from >= end && matches!(self.phase, Phase::Sealing(_)) {
             // More records may be committed.
-            return call.answer(Reply::NotOpen, ctx);
+            return call.reply(Reply::NotOpen, ctx);
         }
         if from >= end {
             // A retry replaces its earlier copy.
@@ -85,7 +85,7 @@ impl TerritoryLog {
         fetch.sources.sort_by_key(|member| (self.bookies.is_readable(*member), self.bookies.replies(member.slot)));
         let Some(source) = fetch.sources.pop() else {
             if let Target::Reader(call) = fetch.target {
-                call.answer(Reply::NotOpen, ctx);
+                call.reply(Reply::NotOpen, ctx);
             }
             return self.audit.stop_if(fetch.target);
         };
@@ -104,7 +104,7 @@ impl TerritoryLog {
             return self.fetch(fetch, ctx);
         }
         match fetch.target {
-            Target::Reader(call) => call.answer(Reply::Rows { from: fetch.part.from, records }, ctx),
+            Target::Reader(call) => call.reply(Reply::Rows { from: fetch.part.from, records }, ctx),
             Target::Copy(member) => self.copy(member, fetch.part, records, ctx),
         }
     }
@@ -123,7 +123,7 @@ impl TerritoryLog {
         let silent = writer.ensemble().iter().filter(|member| !self.bookies.is_readable(**member)).count();
         let has_log = self.takeover.is_complete && silent < writer.quorum;
         for LongPoll { call, from, .. } in std::mem::take(&mut self.reading.waiting) {
-            call.answer(if has_log { Reply::Rows { from, records: Vec::new() } } else { Reply::NotOpen }, ctx);
+            call.reply(if has_log { Reply::Rows { from, records: Vec::new() } } else { Reply::NotOpen }, ctx);
         }
     }
 
@@ -131,11 +131,11 @@ impl TerritoryLog {
     pub(super) fn stop_reading(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Reading { waiting, fetches } = std::mem::take(&mut self.reading);
         for poll in waiting {
-            poll.call.answer(Reply::NotOpen, ctx);
+            poll.call.reply(Reply::NotOpen, ctx);
         }
         for fetch in fetches.into_values() {
             if let Target::Reader(call) = fetch.target {
-                call.answer(Reply::NotOpen, ctx);
+                call.reply(Reply::NotOpen, ctx);
             }
         }
     }

@@ -56,7 +56,7 @@ impl TerritoryLog {
         ctx.set_timer((), self.config.round());
         let Finished::Found { chain, revision } = finished else { return };
         if revision > 0 && revision != self.list.revision {
-            ctx.state(Fact::listed(self.territory, revision, self.config.write_quorum, &chain));
+            ctx.emit(Fact::listed(self.territory, revision, self.config.write_quorum, &chain));
         }
         self.set_list(chain, revision, ctx);
         if self.list.chain.epoch < self.epoch_floor && !self.list.is_full {

@@ -50,12 +50,12 @@ impl TerritoryLog {
             self.takeover.opener.is_some_and(|opener| opener.call.from == call.from && opener.call.id == call.id);
         match &self.phase {
             Phase::Writing(writer) if self.takeover.is_complete && (is_retry || claim == Claim::Reader) => {
-                call.answer(Reply::Opened { epoch: self.list.chain.epoch, next: writer.confirmed }, ctx);
+                call.reply(Reply::Opened { epoch: self.list.chain.epoch, next: writer.confirmed }, ctx);
             }
             Phase::Writing(_) if claim.must_yield_to(self.list.chain.owner) => {
-                call.answer(Reply::Replaced { epoch: self.list.chain.epoch }, ctx);
+                call.reply(Reply::Replaced { epoch: self.list.chain.epoch }, ctx);
             }
-            Phase::Closed if is_retry => call.answer(Reply::NotOpen, ctx),
+            Phase::Closed if is_retry => call.reply(Reply::NotOpen, ctx),
             _ if is_retry => {}
             // A reader must not interrupt a running takeover. It retries.
             Phase::Claiming { .. } | Phase::Founding(_) | Phase::Sealing(_) | Phase::Writing(_)
@@ -97,7 +97,7 @@ impl TerritoryLog {
 
     pub(super) fn answer_opener(&self, reply: Reply, ctx: &mut Ctx<'_, Self>) {
         if let Some(Opener { call, .. }) = self.takeover.opener {
-            call.answer(reply, ctx);
+            call.reply(reply, ctx);
         }
     }
 

@@ -1,7 +1,7 @@
 //! A small cluster, request by request, through full, missing and foreign disks.
 
 use crate::store::size;
-use component::{Answer, Answered, Asked, Ctx, Question, Service};
+use component::{Ctx, Question, ReplyMessage, RequestMessage, Service};
 use contract::plan::{Directory, Plan};
 use contract::{Duration, Halt, ProcessId};
 use kit::stepper::Held;
@@ -21,14 +21,14 @@ struct Sink;
 
 impl Service for Sink {
     type Config = ();
-    type Heard = Answer<Request>;
+    type Heard = component::Reply<Request>;
     type Timer = ();
 
     fn boot(_: &Arc<()>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Sink)
     }
 
-    fn hear(&mut self, _: Answer<Request>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, _: component::Reply<Request>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         Ok(())
     }
 }
@@ -89,12 +89,12 @@ impl Cluster {
     fn send<Q: Question>(&mut self, to: ProcessId, question: Q) {
         self.requests += 1;
         let from = self.id("test-0/sink");
-        let message = Asked { id: self.requests, reply_to: Directory::known(from), question };
+        let message = RequestMessage { id: self.requests, reply_to: Directory::known(from), question };
         self.stepper.deliver(&Held { from, to, message }).unwrap();
     }
 
     fn reply<Q: Question>(&mut self) -> Q::Answer {
-        self.stepper.hold_if(|held: &Held<Answered<Q>>| held.message.id == self.requests).unwrap().message.answer
+        self.stepper.hold_if(|held: &Held<ReplyMessage<Q>>| held.message.id == self.requests).unwrap().message.answer
     }
 
     fn ask(&mut self, action: Action) -> Reply {
@@ -238,7 +238,8 @@ fn a_bookie_of_an_earlier_cluster_serves_none_of_its_records() {
 fn a_bookie_acknowledges_no_record_in_place_of_another() {
     let mut cluster = Cluster::new();
     cluster.submit(1);
-    let is_add = |held: &Held<Asked<BookieRequest>>| matches!(held.message.question, BookieRequest::Add { .. });
+    let is_add =
+        |held: &Held<RequestMessage<BookieRequest>>| matches!(held.message.question, BookieRequest::Add { .. });
     let mut add = cluster.stepper.hold_if(is_add).unwrap();
     for (producer, reply) in [(7, BookieReply::Added), (7, BookieReply::Added), (8, BookieReply::Stranger)] {
         let BookieRequest::Add { records, .. } = &mut add.message.question else { unreachable!() };
@@ -356,8 +357,9 @@ fn a_list_is_not_split_until_the_other_node_is_upgraded() {
     let mut cluster = Cluster::with_rls_nodes(2);
     let payloads = vec![vec![1].into(); 4];
     let other = cluster.id("rls-1/log-0");
-    let is_reply =
-        |held: &Held<Answered<Request>>| held.from == other || matches!(held.message.answer, Reply::Appended { .. });
+    let is_reply = |held: &Held<ReplyMessage<Request>>| {
+        held.from == other || matches!(held.message.answer, Reply::Appended { .. })
+    };
     let mut probes = 0;
     for producer in 0..300 {
         let batch = Batch { producer, first: 1, payloads: payloads.clone() };

@@ -1,6 +1,6 @@
 //! An actor appends more than fits into a message, on both kinds of log.
 
-use component::{Answer, Ctx, Service};
+use component::{Ctx, Reply, Service};
 use contract::codec::BODY_MAX;
 use contract::{Halt, mark};
 use kit::Rig;
@@ -19,7 +19,7 @@ struct Writer {
 
 impl Service for Writer {
     type Config = Config;
-    type Heard = Answer<Request>;
+    type Heard = Reply<Request>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -31,7 +31,7 @@ impl Service for Writer {
         Ok(Writer { log, reopen: Some(Arc::clone(config)) })
     }
 
-    fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         for event in self.log.hear(answer, ctx) {
             match event {
                 Event::TooLong(record) => ctx.mark(mark!("too_long", bytes = record.len())),

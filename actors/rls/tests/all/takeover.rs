@@ -2,7 +2,7 @@
 //!
 //! The routing service is its store without replication: one step decides each request, as the real service promises.
 
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Ctx, Service, To};
 use consensus::planted::Planted;
 use consensus::rcs::{self, Command, Limits, Store};
 use contract::calls::Retry;
@@ -34,23 +34,27 @@ struct Lists {
 
 impl Service for Lists {
     type Config = ListsConfig;
-    type Heard = Ask<rcs::message::Ask>;
+    type Heard = component::Request<rcs::message::Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<ListsConfig>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Lists { store: Store::new(Limits::default(), config.planted) })
     }
 
-    fn hear(&mut self, Ask { call, question }: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(
+        &mut self,
+        component::Request { call, question }: Self::Heard,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
         if let rcs::message::Ask::Read(read) = &question
             && *read == rls::admin::Lists::first_page()
         {
-            call.answer(self.store.read(read), ctx);
+            call.reply(self.store.read(read), ctx);
         }
         // A standby's read gets no reply: its rounds would multiply the states.
         let rcs::message::Ask::Do { id, operation } = question else { return Ok(()) };
         let applied = self.store.apply(self.store.applied() + 1, &Command::Client { id, operation });
-        call.answer(applied.answer.unwrap(), ctx);
+        call.reply(applied.answer.unwrap(), ctx);
         Ok(())
     }
 }
@@ -82,21 +86,25 @@ enum Timer {
 
 impl Service for Host {
     type Config = HostConfig;
-    type Heard = Answer<Request>;
+    type Heard = component::Reply<Request>;
     type Timer = Timer;
 
     fn boot(config: &Arc<HostConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.state(Fact::Reading { log: 0 });
+        ctx.emit(Fact::Reading { log: 0 });
         let host = Host { config: Arc::clone(config), at: 0, epoch: None, acked: Vec::new() };
         host.ask(Action::Open(Claim::New { owner: 1, after: 0 }), ctx);
         Ok(host)
     }
 
-    fn hear(&mut self, Answer { question, to, answer, .. }: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(
+        &mut self,
+        component::Reply { question, to, answer, .. }: Self::Heard,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
         let is_here = to.process() == self.config.logs[self.at].process();
         match (question.action, answer.unwrap()) {
             (_, Reply::Opened { epoch, next }) => {
-                ctx.state(Fact::Opened { log: 0, epoch, next, again: false });
+                ctx.emit(Fact::Opened { log: 0, epoch, next, again: false });
                 if is_here {
                     self.epoch = Some(epoch);
                     self.go_on(ctx);
@@ -106,7 +114,7 @@ impl Service for Host {
                 }
             }
             (Action::Append { epoch, batch }, Reply::Appended { lsn, .. }) => {
-                ctx.state(Fact::Acked { log: 0, epoch, lsn, record: batch.producer });
+                ctx.emit(Fact::Acked { log: 0, epoch, lsn, record: batch.producer });
                 if !self.acked.contains(&batch.producer) {
                     self.acked.push(batch.producer);
                     self.acked.sort_unstable();
@@ -115,7 +123,7 @@ impl Service for Host {
             }
             (_, Reply::Rows { from, records }) => {
                 for (lsn, record) in (from..).zip(&records) {
-                    ctx.state(Fact::Shown { log: 0, lsn, record: record.producer });
+                    ctx.emit(Fact::Shown { log: 0, lsn, record: record.producer });
                 }
                 match from + records.len() as u64 {
                     next if next <= RECORDS => self.read(next, ctx),
@@ -146,7 +154,7 @@ impl Service for Host {
 impl Host {
     /// Asks the process that is to have the log.
     fn ask(&self, action: Action, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.logs[self.at], Request { log: 0, action }, RETRY);
+        ctx.request(self.config.logs[self.at], Request { log: 0, action }, RETRY);
     }
 
     /// Sends the records that are not acknowledged.

@@ -34,13 +34,13 @@ impl Seat {
                         ask.question.territory == self.duty.territory,
                         "the entry is in the log that was asked for"
                     );
-                    ask.call.answer(Some(lsn), ctx);
+                    ask.call.reply(Some(lsn), ctx);
                 }
                 self.state.apply(lsn, event, self.config.planted);
             }
             Event::Ruled(..) => {
                 self.state.apply(lsn, event, self.config.planted);
-                ctx.state(Fact::Ruled { territory: self.duty.territory, lsn, epoch: self.state.policies.epoch() });
+                ctx.emit(Fact::Ruled { territory: self.duty.territory, lsn, epoch: self.state.policies.epoch() });
             }
             event => self.apply_other(lsn, Entry { rounding, position, ..event.into() }, ctx),
         }
@@ -97,14 +97,14 @@ impl Seat {
         match made {
             // A reservation beyond the policy's limit is applied like any change, but holds nothing.
             Made::Yes(_) if matches!(&step, Some((growth, Step::Reserve { .. })) if !holds(growth)) => {
-                call.answer(Reply::Refused, ctx);
+                call.reply(Reply::Refused, ctx);
             }
             Made::Yes(version) => {
-                ctx.state(Fact::Told { subgraph, id });
-                call.answer(Reply::Done(version), ctx);
+                ctx.emit(Fact::Told { subgraph, id });
+                call.reply(Reply::Done(version), ctx);
             }
-            Made::TooLate(version) => call.answer(Reply::TooLate(version), ctx),
-            Made::Elsewhere => call.answer(Reply::Elsewhere, ctx),
+            Made::TooLate(version) => call.reply(Reply::TooLate(version), ctx),
+            Made::Elsewhere => call.reply(Reply::Elsewhere, ctx),
         }
     }
 
@@ -117,7 +117,7 @@ impl Seat {
     /// Emits a subgraph's digest, which an oracle compares with its own fold of the log (R1).
     fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
         let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
-        ctx.state(Fact::Holds {
+        ctx.emit(Fact::Holds {
             territory: self.duty.territory,
             lsn: self.state.lsn,
             subgraph,

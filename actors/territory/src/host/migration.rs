@@ -20,7 +20,7 @@ use crate::limits::Limits;
 use crate::message::{Fetch, Move, Progress, Stage};
 use crate::planted::Defect;
 use crate::state::Subgraph;
-use component::{Answer, Ask, Backoff, Ctx};
+use component::{Backoff, Ctx, Reply};
 use contract::{Halt, mark};
 use rls::message::Request as Records;
 use rls::tail::Tail;
@@ -184,11 +184,15 @@ impl Seat {
         let number = incoming.map_or(0, |incoming| incoming.parts.0);
         let fetch = Fetch { host, subgraph, epoch, number, order: (self.order.token, self.order.number) };
         let retry = self.migrations.fetch_backoff.retry(self.config.log.retry, ctx.now());
-        Some(Pull::Fetching { request: ctx.ask(to, fetch, retry) })
+        Some(Pull::Fetching { request: ctx.request(to, fetch, retry) })
     }
 
     /// Serves a part of the copy to the destination. The request for the first part makes the copy.
-    pub(super) fn on_fetch(&mut self, Ask { call, question }: Ask<Fetch>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_fetch(
+        &mut self,
+        component::Request { call, question }: component::Request<Fetch>,
+        ctx: &mut Ctx<'_, Host>,
+    ) {
         let Fetch { subgraph, epoch, number, order, .. } = question;
         if !self.is_up() {
             return;
@@ -211,11 +215,11 @@ impl Seat {
         let copy = self.migrations.copies.get(&subgraph).filter(|copy| copy.epoch == epoch);
         let edges = Limits::of(ctx).entry_edges();
         let part = copy.map(|copy| copy.subgraph.part_within(number, copy.lsn, copy.outage, &copy.slices, edges));
-        call.answer(part, ctx);
+        call.reply(part, ctx);
     }
 
     /// Appends a part that the source has sent. The next part is requested once this one is committed.
-    pub(super) fn on_fetched(&mut self, answer: Answer<Fetch>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_fetched(&mut self, answer: Reply<Fetch>, ctx: &mut Ctx<'_, Host>) {
         let Fetch { subgraph, epoch, .. } = answer.question;
         let id = MigrationId { subgraph, epoch };
         if !matches!(self.migrations.pulls.get(&id), Some(Pull::Fetching { request }) if *request == answer.id) {
@@ -257,9 +261,9 @@ impl Seat {
     /// migration.
     pub(super) fn on_tail(
         &mut self,
-        answer: Answer<Records>,
+        answer: Reply<Records>,
         ctx: &mut Ctx<'_, Host>,
-    ) -> Result<Option<Answer<Records>>, Halt> {
+    ) -> Result<Option<Reply<Records>>, Halt> {
         let is_asked = |pull: &Pull| matches!(pull, Pull::Following(tail) if tail.asked(answer.id));
         let Some((&id, pull)) = self.migrations.pulls.iter_mut().find(|(_, pull)| is_asked(pull)) else {
             return Ok(Some(answer));

@@ -33,7 +33,7 @@ use crate::planted::{Defect, Planted, storage};
 use crate::policy::Rules;
 use crate::shadow::message::Reflect;
 use crate::state::{State, Subgraph};
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Ctx, Service, To};
 use contract::{Duration, Halt, Time, mark};
 use dss::access::{self, Access, Transfer};
 use recovery::{Phase, Recovery, Retained};
@@ -69,33 +69,33 @@ component::hears! {
     /// Messages that a host receives.
     pub enum Heard {
         /// A client starts a saga.
-        Mandate(Ask<Mandate>),
+        Mandate(component::Request<Mandate>),
         /// The host of a saga's destination replies.
-        Replied(Answer<Request>),
+        Replied(component::Reply<Request>),
         /// From the manager.
-        Order(Ask<Order>),
+        Order(component::Request<Order>),
         /// From clients.
-        Request(Ask<Request>),
+        Request(component::Request<Request>),
         /// From readers.
-        Read(Ask<Read>),
+        Read(component::Request<Read>),
         /// From operators.
-        Inspect(Ask<Inspect>),
+        Inspect(component::Request<Inspect>),
         /// From an egress.
-        Barrier(Ask<Barrier>),
+        Barrier(component::Request<Barrier>),
         /// From a shadow.
-        Reflect(Ask<Reflect>),
+        Reflect(component::Request<Reflect>),
         /// From an observer.
-        Survey(Ask<Survey>),
+        Survey(component::Request<Survey>),
         /// A migration's destination requests a part of the subgraph.
-        Fetch(Ask<Fetch>),
+        Fetch(component::Request<Fetch>),
         /// A migration's source replies.
-        Fetched(Answer<Fetch>),
+        Fetched(component::Reply<Fetch>),
         /// From the territory's log, or from the log of a migration's source.
-        Log(Answer<rls::message::Request>),
+        Log(component::Reply<rls::message::Request>),
         /// From the routing service.
-        Service(Answer<consensus::rcs::message::Ask>),
+        Service(component::Reply<consensus::rcs::message::Ask>),
         /// From the object store.
-        Objects(Answer<dss::objects::Ask>),
+        Objects(component::Reply<dss::objects::Ask>),
     }
 }
 
@@ -172,8 +172,10 @@ impl Service for Host {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Order(Ask { call, question }) => call.answer(self.on_order(question, Mode::Released, ctx), ctx),
-            Heard::Inspect(Ask { call, .. }) => call.answer(self.status(ctx.now()), ctx),
+            Heard::Order(component::Request { call, question }) => {
+                call.reply(self.on_order(question, Mode::Released, ctx), ctx);
+            }
+            Heard::Inspect(component::Request { call, .. }) => call.reply(self.status(ctx.now()), ctx),
             Heard::Service(answer) if self.refiller.access.awaits(answer.id) => {
                 let reply = self.refiller.access.hear_service(answer, ctx);
                 self.refiller.hear(reply, ctx);
@@ -205,25 +207,25 @@ impl Host {
             Heard::Request(ask) => seat.on_request(ask, ctx),
             Heard::Mandate(ask) => seat.on_mandate(ask, ctx),
             Heard::Replied(answer) => seat.on_replied(answer, ctx),
-            Heard::Read(Ask { call, question }) => {
+            Heard::Read(component::Request { call, question }) => {
                 // A recovering host stays silent, and the reader retries.
                 if seat.is_up() {
                     seat.clients.mirror.read(ctx);
-                    call.answer(seat.read(question, Limits::of(ctx)), ctx);
+                    call.reply(seat.read(question, Limits::of(ctx)), ctx);
                 }
             }
             Heard::Barrier(ask) => seat.on_barrier(ask, ctx),
-            Heard::Reflect(Ask { call, question: Reflect { territory } }) => {
+            Heard::Reflect(component::Request { call, question: Reflect { territory } }) => {
                 if territory == seat.duty.territory {
                     seat.clients.mirror.on_reflect(call, ctx);
                 } else {
-                    call.answer(None, ctx);
+                    call.reply(None, ctx);
                 }
             }
-            Heard::Survey(Ask { call, question }) => {
+            Heard::Survey(component::Request { call, question }) => {
                 // A host that cannot reach its log may have been replaced, so it must not call its subgraphs current.
                 if seat.is_up() && !seat.log.is_lost(ctx.now()) {
-                    call.answer(Some(seat.survey(&question, Limits::of(ctx))), ctx);
+                    call.reply(Some(seat.survey(&question, Limits::of(ctx))), ctx);
                 }
             }
             Heard::Fetch(ask) => seat.on_fetch(ask, ctx),
@@ -262,12 +264,12 @@ impl Host {
     fn hear_idle(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) {
         match heard {
             Heard::Order(_) | Heard::Inspect(_) => unreachable!("`hear` takes orders"),
-            Heard::Request(Ask { call, .. }) => call.answer(Reply::Elsewhere, ctx),
-            Heard::Mandate(Ask { call, .. }) => call.answer(Mandated::Elsewhere, ctx),
-            Heard::Read(Ask { call, .. }) => call.answer(None, ctx),
-            Heard::Barrier(Ask { call, .. }) => call.answer(None, ctx),
-            Heard::Reflect(Ask { call, .. }) => call.answer(None, ctx),
-            Heard::Survey(Ask { call, .. }) => call.answer(None, ctx),
+            Heard::Request(component::Request { call, .. }) => call.reply(Reply::Elsewhere, ctx),
+            Heard::Mandate(component::Request { call, .. }) => call.reply(Mandated::Elsewhere, ctx),
+            Heard::Read(component::Request { call, .. }) => call.reply(None, ctx),
+            Heard::Barrier(component::Request { call, .. }) => call.reply(None, ctx),
+            Heard::Reflect(component::Request { call, .. }) => call.reply(None, ctx),
+            Heard::Survey(component::Request { call, .. }) => call.reply(None, ctx),
             // A former seat sent the request. The reply frees its session.
             Heard::Service(answer) => {
                 if let Some(access) = &mut self.access {

@@ -78,7 +78,7 @@ impl Seat {
                 client::Event::Held { .. } if !matches!(self.recovery.phase, Phase::Fencing) => {}
                 client::Event::Held { next } => {
                     let Duty { territory, epoch, .. } = self.duty;
-                    ctx.state(Fact::Opened { territory, epoch, next });
+                    ctx.emit(Fact::Opened { territory, epoch, next });
                     self.recovery.step_times.push(ctx.now());
                     if self.config.planted.has(Defect::ServesBeforeReplay) {
                         self.start_serving(ctx);
@@ -163,10 +163,10 @@ impl Seat {
         self.recovery.is_up = true;
         self.recovery.up_lsn = self.state.lsn;
         self.recovery.up_outage = self.state.outage;
-        ctx.state(Fact::Up { territory, epoch, lsn: self.state.lsn });
+        ctx.emit(Fact::Up { territory, epoch, lsn: self.state.lsn });
         self.recovery.step_times.push(ctx.now());
         if let [fence_ms, load_ms, replay_ms] = self.recovery.steps_ms()[..] {
-            ctx.state(Fact::Recovery { territory, fence_ms, load_ms, replay_ms });
+            ctx.emit(Fact::Recovery { territory, fence_ms, load_ms, replay_ms });
         }
         self.mark_all_subgraphs(ctx);
     }

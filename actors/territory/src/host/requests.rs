@@ -14,7 +14,7 @@ use crate::limits::Limits;
 use crate::message::{Feed, Reply, Request};
 use crate::shadow::mirror::Mirror;
 use crate::state::Subgraph;
-use component::{Ask, Call, Ctx};
+use component::{Call, Ctx};
 use contract::{Halt, limit};
 use std::collections::BTreeMap;
 
@@ -27,9 +27,9 @@ pub(super) struct Clients {
     /// The clients whose changes are being appended, by change id.
     pub changes: BTreeMap<u64, Waiter>,
     /// The barriers that are being appended, by request id.
-    pub barriers: BTreeMap<u64, Ask<Barrier>>,
+    pub barriers: BTreeMap<u64, component::Request<Barrier>>,
     /// Requests for subgraphs that are about to join.
-    pub early: Vec<Ask<Request>>,
+    pub early: Vec<component::Request<Request>>,
     /// Each subgraph as it was when its latest paged read began, so that the pages fit together.
     pub reads: BTreeMap<u32, Subgraph>,
     /// Copies of the requests, for a shadow.
@@ -44,31 +44,31 @@ pub(super) enum Waiter {
 }
 
 impl Waiter {
-    pub fn answer(self, reply: Reply, ctx: &mut Ctx<'_, Host>) {
+    pub fn reply(self, reply: Reply, ctx: &mut Ctx<'_, Host>) {
         match self {
-            Waiter::Request(call) => call.answer(reply, ctx),
-            Waiter::Feed(call) => call.answer(reply, ctx),
+            Waiter::Request(call) => call.reply(reply, ctx),
+            Waiter::Feed(call) => call.reply(reply, ctx),
         }
     }
 }
 
 impl Seat {
-    pub(super) fn on_request(&mut self, ask: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_request(&mut self, ask: component::Request<Request>, ctx: &mut Ctx<'_, Host>) {
         if !self.is_up() {
             return;
         }
         let Some(found) = self.state.subgraphs.get(&ask.question.subgraph) else {
             return self.hold_or_redirect(ask, ctx);
         };
-        let Ask { call, question: Request { subgraph, change } } = ask;
-        let Some(change) = change else { return call.answer(Reply::Done(found.head.version), ctx) };
+        let component::Request { call, question: Request { subgraph, change } } = ask;
+        let Some(change) = change else { return call.reply(Reply::Done(found.head.version), ctx) };
         let change = match self.state.admit(change) {
             Ok(change) => change,
-            Err(Some(refusal)) => return call.answer(refusal, ctx),
+            Err(Some(refusal)) => return call.reply(refusal, ctx),
             Err(None) => return,
         };
         if change.edits.len() > Limits::of(ctx).entry_edges() {
-            return call.answer(Reply::TooLong, ctx);
+            return call.reply(Reply::TooLong, ctx);
         }
         self.clients.mirror.write(subgraph, &change, ctx);
         let is_retry = self.clients.changes.insert(change.id, Waiter::Request(call)).is_some();
@@ -78,9 +78,9 @@ impl Seat {
     }
 
     /// Handles a request for a subgraph that is not here. A route flips before the subgraph joins, so clients can be early.
-    fn hold_or_redirect(&mut self, ask: Ask<Request>, ctx: &mut Ctx<'_, Host>) {
+    fn hold_or_redirect(&mut self, ask: component::Request<Request>, ctx: &mut Ctx<'_, Host>) {
         if !self.awaits(ask.question.subgraph) {
-            return ask.call.answer(Reply::Elsewhere, ctx);
+            return ask.call.reply(Reply::Elsewhere, ctx);
         }
         self.clients.early.retain(|waiting| waiting.call.id != ask.call.id);
         if self.clients.early.len() < limit!(ctx, EARLY_REQUESTS_MAX, 1) {
@@ -89,10 +89,10 @@ impl Seat {
     }
 
     /// Appends an empty entry. Every change that was acknowledged before the request has a lower LSN (X4).
-    pub(super) fn on_barrier(&mut self, ask: Ask<Barrier>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_barrier(&mut self, ask: component::Request<Barrier>, ctx: &mut Ctx<'_, Host>) {
         let call = ask.call;
         if ask.question.territory != self.duty.territory {
-            call.answer(None, ctx);
+            call.reply(None, ctx);
         } else if self.is_up() && self.clients.barriers.insert(call.id, ask).is_none() {
             self.append(&Event::Passed(call.id), ctx);
         }
@@ -109,24 +109,28 @@ impl Seat {
             }
             _ => None,
         };
-        call.ok_or_else(|| too_long(entry.len()))?.answer(Reply::TooLong, ctx);
+        call.ok_or_else(|| too_long(entry.len()))?.reply(Reply::TooLong, ctx);
         Ok(())
     }
 
-    pub(super) fn on_feed(&mut self, Ask { call, question }: Ask<Feed>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_feed(
+        &mut self,
+        component::Request { call, question }: component::Request<Feed>,
+        ctx: &mut Ctx<'_, Host>,
+    ) {
         let Feed { subgraph, source, sequence, change } = question;
         // Older nodes cannot read a feed's entry, so feeds also wait for the end of an upgrade.
         if !self.is_up() || !self.mode.is_current() || self.awaits(subgraph) {
             return;
         }
         if !self.state.subgraphs.contains_key(&subgraph) {
-            return call.answer(Reply::Elsewhere, ctx);
+            return call.reply(Reply::Elsewhere, ctx);
         }
         if change.step.is_some() || sequence > SEQUENCE_MAX {
-            return call.answer(Reply::Refused, ctx);
+            return call.reply(Reply::Refused, ctx);
         }
         if change.edits.len() > EDITS_MAX.min(Limits::of(ctx).entry_edges()) {
-            return call.answer(Reply::TooLong, ctx);
+            return call.reply(Reply::TooLong, ctx);
         }
         let change = Change { since: u64::MAX, ..change };
         self.clients.mirror.write(subgraph, &change, ctx);

@@ -7,7 +7,7 @@ use crate::event::{Event, Outage};
 use crate::message::{Feed, Reply};
 use crate::planted::storage;
 use crate::upgrade::{FullOrder, Plus};
-use component::{Ask, Ctx, Service};
+use component::{Ctx, Request, Service};
 use contract::Halt;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(crate) struct HostRole(Host);
 
 impl Service for HostRole {
     type Config = Settings;
-    type Heard = Plus<Ask<FullOrder>, Plus<Ask<Feed>, Heard>>;
+    type Heard = Plus<Request<FullOrder>, Plus<Request<Feed>, Heard>>;
     type Timer = ();
 
     fn boot(config: &Arc<Settings>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -64,15 +64,15 @@ impl Service for HostRole {
         let host = &mut self.0;
         let ctx = &mut ctx.lend();
         match heard {
-            Plus::Added(Ask { call, question: FullOrder { order, decay_ms } }) => {
-                call.answer(host.on_order(order, Mode::Current { decay_ms }, ctx), ctx);
+            Plus::Added(Request { call, question: FullOrder { order, decay_ms } }) => {
+                call.reply(host.on_order(order, Mode::Current { decay_ms }, ctx), ctx);
             }
             Plus::Rest(Plus::Added(ask)) => match &mut host.seat {
                 Some(seat) => seat.on_feed(ask, ctx),
-                None => ask.call.answer(Reply::Elsewhere, ctx),
+                None => ask.call.reply(Reply::Elsewhere, ctx),
             },
-            Plus::Rest(Plus::Rest(Heard::Order(Ask { call, question }))) => {
-                call.answer(host.on_order(question, Mode::Upgrading, ctx), ctx);
+            Plus::Rest(Plus::Rest(Heard::Order(Request { call, question }))) => {
+                call.reply(host.on_order(question, Mode::Upgrading, ctx), ctx);
             }
             Plus::Rest(Plus::Rest(heard)) => host.hear(heard, ctx)?,
         }

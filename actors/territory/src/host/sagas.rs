@@ -11,7 +11,7 @@ use crate::growth::{Growth, Reason, Step};
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated, Reply, Request};
 use crate::planted::Defect;
-use component::{Answer, Ask, Call, Ctx, To};
+use component::{Call, Ctx, To};
 use contract::Time;
 use std::collections::BTreeMap;
 
@@ -43,16 +43,20 @@ struct Saga {
 
 impl Seat {
     /// Begins a saga for a client, or replies with its outcome.
-    pub(super) fn on_mandate(&mut self, Ask { call, question }: Ask<Mandate>, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn on_mandate(
+        &mut self,
+        component::Request { call, question }: component::Request<Mandate>,
+        ctx: &mut Ctx<'_, Host>,
+    ) {
         let Mandate { id, subgraph, peer, edge, since } = question;
         // The client retries.
         if !self.is_up() || self.awaits(subgraph) {
             return;
         }
-        let Some(found) = self.state.subgraphs.get(&subgraph) else { return call.answer(Mandated::Elsewhere, ctx) };
+        let Some(found) = self.state.subgraphs.get(&subgraph) else { return call.reply(Mandated::Elsewhere, ctx) };
         let growing = &found.head.growing;
         if let Some(ended) = growing.outcome(id) {
-            return call.answer(ended.into(), ctx);
+            return call.reply(ended.into(), ctx);
         }
         let epoch = self.state.policies.epoch();
         let allowed = self.state.policies.rules(epoch).unwrap_or_default().weight;
@@ -60,10 +64,10 @@ impl Seat {
         let Head { version, window, .. } = &found.head;
         // Outcomes are forgotten after `window` changes. An older request may be a retry, and must not add the edge again.
         let since = since.filter(|since| !is_new || since.saturating_add(u64::from(*window)) >= *version);
-        let Some(since) = since else { return call.answer(Mandated::TooLate(*version), ctx) };
+        let Some(since) = since else { return call.reply(Mandated::TooLate(*version), ctx) };
         if is_new && edge.weight > allowed {
             self.mark_failure(id, Reason::Policy, ctx);
-            call.answer(Mandated::Failed(Reason::Policy), ctx);
+            call.reply(Mandated::Failed(Reason::Policy), ctx);
         } else if self.sagas.callers.insert(id, call).is_none() && is_new {
             let step = Step::Begin(Growth { edge, peer, epoch, ended: None });
             self.write_step_since(subgraph, since, id, step, ctx);
@@ -111,8 +115,8 @@ impl Seat {
     }
 
     /// Handles the destination's reply, or a timeout.
-    pub(super) fn on_replied(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Host>) {
-        let Answer { id: request_id, question: Request { change, .. }, answer, to, .. } = answer;
+    pub(super) fn on_replied(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Host>) {
+        let component::Reply { id: request_id, question: Request { change, .. }, answer, to, .. } = answer;
         let found = self.sagas.running.iter().find(|(_, saga)| saga.request == Some(request_id));
         let Some((&id, &Saga { began, .. })) = found else { return };
         let mut owners = self.state.subgraphs.iter();
@@ -176,7 +180,7 @@ impl Seat {
         };
         let growing = &found.head.growing;
         if is_made {
-            ctx.state(step_mark(subgraph, &found.head, id, &step));
+            ctx.emit(step_mark(subgraph, &found.head, id, &step));
         }
         if !self.is_up() {
             return;
@@ -190,7 +194,7 @@ impl Seat {
             if let Some(outcome) = outcome
                 && let Some(call) = self.sagas.callers.remove(&id)
             {
-                call.answer(outcome.into(), ctx);
+                call.reply(outcome.into(), ctx);
             } else if !is_made {
                 // The client's retry must be able to append the step again.
                 self.sagas.callers.remove(&id);
@@ -202,7 +206,7 @@ impl Seat {
     /// Applies an entry other than a change. Also marks the saga steps that arrive with a migrating subgraph, because the
     /// source's host may crash before it marks them, or mark them late.
     pub(super) fn apply_other(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
-        let mut tell = |subgraph, head: &Head, id, step: &Step| ctx.state(step_mark(subgraph, head, id, step));
+        let mut tell = |subgraph, head: &Head, id, step: &Step| ctx.emit(step_mark(subgraph, head, id, step));
         self.state.fold(lsn, entry, self.config.planted, &mut tell);
     }
 
@@ -210,7 +214,7 @@ impl Seat {
     fn mark_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
         let (reason_code, details) = reason.code();
         let event = ctx.random();
-        ctx.state(Fact::Unfulfilled {
+        ctx.emit(Fact::Unfulfilled {
             event_id: format!("{event:016x}"),
             source_territory: super::name(self.duty.territory),
             mandate_id: format!("{id:016x}"),

@@ -4,7 +4,7 @@
 
 use crate::hubs::message::{Batch, Consume, Publish};
 use crate::limits::Limits;
-use component::{Ask, Call, Ctx, Service};
+use component::{Call, Ctx, Request, Service};
 use contract::{Blob, Halt, limit, mark};
 use journal::{Failure, Log};
 use serde::{Deserialize, Serialize};
@@ -27,9 +27,9 @@ component::hears! {
     /// Messages that the broker receives.
     pub enum Heard {
         /// From an egress.
-        Publish(Ask<Publish>),
+        Publish(Request<Publish>),
         /// From its readers.
-        Consume(Ask<Consume>),
+        Consume(Request<Consume>),
     }
 }
 
@@ -73,7 +73,7 @@ pub struct Broker {
     /// How many records each batch has, with its partition, by the entry.
     batches: BTreeMap<u64, BatchSize>,
     /// Readers who have everything.
-    waiting: Vec<Ask<Consume>>,
+    waiting: Vec<Request<Consume>>,
 }
 
 impl Service for Broker {
@@ -93,20 +93,20 @@ impl Service for Broker {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Publish(Ask { call, question: Publish { partition, first, records } }) => {
+            Heard::Publish(Request { call, question: Publish { partition, first, records } }) => {
                 let stored = self.partitions.entry(partition).or_default();
                 let next = stored.next;
                 if let Some(first) = first.filter(|first| *first != next) {
-                    call.answer(stored.has(first, &records), ctx);
+                    call.reply(stored.has(first, &records), ctx);
                 } else if self.add(Entry::Batch(partition, next, records), ctx)? {
-                    call.answer(true, ctx);
+                    call.reply(true, ctx);
                     self.drop_old(ctx)?;
                     for ask in std::mem::take(&mut self.waiting) {
                         self.serve(ask.call, ask.question, ctx);
                     }
                 }
             }
-            Heard::Consume(Ask { call, question }) => {
+            Heard::Consume(Request { call, question }) => {
                 // A repeated request replaces the one before.
                 self.waiting.retain(|ask| (ask.call.from, ask.call.id) != (call.from, call.id));
                 self.serve(call, question, ctx);
@@ -162,12 +162,12 @@ impl Broker {
         let start = stored.next - stored.records.len() as u64;
         let from = question.from.unwrap_or(stored.next.saturating_sub(1)).max(start);
         if question.from.is_some() && from >= stored.next {
-            return self.waiting.push(Ask { call, question });
+            return self.waiting.push(Request { call, question });
         }
         let unread = stored.records.iter().skip((from - start) as usize).take(limit!(ctx, LIMIT, 2));
         let fitting = Limits::of(ctx).batch_len(unread.clone().map(|record| record.len()));
         let records = unread.take(fitting).cloned().collect();
-        call.answer(Batch { from, records }, ctx);
+        call.reply(Batch { from, records }, ctx);
     }
 }
 

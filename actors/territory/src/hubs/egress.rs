@@ -22,7 +22,7 @@ use crate::loading::Loaded;
 use crate::locator::HOST_TIMEOUT_MAX;
 use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
-use component::{Answer, Ask, Backoff, Ctx, Service, To, once};
+use component::{Backoff, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, Time, codec, limit};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -54,19 +54,19 @@ component::hears! {
     /// Messages that an egress receives.
     pub enum Heard {
         /// From the stream.
-        Published(Answer<Publish>),
+        Published(Reply<Publish>),
         /// From the stream.
-        End(Answer<Consume>),
+        End(Reply<Consume>),
         /// From proxies.
-        Pulse(Ask<Pulse>),
+        Pulse(Request<Pulse>),
         /// From hosts.
-        Passed(Answer<Barrier>),
+        Passed(Reply<Barrier>),
         /// From logs.
-        Log(Answer<rls::message::Request>),
+        Log(Reply<rls::message::Request>),
         /// From the routing service.
-        Service(Answer<consensus::rcs::message::Ask>),
+        Service(Reply<consensus::rcs::message::Ask>),
         /// From the object store.
-        Objects(Answer<dss::objects::Ask>),
+        Objects(Reply<dss::objects::Ask>),
     }
 }
 
@@ -86,7 +86,7 @@ pub struct Egress {
     /// The process to ask for a barrier: the hosts in turn, then the managers, who may reach a host that it does not.
     host: usize,
     /// The pulses that arrived after the open barrier was requested. They need the next one.
-    new: Vec<Ask<Pulse>>,
+    new: Vec<Request<Pulse>>,
     barrier: Option<OpenBarrier>,
     /// The pulses whose barrier is in the log, and has yet to be read.
     due: Vec<DuePulse>,
@@ -106,13 +106,13 @@ struct QueuedRecord {
 #[derive(Clone, Debug)]
 struct OpenBarrier {
     request: u64,
-    pulses: Vec<Ask<Pulse>>,
+    pulses: Vec<Request<Pulse>>,
 }
 
 #[derive(Clone, Debug)]
 struct DuePulse {
     barrier_lsn: u64,
-    pulse: Ask<Pulse>,
+    pulse: Request<Pulse>,
 }
 
 /// The egress's timers.
@@ -132,7 +132,7 @@ impl Service for Egress {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let (config, follower) = (Arc::clone(config), Follower::new(&config.follower, config.territory, ctx));
         let last = Consume { partition: config.territory, from: None };
-        ctx.ask(config.end, last, Retry { deadline: None, ..config.retry });
+        ctx.request(config.end, last, Retry { deadline: None, ..config.retry });
         Ok(Egress {
             config,
             follower,
@@ -151,20 +151,20 @@ impl Service for Egress {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::End(Answer { answer, .. }) => {
+            Heard::End(Reply { answer, .. }) => {
                 let end = answer.unwrap_or_default();
                 self.next = end.next();
                 let last = end.records.last().and_then(|record| codec::decode::<Record>(record).ok());
                 self.queued_lsn = last.map_or(0, |record| record.lsn);
                 // The start before this one may have been lost before it heard that.
                 if self.queued_lsn > 0 {
-                    ctx.state(Fact::Published { territory: self.config.territory, lsn: self.queued_lsn });
+                    ctx.emit(Fact::Published { territory: self.config.territory, lsn: self.queued_lsn });
                 }
                 self.follower.start(ctx);
             }
             Heard::Published(answer) => self.on_published(answer, ctx)?,
             Heard::Pulse(ask) => {
-                let Ask { call, .. } = &ask;
+                let Request { call, .. } = &ask;
                 self.new.retain(|it| (it.call.from, it.call.id) != (call.from, call.id));
                 self.new.push(ask);
                 self.ask_host(ctx);
@@ -243,7 +243,7 @@ impl Egress {
         }
         let (batch, last) = self.take_batch(ctx);
         let retry = Retry { deadline: None, ..self.config.retry };
-        self.sending.insert(ctx.ask(self.config.stream, batch, retry), last);
+        self.sending.insert(ctx.request(self.config.stream, batch, retry), last);
         if self.config.planted.has(Defect::ReleasesUnpublished) {
             self.release(last, ctx);
         }
@@ -269,18 +269,14 @@ impl Egress {
         (Publish { partition: self.config.territory, first, records }, last)
     }
 
-    fn on_published(
-        &mut self,
-        Answer { id, answer, .. }: Answer<Publish>,
-        ctx: &mut Ctx<'_, Self>,
-    ) -> Result<(), Halt> {
+    fn on_published(&mut self, Reply { id, answer, .. }: Reply<Publish>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(lsn) = self.sending.remove(&id) else { return Ok(()) };
         if answer == Some(false) {
             return Err(Halt::new(
                 "what an earlier start had sent to the stream has arrived only now: the next start goes on after it",
             ));
         }
-        ctx.state(Fact::Published { territory: self.config.territory, lsn });
+        ctx.emit(Fact::Published { territory: self.config.territory, lsn });
         self.publish(ctx);
         if self.sending.is_empty() {
             self.release(lsn, ctx);
@@ -290,7 +286,7 @@ impl Egress {
 
     /// Lets the log forget what is in the stream.
     fn release(&mut self, lsn: u64, ctx: &mut Ctx<'_, Self>) {
-        ctx.state(Fact::Checkpoint { territory: self.config.territory, lsn });
+        ctx.emit(Fact::Checkpoint { territory: self.config.territory, lsn });
         self.follower.release(lsn + 1, ctx);
         self.released = Some((lsn, ctx.now()));
     }
@@ -313,11 +309,11 @@ impl Egress {
         let Config { territory, ref hosts, ref managers, .. } = *self.config;
         let host = *hosts.get(self.host).unwrap_or_else(|| &managers[self.host - hosts.len()]);
         let request =
-            ctx.ask(host, Barrier { territory }, once(self.backoff.timeout(self.config.retry.longest, ctx.now())));
+            ctx.request(host, Barrier { territory }, once(self.backoff.timeout(self.config.retry.longest, ctx.now())));
         self.barrier = Some(OpenBarrier { request, pulses: std::mem::take(&mut self.new) });
     }
 
-    fn on_passed(&mut self, Answer { id, answer, .. }: Answer<Barrier>, ctx: &mut Ctx<'_, Self>) {
+    fn on_passed(&mut self, Reply { id, answer, .. }: Reply<Barrier>, ctx: &mut Ctx<'_, Self>) {
         let Some(barrier) = self.barrier.take_if(|barrier| barrier.request == id) else { return };
         if answer.is_none() {
             self.backoff.timed_out(ctx.now());
@@ -337,7 +333,7 @@ impl Egress {
         let state = &self.follower.state;
         for DuePulse { pulse, .. } in self.due.extract_if(.., |due| due.barrier_lsn <= state.lsn) {
             let version = |it: &u32| Some((*it, state.subgraphs.get(it)?.head.version));
-            pulse.call.answer(pulse.question.subgraphs.iter().filter_map(version).collect(), ctx);
+            pulse.call.reply(pulse.question.subgraphs.iter().filter_map(version).collect(), ctx);
         }
     }
 }

@@ -37,7 +37,7 @@ pub struct Publish {
     pub records: Vec<Blob>,
 }
 // Whether these records are there; `false` if others have their numbers.
-component::question!(Publish => bool = "territory.publish/1");
+component::request!(Publish => bool = "territory.publish/1");
 
 /// Reads a partition. If there is nothing new, the reply comes when there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ pub struct Consume {
     /// The number of the first record; without it, the last one is returned if there is one.
     pub from: Option<u64>,
 }
-component::question!(Consume => Batch = "territory.consume/1");
+component::request!(Consume => Batch = "territory.consume/1");
 
 /// Consecutive records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ pub struct Barrier {
     pub territory: u32,
 }
 // `None`: the host does not serve it.
-component::question!(Barrier => Option<u64> = "territory.barrier/1");
+component::request!(Barrier => Option<u64> = "territory.barrier/1");
 
 /// Asks an egress which versions contain everything that clients were told before the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ pub struct Pulse {
     pub subgraphs: Vec<u32>,
 }
 // The subgraphs that belong to the territory, and their versions.
-component::question!(Pulse => Vec<(u32, u64)> = "territory.pulse/1");
+component::request!(Pulse => Vec<(u32, u64)> = "territory.pulse/1");
 
 /// Asks a proxy for the edges from a vertex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,13 +96,13 @@ pub struct Terminals {
     pub first: u32,
 }
 // A reply is at most as old as the proxy promises. If it cannot promise it, it does not answer: ask the host.
-component::question!(Terminals => crate::message::Page = "territory.terminals/1");
+component::request!(Terminals => crate::message::Page = "territory.terminals/1");
 
 /// Asks a proxy which vertices it keeps, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peek;
 // Those that were asked for last come first. At most [`PEEKED`] are told.
-component::question!(Peek => Vec<Kept> = "territory.peek/1");
+component::request!(Peek => Vec<Kept> = "territory.peek/1");
 
 /// The most vertices in a reply to [`Peek`].
 pub const PEEKED: usize = 10;

@@ -24,7 +24,7 @@ use crate::fact::Fact;
 use crate::hubs::message::Barrier;
 use crate::message::{Duty, Fetch, Ordain, Order, Relocate, Relocated, Report, Request};
 use crate::planted::{Defect, Planted};
-use component::{Answer, Ask, Call, Ctx, Service, To};
+use component::{Call, Ctx, Reply, Service, To};
 use consensus::rcs::client::{self, Client, Ended, Outcome};
 use consensus::rcs::message::{self, Done, Operation};
 use consensus::rcs::schema::migration::State;
@@ -73,25 +73,25 @@ component::hears! {
     /// Messages that a manager receives.
     pub enum Heard {
         /// From hosts.
-        Reported(Answer<Order>),
+        Reported(Reply<Order>),
         /// From operators.
-        Relocate(Ask<Relocate>),
+        Relocate(component::Request<Relocate>),
         /// From operators.
-        Ordain(Ask<Ordain>),
+        Ordain(component::Request<Ordain>),
         /// From a migration's destination that cannot reach the source.
-        Fetch(Ask<Fetch>),
+        Fetch(component::Request<Fetch>),
         /// The source's reply.
-        Fetched(Answer<Fetch>),
+        Fetched(Reply<Fetch>),
         /// From a host that cannot reach a subgraph's host.
-        Request(Ask<Request>),
+        Request(component::Request<Request>),
         /// That host's reply.
-        Replied(Answer<Request>),
+        Replied(Reply<Request>),
         /// From egresses that cannot reach their territory's host.
-        Barrier(Ask<Barrier>),
+        Barrier(component::Request<Barrier>),
         /// From hosts.
-        Passed(Answer<Barrier>),
+        Passed(Reply<Barrier>),
         /// From the routing service.
-        Service(Answer<message::Ask>),
+        Service(Reply<message::Ask>),
     }
 }
 
@@ -174,14 +174,14 @@ impl Service for Manager {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Reported(answer) => self.on_report(answer.to.process(), answer.answer, ctx),
-            Heard::Relocate(Ask { call, question }) => self.on_relocate(call, question, ctx),
+            Heard::Relocate(component::Request { call, question }) => self.on_relocate(call, question, ctx),
             Heard::Ordain(ask) => self.on_policy(ask, ctx),
             Heard::Fetch(ask) => self.relay_fetch(&ask, ctx),
             Heard::Fetched(reply) => self.return_part(reply, ctx),
             Heard::Barrier(ask) => self.relay_barrier(&ask, ctx),
             Heard::Passed(reply) => self.return_barrier(&reply, ctx),
             Heard::Request(ask) => self.relay_request(&ask, ctx),
-            Heard::Replied(Answer { id, answer, .. }) => {
+            Heard::Replied(Reply { id, answer, .. }) => {
                 let call = self.relays.requests.remove(&id);
                 self.return_reply(call, answer, ctx);
             }
@@ -217,18 +217,22 @@ impl Manager {
     /// Notes an operator's migration, unless the subgraph is already wanted elsewhere. The reply follows when it is done.
     fn on_relocate(&mut self, call: Call<Relocate>, Relocate { subgraph, to }: Relocate, ctx: &mut Ctx<'_, Self>) {
         if !self.is_leading() {
-            call.answer(Relocated::NotElected, ctx);
+            call.reply(Relocated::NotElected, ctx);
         } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
             self.relocate_calls.insert(subgraph, call);
         } else {
-            call.answer(Relocated::Taken, ctx);
+            call.reply(Relocated::Taken, ctx);
         }
     }
 
     /// Notes an operator's policy. The reply follows when all territories have adopted it, or one has refused it.
-    fn on_policy(&mut self, Ask { call, question: Ordain { id, rules } }: Ask<Ordain>, ctx: &mut Ctx<'_, Self>) {
+    fn on_policy(
+        &mut self,
+        component::Request { call, question: Ordain { id, rules } }: component::Request<Ordain>,
+        ctx: &mut Ctx<'_, Self>,
+    ) {
         if !self.is_leading() {
-            return call.answer(None, ctx);
+            return call.reply(None, ctx);
         }
         self.policy_calls.insert(id, call);
         let is_stored = self.view.policies.values().any(|found| found.record.id == id);
@@ -285,7 +289,7 @@ impl Manager {
             (Phase::Leading { token, writing }, reply) => {
                 let Some(write) = writing.take_if(|write| write.ticket == ended) else { return Ok(()) };
                 if let Some(message::Answer::Done { revision, done: Done::Transacted { held: true, .. } }) = reply {
-                    ctx.state(Fact::Managed { token: *token, revision });
+                    ctx.emit(Fact::Managed { token: *token, revision });
                     self.on_written(write.record, revision, ctx);
                 } else {
                     // The write has lost against another one, or its outcome is unknown. Either way the view may be stale.
@@ -321,7 +325,7 @@ impl Manager {
                 mark_migration(*subgraph, migration, before, revision, ctx);
             }
             Record::Policy(Policy { epoch, rules, quarantined: false, .. }) => {
-                ctx.state(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
+                ctx.emit(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
             }
             Record::Post(territory, post) => self.watch_appointment(*territory, post.epoch, ctx),
             Record::Policy(_) | Record::Route(..) => {}
@@ -444,12 +448,12 @@ impl Manager {
         }
         for subgraph in self.view.settle() {
             if let Some(call) = self.relocate_calls.remove(&subgraph) {
-                call.answer(Relocated::Done, ctx);
+                call.reply(Relocated::Done, ctx);
             }
         }
         for (id, epoch) in self.view.followed(&self.now(ctx)) {
             if let Some(call) = self.policy_calls.remove(&id) {
-                call.answer(Some(epoch), ctx);
+                call.reply(Some(epoch), ctx);
             }
         }
         let next = self.view.next(&self.now(ctx)).map_err(|why| Halt::new(why.to_string()))?;
@@ -478,7 +482,7 @@ fn mark_migration(
     let Migration { migration_epoch: epoch, state, .. } = migration;
     let state = format!("{state:?}");
     let before = before.map(|before| format!("{before:?}"));
-    ctx.state(Fact::Moving { subgraph, epoch: *epoch, state, before, revision });
+    ctx.emit(Fact::Moving { subgraph, epoch: *epoch, state, before, revision });
 }
 
 /// Unwraps a key that was built from the constant [`ELECTION`].

@@ -146,7 +146,7 @@ impl Manager {
         self.count(ctx.now());
         self.watch.down.entry(territory).or_default().appoint(epoch);
         self.mark_watch(ctx);
-        ctx.state(OutageFact::Appointed { token: self.watch.token, territory, epoch });
+        ctx.emit(OutageFact::Appointed { token: self.watch.token, territory, epoch });
     }
 
     /// Books the time since the last round of orders, and saves the downtimes if that is due.
@@ -187,7 +187,7 @@ impl Manager {
         let silent = self.view.posts.keys().copied().filter(|territory| !heard.contains(territory)).collect();
         let settled = std::mem::take(&mut self.watch.settled).into_iter().collect();
         self.watch.marked_at = ctx.now();
-        ctx.state(OutageFact::Watched { token: self.watch.token, silent, settled });
+        ctx.emit(OutageFact::Watched { token: self.watch.token, silent, settled });
     }
 
     /// The outage of a duty with its measured length, in place of the difference between two dates.

@@ -5,7 +5,7 @@
 use super::Manager;
 use crate::hubs::message::Barrier;
 use crate::message::{Feed, Fetch, Reply, Request};
-use component::{Answer, Ask, Call, Ctx, Question, To, once};
+use component::{Call, Ctx, Question, To, once};
 use contract::mark;
 use std::collections::BTreeMap;
 
@@ -19,38 +19,38 @@ pub(super) struct Relays {
 }
 
 impl Manager {
-    pub(super) fn relay_fetch(&mut self, ask: &Ask<Fetch>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn relay_fetch(&mut self, ask: &component::Request<Fetch>, ctx: &mut Ctx<'_, Self>) {
         if let Some(source) = self.config.sources.get(ask.question.host as usize) {
-            let id = ctx.ask(*source, ask.question, once(self.config.host_timeout()));
+            let id = ctx.request(*source, ask.question, once(self.config.host_timeout()));
             self.relays.fetches.insert(id, ask.call);
         }
     }
 
-    pub(super) fn return_part(&mut self, reply: Answer<Fetch>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn return_part(&mut self, reply: component::Reply<Fetch>, ctx: &mut Ctx<'_, Self>) {
         if let (Some(call), Some(part)) = (self.relays.fetches.remove(&reply.id), reply.answer) {
             ctx.mark(mark!("territory.passed_on"));
-            call.answer(part, ctx);
+            call.reply(part, ctx);
         }
     }
 
     /// Asks all hosts. Only the territory's own replies with an LSN.
-    pub(super) fn relay_barrier(&mut self, ask: &Ask<Barrier>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn relay_barrier(&mut self, ask: &component::Request<Barrier>, ctx: &mut Ctx<'_, Self>) {
         for host in &self.config.writers {
-            let id = ctx.ask(*host, ask.question, once(self.config.host_timeout()));
+            let id = ctx.request(*host, ask.question, once(self.config.host_timeout()));
             self.relays.barriers.insert(id, ask.call);
         }
     }
 
-    pub(super) fn return_barrier(&mut self, reply: &Answer<Barrier>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn return_barrier(&mut self, reply: &component::Reply<Barrier>, ctx: &mut Ctx<'_, Self>) {
         if let (Some(call), Some(lsn)) = (self.relays.barriers.remove(&reply.id), reply.answer.flatten()) {
             ctx.mark(mark!("territory.barrier_passed_on"));
-            call.answer(Some(lsn), ctx);
+            call.reply(Some(lsn), ctx);
         }
     }
 
-    pub(super) fn relay_request(&mut self, ask: &Ask<Request>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn relay_request(&mut self, ask: &component::Request<Request>, ctx: &mut Ctx<'_, Self>) {
         for host in self.candidates(ask.question.subgraph) {
-            let id = ctx.ask(host, ask.question.clone(), once(self.config.host_timeout()));
+            let id = ctx.request(host, ask.question.clone(), once(self.config.host_timeout()));
             self.relays.requests.insert(id, ask.call);
         }
     }
@@ -65,7 +65,7 @@ impl Manager {
         let (Some(call), Some(reply)) = (call, reply) else { return };
         // A manager that does not lead may have asked every host, and waits for the one that has the subgraph.
         if self.is_leading() || reply != Reply::Elsewhere {
-            call.answer(reply, ctx);
+            call.reply(reply, ctx);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::planted::storage;
 use crate::shadow::message::Appraise;
 use crate::upgrade::{FORMAT, Format, FullOrder};
 use component::config::Place;
-use component::{Answer, Ask, Asked, Ctx, Question, Service, To, once};
+use component::{Ctx, Question, Reply, RequestMessage, Service, To, once};
 use contract::knobs::Knob;
 use contract::plan::{Directory, PlanError};
 use contract::{Duration, Halt, ProcessId, Time, mark};
@@ -47,7 +47,7 @@ pub(crate) struct Readers(BTreeMap<ProcessId, String>);
 impl Readers {
     fn add<Q: Question>(&mut self, role: &str, process: &str, directory: &Directory) {
         for index in 0..directory.count(role) {
-            if let Ok(to) = directory.addr::<Asked<Q>>(role, index, process) {
+            if let Ok(to) = directory.addr::<RequestMessage<Q>>(role, index, process) {
                 self.0.insert(to.process(), format!("{role}-{index}"));
             }
         }
@@ -71,22 +71,22 @@ impl component::Settings for Readers {
 component::hears! {
     /// The new messages, then those of [`Heard`].
     pub(crate) enum Input {
-        Format(Answer<Format>),
-        FullyReported(Answer<FullOrder>),
-        Feed(Ask<Feed>),
-        Fed(Answer<Feed>),
-        Relocated(Answer<Relocate>),
-        Ordained(Answer<Ordain>),
-        Reported(Answer<Order>),
-        Relocate(Ask<Relocate>),
-        Ordain(Ask<Ordain>),
-        Fetch(Ask<Fetch>),
-        Fetched(Answer<Fetch>),
-        Request(Ask<Request>),
-        Replied(Answer<Request>),
-        Barrier(Ask<Barrier>),
-        Passed(Answer<Barrier>),
-        Service(Answer<consensus::rcs::message::Ask>),
+        Format(Reply<Format>),
+        FullyReported(Reply<FullOrder>),
+        Feed(component::Request<Feed>),
+        Fed(Reply<Feed>),
+        Relocated(Reply<Relocate>),
+        Ordained(Reply<Ordain>),
+        Reported(Reply<Order>),
+        Relocate(component::Request<Relocate>),
+        Ordain(component::Request<Ordain>),
+        Fetch(component::Request<Fetch>),
+        Fetched(Reply<Fetch>),
+        Request(component::Request<Request>),
+        Replied(Reply<Request>),
+        Barrier(component::Request<Barrier>),
+        Passed(Reply<Barrier>),
+        Service(Reply<consensus::rcs::message::Ask>),
     }
 }
 
@@ -123,18 +123,18 @@ impl Service for ManagerRole {
         let mut forward = |heard| self.manager.hear(heard, &mut ctx.lend());
         match input {
             Input::Format(answer) => self.on_format(&answer, ctx),
-            Input::FullyReported(Answer { to, answer, .. }) => {
+            Input::FullyReported(Reply { to, answer, .. }) => {
                 self.manager.on_report(to.process(), answer, &mut ctx.lend());
                 self.manager.write_next(&mut ctx.lend())?;
             }
-            Input::Feed(Ask { call, question }) => {
+            Input::Feed(component::Request { call, question }) => {
                 for host in self.manager.candidates(question.subgraph) {
                     let retry = once(self.settings.manager.host_timeout());
-                    let id = ctx.ask(Directory::known(host.process()), question.clone(), retry);
+                    let id = ctx.request(Directory::known(host.process()), question.clone(), retry);
                     self.manager.relays.feeds.insert(id, call);
                 }
             }
-            Input::Fed(Answer { id, answer, .. }) => {
+            Input::Fed(Reply { id, answer, .. }) => {
                 let call = self.manager.relays.feeds.remove(&id);
                 self.manager.return_reply(call, answer, &mut ctx.lend());
             }
@@ -179,7 +179,7 @@ impl ManagerRole {
         self.polled_at = Some(ctx.now());
         self.awaited = self.settings.readers.clone();
         for process in self.awaited.0.keys() {
-            ctx.ask(Directory::known(*process), Format, once(POLL_EVERY));
+            ctx.request(Directory::known(*process), Format, once(POLL_EVERY));
         }
     }
 
@@ -188,7 +188,7 @@ impl ManagerRole {
         ctx.mark(mark!("territory.upgrade_awaits", count = nodes.len(), nodes = nodes.join(" ")));
     }
 
-    fn on_format(&mut self, Answer { to, answer, .. }: &Answer<Format>, ctx: &mut Ctx<'_, Self>) {
+    fn on_format(&mut self, Reply { to, answer, .. }: &Reply<Format>, ctx: &mut Ctx<'_, Self>) {
         if *answer >= Some(FORMAT) && self.awaited.0.remove(&to.process()).is_some() && self.awaited.0.is_empty() {
             self.manager.watch.format = self.manager.watch.format.max(FORMAT);
             ctx.mark(mark!("territory.upgraded"));
@@ -208,7 +208,7 @@ impl Manager {
             let decay_ms = NonZeroU64::new(millis(settings.decay_time)).unwrap_or(NonZeroU64::MIN);
             ctx.lend::<ManagerRole>().ask(Directory::known(to.process()), FullOrder { order, decay_ms }, retry);
         } else {
-            ctx.ask(to, order, retry);
+            ctx.request(to, order, retry);
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use super::role::{Input, ManagerRole};
 use crate::message::{Ordain, Relocate, Relocated};
-use component::{Answer, Ask, Call, Ctx, Question, once};
+use component::{Call, Ctx, Question, Reply, Request, once};
 use contract::plan::Directory;
 use contract::{Duration, ProcessId, Time, mark};
 use std::collections::BTreeMap;
@@ -55,13 +55,13 @@ pub(super) struct Route {
 
 impl<Q: ForLeader> Standby<Q>
 where
-    Input: From<Answer<Q>>,
+    Input: From<Reply<Q>>,
 {
     pub fn new() -> Self {
         Standby { refused: BTreeMap::new(), calls: BTreeMap::new() }
     }
 
-    pub fn refuse_or_relay(&mut self, ask: &Ask<Q>, route: &Route, ctx: &mut Ctx<'_, ManagerRole>) {
+    pub fn refuse_or_relay(&mut self, ask: &Request<Q>, route: &Route, ctx: &mut Ctx<'_, ManagerRole>) {
         if self.refused.len() >= REQUESTS_MAX {
             self.refused.clear();
         }
@@ -70,28 +70,28 @@ where
         let is_from_operator = !route.managers.contains(&ask.call.from);
         let has_room = self.calls.len() < REQUESTS_MAX && route.managers.len() > 1;
         if !is_from_operator || !has_room || ctx.now().since(since) < route.patience {
-            return ask.call.answer(Q::REFUSAL, ctx);
+            return ask.call.reply(Q::REFUSAL, ctx);
         }
         if self.awaits(ask.call) {
             return;
         }
         let me = ctx.me();
         for manager in route.managers.iter().filter(|manager| **manager != me) {
-            let id = ctx.ask(Directory::known(*manager), ask.question.clone(), once(route.timeout));
+            let id = ctx.request(Directory::known(*manager), ask.question.clone(), once(route.timeout));
             self.calls.insert(id, ask.call);
         }
     }
 
     /// Returns the elected manager's reply, or a refusal if none has come.
-    pub fn on_reply(&mut self, reply: Answer<Q>, ctx: &mut Ctx<'_, ManagerRole>) {
+    pub fn on_reply(&mut self, reply: Reply<Q>, ctx: &mut Ctx<'_, ManagerRole>) {
         let Some(call) = self.calls.remove(&reply.id) else { return };
         if let Some(answer) = reply.answer.filter(|answer| *answer != Q::REFUSAL) {
             ctx.mark(mark!("territory.operator_passed_on"));
             self.refused.remove(&reply.question.key());
             self.calls.retain(|_, other| !is_same(call, *other));
-            call.answer(answer, ctx);
+            call.reply(answer, ctx);
         } else if !self.awaits(call) {
-            call.answer(Q::REFUSAL, ctx);
+            call.reply(Q::REFUSAL, ctx);
         }
     }
 

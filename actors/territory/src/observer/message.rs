@@ -12,7 +12,7 @@ pub struct Survey {
     pub after: u32,
 }
 // `None`: the host serves no territory.
-component::question!(Survey => Option<Seen> = "territory.survey/1");
+component::request!(Survey => Option<Seen> = "territory.survey/1");
 
 /// The reply to [`Survey`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +66,7 @@ pub struct Group {
 /// Asks an observer for its picture of the graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Look;
-component::question!(Look => Overview = "territory.overview/1");
+component::request!(Look => Overview = "territory.overview/1");
 
 /// The graph as an observer sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

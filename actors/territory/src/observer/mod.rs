@@ -18,7 +18,7 @@ use crate::fact::Fact;
 use crate::graph::Edge;
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated};
-use component::{Answer, Ask, Ctx, Service, To, once};
+use component::{Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, Time};
 use message::{Look, Seen, Survey};
@@ -47,11 +47,11 @@ component::hears! {
     /// Messages that an observer receives.
     pub enum Heard {
         /// From hosts.
-        Seen(Answer<Survey>),
+        Seen(Reply<Survey>),
         /// From hosts.
-        Grown(Answer<Mandate>),
+        Grown(Reply<Mandate>),
         /// From whoever wants to know.
-        Look(Ask<Look>),
+        Look(Request<Look>),
     }
 }
 
@@ -91,13 +91,13 @@ impl Service for Observer {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Seen(Answer { id, to, answer, .. }) => {
+            Heard::Seen(Reply { id, to, answer, .. }) => {
                 let asked = self.asked.remove(&id);
                 if let Some((asked, seen)) = asked.zip(answer.flatten()) {
                     self.learn(asked, to, seen);
                 }
             }
-            Heard::Grown(Answer { question, answer, to, .. }) => {
+            Heard::Grown(Reply { question, answer, to, .. }) => {
                 if !matches!(answer, None | Some(Mandated::Elsewhere)) {
                     self.locator.found(question.subgraph, &self.config.growers, to);
                     // If it has not grown, the next look leads to another one.
@@ -106,8 +106,8 @@ impl Service for Observer {
                     self.locator.ask(question.subgraph, &self.config.growers, question, &self.config.retry, ctx);
                 }
             }
-            Heard::Look(Ask { call, .. }) => {
-                call.answer(self.model.overview(&self.model.components(), ctx.now()), ctx);
+            Heard::Look(Request { call, .. }) => {
+                call.reply(self.model.overview(&self.model.components(), ctx.now()), ctx);
             }
         }
         Ok(())
@@ -118,7 +118,7 @@ impl Service for Observer {
         let known = self.model.known();
         for (host, after) in self.config.hosts.iter().zip(&self.turns) {
             let question = Survey { known: known.clone(), after: *after };
-            let id = ctx.ask(*host, question, once(2 * self.config.look_every));
+            let id = ctx.request(*host, question, once(2 * self.config.look_every));
             self.asked.insert(id, ctx.now());
         }
         ctx.set_timer_about((), self.config.look_every);
@@ -152,7 +152,7 @@ impl Observer {
         let place = |subgraph| overview.subgraphs.get(&subgraph).map(|(territory, _)| *territory);
         let count = components.len() as u64;
         let crossing = overview.crossing(place);
-        ctx.state(Fact::Surveyed {
+        ctx.emit(Fact::Surveyed {
             components: count,
             crossing,
             age_ms: overview.age_ms,
@@ -193,7 +193,7 @@ impl Observer {
             ends.map(|part| part.sources[ctx.random_below(part.sources.len() as u64) as usize]);
         let since = self.model.version(subgraph);
         let mandate = Mandate { id: ctx.random(), subgraph, peer, edge: Edge { from, to, weight: 1 }, since };
-        ctx.state(Fact::Proposed { growth: mandate.id, from, to, size: fragment.size });
+        ctx.emit(Fact::Proposed { growth: mandate.id, from, to, size: fragment.size });
         self.wants.insert(name, mandate);
         if self.config.repairs {
             self.locator.ask(subgraph, &self.config.growers, mandate, &self.config.retry, ctx);

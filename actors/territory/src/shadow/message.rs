@@ -11,7 +11,7 @@ pub struct Reflect {
     pub territory: u32,
 }
 // `None`: this host does not have the territory.
-component::question!(Reflect => Option<Vec<Reflected>> = "territory.reflect/1");
+component::request!(Reflect => Option<Vec<Reflected>> = "territory.reflect/1");
 
 /// A request or reply at a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub enum Reflected {
 /// Asks a shadow what it thinks of the other log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appraise;
-component::question!(Appraise => Appraisal = "territory.appraise/1");
+component::request!(Appraise => Appraisal = "territory.appraise/1");
 
 /// A shadow's measurements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -70,7 +70,7 @@ impl Mirror {
                 _ => REQUEST_BYTES,
             };
             let fitting = Limits::of(ctx).batch_len(self.recent.iter().map(size));
-            call.answer(Some(self.recent.drain(..fitting).collect()), ctx);
+            call.reply(Some(self.recent.drain(..fitting).collect()), ctx);
         }
     }
 }

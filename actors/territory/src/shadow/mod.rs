@@ -20,7 +20,7 @@ use crate::follower::{self, Follower};
 use crate::loading::Loaded;
 use crate::planted::{Defect, Planted};
 use crate::state::Subgraph;
-use component::{Answer, Ask, Ctx, Service, To, once};
+use component::{Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, Time, limit};
 use figures::{Figures, Limits};
@@ -58,15 +58,15 @@ component::hears! {
     /// Messages that a shadow receives.
     pub enum Heard {
         /// From hosts.
-        Reflected(Answer<Reflect>),
+        Reflected(component::Reply<Reflect>),
         /// From those who think of moving.
-        Appraise(Ask<Appraise>),
+        Appraise(component::Request<Appraise>),
         /// From both logs.
-        Log(Answer<Request>),
+        Log(component::Reply<Request>),
         /// From the routing service.
-        Service(Answer<consensus::rcs::message::Ask>),
+        Service(component::Reply<consensus::rcs::message::Ask>),
         /// From the object store.
-        Objects(Answer<dss::objects::Ask>),
+        Objects(component::Reply<dss::objects::Ask>),
     }
 }
 
@@ -166,7 +166,7 @@ impl Service for Shadow {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Reflected(Answer { answer, .. }) => {
+            Heard::Reflected(component::Reply { answer, .. }) => {
                 if let Some(all) = answer.flatten() {
                     for reflected in all {
                         self.on_reflected(reflected, ctx);
@@ -177,7 +177,7 @@ impl Service for Shadow {
                     ctx.set_timer_about(Timer::Seek, self.config.again_after / 10);
                 }
             }
-            Heard::Appraise(Ask { call, .. }) => call.answer(self.appraise(), ctx),
+            Heard::Appraise(component::Request { call, .. }) => call.reply(self.appraise(), ctx),
             Heard::Log(answer) => self.on_log(answer, ctx)?,
             Heard::Service(answer) => {
                 let loaded = self.follower.hear_service(answer, ctx)?;
@@ -222,7 +222,7 @@ impl Shadow {
     /// Asks for the next requests.
     fn reflect(&self, ctx: &mut Ctx<'_, Self>) {
         let question = Reflect { territory: self.config.territory };
-        ctx.ask(self.config.hosts[self.host], question, once(2 * self.config.retry.longest));
+        ctx.request(self.config.hosts[self.host], question, once(2 * self.config.retry.longest));
     }
 
     fn on_loaded(&self, loaded: Option<Loaded>, ctx: &mut Ctx<'_, Self>) {
@@ -284,7 +284,7 @@ impl Shadow {
         }
     }
 
-    fn on_log(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn on_log(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(TimedRead { began, is_other }) = self.reads.remove(&answer.id) {
             self.on_read(began, is_other, answer.answer, ctx);
         } else if let Some(lane) = self.lanes.iter().position(|lane| lane.log.asked(answer.id)) {
@@ -358,7 +358,7 @@ impl Shadow {
     fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
         let state = &self.follower.state;
         let Some(found) = state.subgraphs.get(&subgraph) else { return };
-        ctx.state(Fact::Shadowed {
+        ctx.emit(Fact::Shadowed {
             territory: self.config.territory,
             lsn: state.lsn,
             subgraph,
@@ -378,7 +378,7 @@ impl Shadow {
         let here = (here[self.log % here.len()], self.config.territory, self.follower.state.lsn, false);
         for (node, log, from, is_other) in [there, here] {
             let request = Request { log, action: Action::Read { from, limit: 1 } };
-            let question = ctx.ask(node, request, once(self.config.retry.longest));
+            let question = ctx.request(node, request, once(self.config.retry.longest));
             self.reads.insert(question, TimedRead { began: ctx.now(), is_other });
         }
     }

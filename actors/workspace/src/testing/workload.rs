@@ -63,7 +63,7 @@ pub struct Editor {
 
 impl Service for Editor {
     type Config = Config;
-    type Heard = component::Answer<Ask>;
+    type Heard = component::Reply<Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -75,7 +75,7 @@ impl Service for Editor {
         Ok(editor)
     }
 
-    fn hear(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard.answer {
             Some(answer) => self.on_answer(heard.id, &heard.question, &answer, ctx),
             None => {
@@ -186,7 +186,7 @@ impl Editor {
         let to = *others[ctx.random_below(others.len() as u64) as usize];
         let first = self.config.retry_first;
         let longest = self.config.retry_longest.max(self.config.retry_first);
-        ctx.ask_as(call, to, ask, Retry { first, longest, deadline: Some(longest * TIMEOUT_FACTOR) });
+        ctx.request_with_id(call, to, ask, Retry { first, longest, deadline: Some(longest * TIMEOUT_FACTOR) });
     }
 
     fn on_answer(&mut self, id: u64, ask: &Ask, answer: &Answer, ctx: &mut Ctx<'_, Self>) {

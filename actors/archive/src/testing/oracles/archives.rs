@@ -8,7 +8,7 @@
 //! messages in order, and compares everything.
 
 use crate::fact::{Fact, REPAIRED_TO};
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -199,7 +199,7 @@ impl Archives {
     }
 }
 
-impl Judge for Archives {
+impl Oracle for Archives {
     type Fact = Fact;
     const NAME: &'static str = "archives";
     const ABOUT: &'static str =

@@ -4,7 +4,7 @@
 //! - **B4** After an erasure, no file contains a record that was deleted before it. An erasure follows each deletion.
 
 use crate::inspect::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ impl Erasure {
     }
 }
 
-impl Judge for Erasure {
+impl Oracle for Erasure {
     type Fact = Fact;
     const NAME: &'static str = "erasure";
     const ABOUT: &'static str =

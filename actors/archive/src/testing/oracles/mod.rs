@@ -5,10 +5,10 @@ mod erasure;
 #[cfg(test)]
 mod tests;
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![judge::<archives::Archives>(), judge::<erasure::Erasure>()]
+    vec![oracle::<archives::Archives>(), oracle::<erasure::Erasure>()]
 }

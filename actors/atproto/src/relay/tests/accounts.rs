@@ -54,22 +54,22 @@ impl World {
     }
 
     fn reply<Q: Question>(&mut self, id: u64, answer: Q::Answer) {
-        self.rig.cell.deliver(PEER, Box::new(Answered::<Q> { id, answer }), &mut self.rig.host).unwrap();
+        self.rig.cell.deliver(PEER, Box::new(ReplyMessage::<Q> { id, answer }), &mut self.rig.host).unwrap();
     }
 
     /// The servers never say `FutureCursor`, and call every account active.
     fn answer(&mut self, request: &dyn std::any::Any) {
-        if let Some(Asked { id, question, .. }) = request.downcast_ref::<Asked<Subscribe>>() {
+        if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Subscribe>>() {
             let cursor = question.cursor.unwrap_or(0);
             let stream = self.streams.get(&*question.server).cloned().unwrap_or_default();
             let page = parts::page(cursor, (1..).zip(stream).skip(cursor as usize), 1 << 20);
             self.reply::<Subscribe>(*id, StatusRequest::of(question).map_or(page, |it| it.reply(true, "")));
-        } else if let Some(Asked { id, question, .. }) = request.downcast_ref::<Asked<Resolve>>() {
+        } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Resolve>>() {
             let did = Did::parse(&question.did).unwrap();
             let document =
                 self.homes.get(&*question.did).map(|home| Document { did, ..self.rig.account.document(home) });
             self.reply::<Resolve>(*id, document.map(|it| it.to_json().into_bytes().into()));
-        } else if let Some(Asked { id, .. }) = request.downcast_ref::<Asked<Verify>>() {
+        } else if let Some(RequestMessage { id, .. }) = request.downcast_ref::<RequestMessage<Verify>>() {
             self.reply::<Verify>(*id, Verified::Valid(Cid::of_cbor(b"")));
         }
     }

@@ -9,7 +9,7 @@ use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::{Batch, Resolve};
 use crate::planted::{Defect, trust};
 use crate::stream::status::StatusRequest;
-use component::{Answer, Ctx, once};
+use component::{Ctx, Reply, once};
 use contract::calls::Retry;
 use contract::{Duration, Time, mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,7 +110,7 @@ impl Intake {
         }
         let lookup = self.lookups.begin(server, ctx.now());
         self.lookups.identities.insert(did.to_owned(), lookup);
-        ctx.ask(self.config.directory, Resolve { did: did.to_owned() }, once(HOLD_AFTER));
+        ctx.request(self.config.directory, Resolve { did: did.to_owned() }, once(HOLD_AFTER));
     }
 
     /// Starts the lookups whose pause is over. An intake has no timer, so its owner calls this regularly.
@@ -119,7 +119,7 @@ impl Intake {
         while self.lookups.postponed.first().is_some_and(|(at, _)| *at <= now)
             && let Some((_, did)) = self.lookups.postponed.pop_first()
         {
-            ctx.ask(self.config.directory, Resolve { did }, once(HOLD_AFTER));
+            ctx.request(self.config.directory, Resolve { did }, once(HOLD_AFTER));
         }
         if now < self.lookups.next_poll {
             return;
@@ -135,8 +135,8 @@ impl Intake {
         }
     }
 
-    pub(super) fn take_identity<S: Owner>(&mut self, answer: Answer<Resolve>, ctx: &mut Ctx<'_, S>) {
-        let Answer { id, to, question, answer, .. } = answer;
+    pub(super) fn take_identity<S: Owner>(&mut self, answer: Reply<Resolve>, ctx: &mut Ctx<'_, S>) {
+        let Reply { id, to, question, answer, .. } = answer;
         let did = &*question.did;
         let Some(mut lookup) = self.lookups.identities.remove(did) else { return };
         self.due.extend(&lookup.servers);
@@ -166,7 +166,7 @@ impl Intake {
                 self.lookups.postponed.insert((ctx.now() + retry.deadline.unwrap_or(WAIT_MAX), did.to_owned()));
                 return;
             }
-            return ctx.ask_as(id, to, question, retry);
+            return ctx.request_with_id(id, to, question, retry);
         } else {
             self.forget_identity(did);
             lookup.number = u64::MAX;
@@ -195,7 +195,7 @@ impl Intake {
             let lookup = self.lookups.begin(server, ctx.now());
             self.lookups.statuses.insert(key, lookup);
             let request = StatusRequest { server: &self.sources[server].address, did }.request();
-            ctx.ask(self.gateway(server), request, once(HOLD_AFTER));
+            ctx.request(self.gateway(server), request, once(HOLD_AFTER));
         }
     }
 
@@ -214,7 +214,7 @@ impl Intake {
         if reply.is_none() {
             if let Some(retry) = lookup.retry(self.config.again.longest, ctx.now(), ctx.now()) {
                 self.lookups.statuses.insert(key, lookup);
-                return ctx.ask_as(id, self.gateway(server), request.request(), retry);
+                return ctx.request_with_id(id, self.gateway(server), request.request(), retry);
             }
             lookup.number = u64::MAX;
         }

@@ -321,7 +321,7 @@ impl Intake {
         let worker = self.config.workers[self.turn % self.config.workers.len()];
         self.turn += 1;
         let retry = self.backoff.retry(self.config.again, ctx.now());
-        let id = ctx.ask(worker, Verify { key: sent, message: event.message.clone() }, retry);
+        let id = ctx.request(worker, Verify { key: sent, message: event.message.clone() }, retry);
         self.checking.insert(id, Checking { server, did: event.did.clone() });
         event.check = Some(Check { id, key: key.to_owned(), is_cached, verdict: None });
         None
@@ -352,7 +352,7 @@ impl Intake {
             self.refused.push(fact);
         } else {
             source.refused += 1;
-            ctx.state(fact);
+            ctx.emit(fact);
         }
         Next::Drop
     }

@@ -12,7 +12,7 @@ use crate::stream::store::progress::{Rewound, Stamp};
 use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::{Blob, Time, limit, mark};
 use std::collections::{BTreeSet, VecDeque};
 
@@ -90,7 +90,7 @@ impl Intake {
 
     pub(super) fn ask<S: Service>(&mut self, server: usize, ctx: &mut Ctx<'_, S>)
     where
-        S::Heard: From<Answer<Subscribe>>,
+        S::Heard: From<Reply<Subscribe>>,
     {
         let source = &mut self.sources[server];
         let Some(connection) = source.connection else { return };
@@ -100,7 +100,7 @@ impl Intake {
         source.is_asking = true;
         let cursor = Some(source.joiner.cursor(source.next_cursor()));
         let question = Subscribe { server: source.address.clone(), connection, cursor };
-        ctx.ask(self.gateway(server), question, once(self.config.patience));
+        ctx.request(self.gateway(server), question, once(self.config.patience));
     }
 
     /// Requests more events if there is room for them.

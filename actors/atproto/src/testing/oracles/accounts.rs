@@ -8,7 +8,7 @@
 
 use crate::fact::BY_SERVER;
 use crate::wire::Frame;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +72,7 @@ struct Copies {
     is_from_home: bool,
 }
 
-impl Judge for Accounts {
+impl Oracle for Accounts {
     type Fact = Fact;
     const NAME: &'static str = "accounts";
     const ABOUT: &'static str = "a relay passes on each change of an account once, and believes only its own server";

@@ -1,6 +1,6 @@
 //! The oracles for streams, replays and the audit.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 pub(crate) mod accounts;
@@ -14,10 +14,10 @@ mod tests;
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
-        judge::<streams::Streams>(),
-        judge::<audits::AuditsWithSkips>(),
-        judge::<replays::Replays>(),
-        judge::<accounts::Accounts>(),
-        judge::<repositories::Repositories>(),
+        oracle::<streams::Streams>(),
+        oracle::<audits::AuditsWithSkips>(),
+        oracle::<replays::Replays>(),
+        oracle::<accounts::Accounts>(),
+        oracle::<repositories::Repositories>(),
     ]
 }

@@ -10,7 +10,7 @@
 //! In the end, every consumer has reached the relay's last commit.
 
 use super::repositories::{Records, apply};
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,7 +144,7 @@ impl Replays {
     }
 }
 
-impl Judge for Replays {
+impl Oracle for Replays {
     type Fact = Fact;
     const NAME: &'static str = "replays";
     const ABOUT: &'static str = "consumers get every commit or a notice of the gap, and no deleted record";

@@ -9,7 +9,7 @@
 use crate::fact::id;
 use crate::wire::Cid;
 use crate::wire::frame::CommitEvent;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ impl Repositories {
     }
 }
 
-impl Judge for Repositories {
+impl Oracle for Repositories {
     type Fact = Fact;
     const NAME: &'static str = "repositories";
     const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";

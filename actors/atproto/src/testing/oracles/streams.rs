@@ -9,7 +9,7 @@
 
 use crate::fact::{BY_SERVER, Fact};
 use crate::testing::server::address;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +134,7 @@ impl Streams {
     }
 }
 
-impl Judge for Streams {
+impl Oracle for Streams {
     type Fact = Fact;
     const NAME: &'static str = "streams";
     const ABOUT: &'static str = "every valid commit reaches the mesh, once and in order, and no forged one does";

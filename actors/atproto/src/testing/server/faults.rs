@@ -14,7 +14,7 @@ use crate::testing::workload::mishaps::{Mishap, UNRESOLVABLE};
 use crate::wire::car::write_car;
 use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, IdentityEvent};
 use crate::wire::{Blocks, Frame};
-use component::{Ask, Ctx};
+use component::{Ctx, Request};
 use contract::{Blob, Duration, Halt, Time};
 use std::collections::BTreeSet;
 
@@ -78,7 +78,7 @@ impl ServerV2 {
                 self.write(vec![Entry::Purged(own.clone())], ctx)?;
             }
             Mishap::Restore => {
-                ctx.state(Fact::WentBack { server: address(self.config.index) });
+                ctx.emit(Fact::WentBack { server: address(self.config.index) });
                 self.backup = Some(self.outlet.clone());
                 let lost = Frame::Identity(IdentityEvent { seq: LOST_SEQ - seq, did: &own, time, handle: None });
                 self.sent(lost.encode().into(), false, ctx);
@@ -135,11 +135,11 @@ impl ServerV2 {
         }
         let server = address(self.config.index);
         if let Ok(Frame::Commit(event)) = Frame::decode(&message) {
-            ctx.state(withdrawn(&server, &event, "lost"));
+            ctx.emit(withdrawn(&server, &event, "lost"));
         }
         if !is_omitted {
             self.faults.expiring -= 1;
-            ctx.state(Fact::WentBack { server });
+            ctx.emit(Fact::WentBack { server });
             self.outlet.add(seq, outlet::outdated(outlet::TOO_OLD), &self.config.outlet);
         }
     }
@@ -163,7 +163,7 @@ impl ServerV2 {
 
     /// Sends events to the consumers that wait, and loses them, so that their numbers are used again.
     fn roll_back(&mut self, did: &str, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        ctx.state(Fact::WentBack { server: address(self.config.index) });
+        ctx.emit(Fact::WentBack { server: address(self.config.index) });
         self.write(vec![Entry::Closed(self.outlet.connections())], ctx)?;
         // A restore takes time, so what follows it has a later date.
         let time = Datetime::new(ctx.wall().0 / 1_000 - 1_000).map(|date| date.to_string()).unwrap_or_default();
@@ -179,12 +179,12 @@ impl ServerV2 {
     }
 
     /// Serves the stream, or reports a lost connection as the gateway to real servers does.
-    pub(super) fn serve(&mut self, ask: &Ask<Subscribe>, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn serve(&mut self, ask: &Request<Subscribe>, ctx: &mut Ctx<'_, Self>) {
         if let Some(request) = ChunkRequest::of(&ask.question) {
-            ask.call.answer(self.chunk(request, ctx).into(), ctx);
+            ask.call.reply(self.chunk(request, ctx).into(), ctx);
         } else if self.faults.closed.contains(&ask.question.connection) {
             let cursor = ask.question.cursor.map_or(0, parts::plain);
-            ask.call.answer(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
+            ask.call.reply(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
         } else {
             self.outlet.serve(ask, &self.config.outlet, ctx);
         }
@@ -222,7 +222,7 @@ impl ServerV2 {
         let server = address(self.config.index);
         self.outlet.retain(|message| match Frame::decode(message) {
             Ok(Frame::Commit(event)) if event.repo == did => {
-                ctx.state(withdrawn(&server, &event, "deleted"));
+                ctx.emit(withdrawn(&server, &event, "deleted"));
                 false
             }
             _ => true,
@@ -249,7 +249,7 @@ impl ServerV2 {
 
     pub(super) fn report(&self, event: &Frame<'_>, seq: u64, ctx: &mut Ctx<'_, Self>) {
         if let Some(Notice { did, what, .. }) = Notice::of(event) {
-            ctx.state(Fact::Announced { server: address(self.config.index), seq, did, what });
+            ctx.emit(Fact::Announced { server: address(self.config.index), seq, did, what });
         }
     }
 }

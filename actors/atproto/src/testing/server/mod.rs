@@ -24,7 +24,7 @@ use crate::wire::Frame;
 use crate::wire::frame::AccountEvent;
 use crate::wire::mst::MstError;
 use account::{Account, Change, Secret, Status};
-use component::{Answer, Ask, Backoff, Ctx, Service, To};
+use component::{Backoff, Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Halt, codec};
 use journal::Log;
@@ -66,23 +66,23 @@ component::hears! {
     #[non_exhaustive]
     pub enum Input {
         /// From consumers.
-        Subscribe(Ask<Subscribe>),
+        Subscribe(Request<Subscribe>),
         /// From authors.
-        Write(Ask<Write>),
+        Write(Request<Write>),
         /// From the directory.
-        Submitted(Answer<Submit>),
+        Submitted(Reply<Submit>),
         /// From another server: an account is about to come.
-        Adopt(Ask<Adopt>),
+        Adopt(Request<Adopt>),
         /// It has taken our account in.
-        Adopted(Answer<Adopt>),
+        Adopted(Reply<Adopt>),
         /// From another server: the account is here now.
-        Activate(Ask<Activate>),
+        Activate(Request<Activate>),
         /// It serves our account.
-        Activated(Answer<Activate>),
+        Activated(Reply<Activate>),
         /// The relay knows this server.
-        Noted(Answer<Crawl>),
+        Noted(Reply<Crawl>),
         /// From the workload `mishaps`.
-        Mishap(Ask<Mishap>),
+        Mishap(Request<Mishap>),
     }
 }
 
@@ -185,24 +185,24 @@ impl Service for ServerV2 {
         }
         match heard {
             Input::Subscribe(ask) => match StatusRequest::of(&ask.question) {
-                Some(request) => ask.call.answer(self.status(request, ctx), ctx),
+                Some(request) => ask.call.reply(self.status(request, ctx), ctx),
                 None => self.serve(&ask, ctx),
             },
-            Input::Mishap(Ask { call, question }) => call.answer(self.inject(question, ctx)?, ctx),
-            Input::Write(Ask { call, question }) => {
+            Input::Mishap(Request { call, question }) => call.reply(self.inject(question, ctx)?, ctx),
+            Input::Write(Request { call, question }) => {
                 let done = self.change(question, ctx)?;
-                call.answer(done, ctx);
+                call.reply(done, ctx);
             }
-            Input::Submitted(Answer { question, answer, .. }) => match answer {
+            Input::Submitted(Reply { question, answer, .. }) => match answer {
                 Some(Ok(())) => self.settle(&question, ctx)?,
                 Some(Err(why)) => return Err(Halt::new(format!("the directory refuses a sound operation: {why}"))),
                 None => self.resume_plan(&question.did, ctx),
             },
-            Input::Adopt(Ask { call, question }) => {
+            Input::Adopt(Request { call, question }) => {
                 self.adopt(&question.account, ctx)?;
-                call.answer((), ctx);
+                call.reply((), ctx);
             }
-            Input::Adopted(Answer { question, answer, .. }) => {
+            Input::Adopted(Reply { question, answer, .. }) => {
                 let account = codec::decode::<Account>(&question.account);
                 let account = account.unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
                 match answer {
@@ -210,14 +210,14 @@ impl Service for ServerV2 {
                     None => self.resume_plan(&account.did, ctx),
                 }
             }
-            Input::Activate(Ask { call, question: Activate { did, moves } }) => {
+            Input::Activate(Request { call, question: Activate { did, moves } }) => {
                 let is_new = |account: &Account| account.moves == moves && account.status == Status::Arriving;
                 if self.accounts.get(&did).is_some_and(is_new) {
                     self.arrive(&did, Entry::Activated, ctx)?;
                 }
-                call.answer((), ctx);
+                call.reply((), ctx);
             }
-            Input::Activated(Answer { question, answer, .. }) => {
+            Input::Activated(Reply { question, answer, .. }) => {
                 if answer.is_none() {
                     self.hand_over(&question.did, ctx);
                 }
@@ -243,10 +243,10 @@ impl Input {
     fn is_timeout(&self) -> bool {
         matches!(
             self,
-            Input::Submitted(Answer { answer: None, .. })
-                | Input::Adopted(Answer { answer: None, .. })
-                | Input::Activated(Answer { answer: None, .. })
-                | Input::Noted(Answer { answer: None, .. })
+            Input::Submitted(Reply { answer: None, .. })
+                | Input::Adopted(Reply { answer: None, .. })
+                | Input::Activated(Reply { answer: None, .. })
+                | Input::Noted(Reply { answer: None, .. })
         )
     }
 }
@@ -258,7 +258,7 @@ impl ServerV2 {
 
     /// Asks the relay to follow this server.
     fn announce_itself(&self, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.relay, Crawl { servers: vec![address(self.config.index)] }, self.retry(ctx));
+        ctx.request(self.config.relay, Crawl { servers: vec![address(self.config.index)] }, self.retry(ctx));
     }
 
     fn create(&self, number: u32, ctx: &mut Ctx<'_, Self>) -> Entry {
@@ -337,9 +337,9 @@ impl ServerV2 {
                 if event.since.is_some() {
                     account.repository.take(event);
                 }
-                ctx.state(repositories::wrote(event, &account.repository.data()));
+                ctx.emit(repositories::wrote(event, &account.repository.data()));
                 let (_, key) = account.signer();
-                ctx.state(Fact::Sent { server, seq, did, rev, commit, key });
+                ctx.emit(Fact::Sent { server, seq, did, rev, commit, key });
             }
             Frame::Commit(event) => {
                 let did = event.repo.to_owned();
@@ -349,7 +349,7 @@ impl ServerV2 {
                     if self.account(event.repo).status == Status::Deactivated {
                         self.faults.careless.insert(commit);
                     }
-                    ctx.state(Fact::Forged { server, seq, did, commit });
+                    ctx.emit(Fact::Forged { server, seq, did, commit });
                 }
             }
             Frame::Account(event) if is_true => {
@@ -368,7 +368,7 @@ impl ServerV2 {
 
     fn report_status(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Account { moves, status, .. } = self.accounts[did];
-        ctx.state(repositories::Fact::Status { did: did.to_owned(), moves, is_active: status == Status::Active });
+        ctx.emit(repositories::Fact::Status { did: did.to_owned(), moves, is_active: status == Status::Active });
     }
 }
 

@@ -21,7 +21,7 @@ impl ServerV2 {
                 moved.plan = None;
                 moved.operation = *cid;
                 let account = codec::encode(&moved).unwrap_or_else(|error| unreachable!("it has a form: {error}"));
-                ctx.ask(self.config.servers[*to as usize], Adopt { account: account.into() }, self.retry(ctx));
+                ctx.request(self.config.servers[*to as usize], Adopt { account: account.into() }, self.retry(ctx));
             }
             Some(_) => self.submit(did, ctx),
             None if account.status == Status::Gone => self.hand_over(did, ctx),
@@ -32,7 +32,7 @@ impl ServerV2 {
     pub(super) fn submit(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(plan) = self.accounts.get(did).and_then(|account| account.plan.as_ref()) else { return };
         let question = Submit { did: did.to_owned(), operation: Blob::from(&plan.operation[..]) };
-        ctx.ask(self.config.directory, question, self.retry(ctx));
+        ctx.request(self.config.directory, question, self.retry(ctx));
     }
 
     /// The directory has accepted an operation.
@@ -96,7 +96,7 @@ impl ServerV2 {
     pub(super) fn hand_over(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(Account { moves, home: Some(home), .. }) = self.accounts.get(did) else { return };
         let question = Activate { did: did.to_owned(), moves: moves + 1 };
-        ctx.ask(self.config.homes[*home as usize], question, self.retry(ctx));
+        ctx.request(self.config.homes[*home as usize], question, self.retry(ctx));
     }
 
     /// Takes an account in, unless this is an old request.

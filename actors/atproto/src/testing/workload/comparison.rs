@@ -4,7 +4,7 @@
 
 use crate::message::{Change, Write};
 use crate::testing::oracles::repositories::Fact;
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
@@ -27,17 +27,17 @@ pub(crate) struct Comparison {
 
 impl Service for Comparison {
     type Config = Config;
-    type Heard = Answer<Write>;
+    type Heard = Reply<Write>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.state(Fact::Requested {});
+        ctx.emit(Fact::Requested {});
         let mut comparison = Comparison { config: Arc::clone(config), left: config.attempts };
         comparison.wake((), ctx)?;
         Ok(comparison)
     }
 
-    fn hear(&mut self, reply: Answer<Write>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, reply: Reply<Write>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.left = if reply.answer == Some(true) { 0 } else { self.left - 1 };
         ctx.set_timer((), PAUSE);
         Ok(())
@@ -51,7 +51,7 @@ impl Service for Comparison {
         let server = self.config.servers[self.left as usize % self.config.servers.len()];
         let change = Change::Records(vec![("app.bsky.feed.post/0".to_owned(), Some(self.left.to_string()))]);
         let account = ctx.random() as u32;
-        ctx.ask(server, Write { account, change }, once(TIMEOUT));
+        ctx.request(server, Write { account, change }, once(TIMEOUT));
         Ok(())
     }
 }

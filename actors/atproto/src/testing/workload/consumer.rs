@@ -6,7 +6,7 @@ use crate::testing::oracles::replays::Fact;
 use crate::wire::frame::{CommitEvent, RecordOp};
 use crate::wire::{Blocks, Frame};
 use component::config::{Given, Place, Source};
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::plan::PlanError;
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
@@ -42,9 +42,9 @@ component::hears! {
     /// Messages that a consumer receives.
     pub enum Heard {
         /// From the relay, for the feed or the session.
-        Relay(Answer<Subscribe>),
+        Relay(Reply<Subscribe>),
         /// From the archive.
-        Archive(Answer<Replay>),
+        Archive(Reply<Replay>),
     }
 }
 
@@ -75,7 +75,7 @@ impl Service for Consumer {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let feed = Feed::new(ctx.random(), config.feed_bytes);
-        let feed_request = ctx.ask(config.relay, feed.request(), once(TIMEOUT));
+        let feed_request = ctx.request(config.relay, feed.request(), once(TIMEOUT));
         ctx.set_timer(Timer::OtherCursor, Duration::ZERO);
         Ok(Consumer {
             config: Arc::clone(config),
@@ -92,11 +92,11 @@ impl Service for Consumer {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let mut is_awaited = |id: u64| self.session_request.take_if(|request| *request == id).is_some();
         match (heard, &mut self.session) {
-            (Heard::Relay(Answer { id, answer, .. }), _) if id == self.feed_request => {
+            (Heard::Relay(Reply { id, answer, .. }), _) if id == self.feed_request => {
                 if let Some(batch) = answer {
                     self.feed.on_reply(batch);
                 }
-                self.feed_request = ctx.ask(self.config.relay, self.feed.request(), once(TIMEOUT));
+                self.feed_request = ctx.request(self.config.relay, self.feed.request(), once(TIMEOUT));
             }
             (Heard::Relay(reply), Some(session)) if is_awaited(reply.id) => session.on_relay(reply.answer),
             (Heard::Archive(reply), Some(session)) if is_awaited(reply.id) => session.on_archive(reply.answer),
@@ -133,7 +133,7 @@ impl Consumer {
         }
         let Archive(archive) = self.config.archive;
         let session = self.session.get_or_insert_with(|| {
-            ctx.state(Fact::Connected { cursor: self.cursor });
+            ctx.emit(Fact::Connected { cursor: self.cursor });
             Session::new(self.cursor, archive.is_some(), &self.feed)
         });
         match session.step(&self.feed) {
@@ -143,8 +143,12 @@ impl Consumer {
                 }
                 ctx.set_timer_about(Timer::Step, self.config.reads);
             }
-            Step::AskRelay(request) => self.session_request = Some(ctx.ask(self.config.relay, request, once(TIMEOUT))),
-            Step::AskArchive(request) => self.session_request = archive.map(|to| ctx.ask(to, request, once(TIMEOUT))),
+            Step::AskRelay(request) => {
+                self.session_request = Some(ctx.request(self.config.relay, request, once(TIMEOUT)));
+            }
+            Step::AskArchive(request) => {
+                self.session_request = archive.map(|to| ctx.request(to, request, once(TIMEOUT)));
+            }
             Step::Wait => {}
             Step::Pause(pause) => ctx.set_timer(Timer::Step, pause),
             Step::Close(_) => {
@@ -160,7 +164,7 @@ impl Consumer {
         if let Some(seq) = frame.seq() {
             self.cursor = Some(seq);
             self.seqs.push(seq);
-            ctx.state(Fact::Got { seq });
+            ctx.emit(Fact::Got { seq });
         }
         match frame {
             Frame::Commit(event) => report(&event, false, ctx),
@@ -170,10 +174,10 @@ impl Consumer {
                 }
             }
             Frame::Account(event) if event.status == Some("deleted") => {
-                ctx.state(Fact::AccountDeleted { seq: event.seq, did: event.did.to_owned() });
+                ctx.emit(Fact::AccountDeleted { seq: event.seq, did: event.did.to_owned() });
             }
-            Frame::Info(notice) => ctx.state(Fact::Outdated { is_lasting: notice.message == Some(INCOMPLETE) }),
-            Frame::Error(error) => ctx.state(Fact::Refused { error: error.error.to_owned() }),
+            Frame::Info(notice) => ctx.emit(Fact::Outdated { is_lasting: notice.message == Some(INCOMPLETE) }),
+            Frame::Error(error) => ctx.emit(Fact::Refused { error: error.error.to_owned() }),
             _ => {}
         }
         Ok(())
@@ -192,9 +196,9 @@ fn report(event: &CommitEvent<'_>, is_partial: bool, ctx: &mut Ctx<'_, Consumer>
         paths(&|op| op.cid.is_some_and(has_block) && event.ops.iter().filter(|other| other.cid == op.cid).count() == 1);
     let is_carried = |cid| has_block(cid) && event.ops.iter().all(|op| op.cid != Some(cid));
     for path in paths(&|op| op.cid.is_none() && op.prev.is_some_and(is_carried)) {
-        ctx.state(Fact::Carried { seq: event.seq, path });
+        ctx.emit(Fact::Carried { seq: event.seq, path });
     }
-    ctx.state(Fact::Commit {
+    ctx.emit(Fact::Commit {
         seq: event.seq,
         did: event.repo.to_owned(),
         written,

@@ -1,6 +1,6 @@
 //! Makes simulated servers and the directory behave as real ones do at their worst.
 
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::{Duration, Halt, mark};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -59,7 +59,7 @@ pub enum Mishap {
     BadResponses,
 }
 // A server replies with one of its accounts.
-component::question!(Mishap => Option<String> = "atproto.mishap/1");
+component::request!(Mishap => Option<String> = "atproto.mishap/1");
 
 /// The workload.
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ pub struct Mishaps {
 
 impl Service for Mishaps {
     type Config = Config;
-    type Heard = Answer<Mishap>;
+    type Heard = Reply<Mishap>;
     /// Time for the next mishap.
     type Timer = ();
 
@@ -81,7 +81,7 @@ impl Service for Mishaps {
         Ok(Mishaps { config: Arc::clone(config), left: config.requests, did: None })
     }
 
-    fn hear(&mut self, answer: Answer<Mishap>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: Reply<Mishap>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.did = answer.answer.flatten().or(self.did.take());
         Ok(())
     }
@@ -90,7 +90,7 @@ impl Service for Mishaps {
         if self.left > 0 {
             self.left -= 1;
             let (to, mishap) = self.draw(ctx);
-            ctx.ask(to, mishap, once(Duration::from_secs(1)));
+            ctx.request(to, mishap, once(Duration::from_secs(1)));
         } else if ctx.open::<Mishap>() == 0 {
             ctx.mark(mark!("workload.done"));
             return Ok(());

@@ -5,7 +5,7 @@
 
 use crate::message::{Crawl, Write};
 use crate::testing::server::address;
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub(crate) struct Recrawl {
 
 impl Service for Recrawl {
     type Config = Config;
-    type Heard = Answer<Crawl>;
+    type Heard = Reply<Crawl>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -37,14 +37,14 @@ impl Service for Recrawl {
         Ok(Recrawl { config: Arc::clone(config) })
     }
 
-    fn hear(&mut self, _: Answer<Crawl>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, _: Reply<Crawl>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         ctx.set_timer((), PAUSE);
         Ok(())
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let servers = (0..self.config.servers.len() as u32).map(address).collect();
-        ctx.ask(self.config.relay, Crawl { servers }, once(TIMEOUT));
+        ctx.request(self.config.relay, Crawl { servers }, once(TIMEOUT));
         Ok(())
     }
 }

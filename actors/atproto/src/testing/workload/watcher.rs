@@ -4,7 +4,7 @@ use crate::message::{Repos, Subscribe};
 use crate::stream::parts::Joiner;
 use crate::testing::oracles::accounts::{Fact, Notice};
 use crate::wire::Frame;
-use component::{Answer, Ctx, Service, To, once};
+use component::{Ctx, Reply, Service, To, once};
 use contract::{Duration, Halt};
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ component::config! {
 }
 
 component::hears! {
-    pub(crate) enum Heard { Batch(Answer<Subscribe>), Repos(Answer<Repos>) }
+    pub(crate) enum Heard { Batch(Reply<Subscribe>), Repos(Reply<Repos>) }
 }
 
 #[derive(Clone, Debug)]
@@ -42,20 +42,20 @@ impl Service for Watcher {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Batch(Answer { answer, .. }) => {
+            Heard::Batch(Reply { answer, .. }) => {
                 if let Some(batch) = answer.map(|batch| self.joiner.join(batch)) {
                     self.cursor = batch.cursor;
                     let frames = batch.messages.iter().filter_map(|message| Frame::decode(message).ok());
                     for Notice { seq, did, what } in frames.filter_map(|frame| Notice::of(&frame)) {
-                        ctx.ask(self.config.repos, Repos { from: did.clone(), count: 1 }, once(TIMEOUT));
-                        ctx.state(Fact::Heard { seq, did, what });
+                        ctx.request(self.config.repos, Repos { from: did.clone(), count: 1 }, once(TIMEOUT));
+                        ctx.emit(Fact::Heard { seq, did, what });
                     }
                 }
                 self.subscribe(ctx);
             }
-            Heard::Repos(Answer { answer, .. }) => {
+            Heard::Repos(Reply { answer, .. }) => {
                 for repo in answer.into_iter().flatten() {
-                    ctx.state(Fact::Listed { did: repo.did, server: repo.server });
+                    ctx.emit(Fact::Listed { did: repo.did, server: repo.server });
                 }
             }
         }
@@ -67,6 +67,6 @@ impl Watcher {
     fn subscribe(&self, ctx: &mut Ctx<'_, Self>) {
         let connection = ctx.random();
         let cursor = Some(self.joiner.cursor(self.cursor));
-        ctx.ask(self.config.stream, Subscribe { server: String::new(), connection, cursor }, once(TIMEOUT));
+        ctx.request(self.config.stream, Subscribe { server: String::new(), connection, cursor }, once(TIMEOUT));
     }
 }

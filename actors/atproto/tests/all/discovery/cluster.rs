@@ -16,7 +16,7 @@ fn rig() -> Rig {
         counts: vec![("directory", 1), ("mesh", 1), ("author", 1)],
         struck: vec![NodeId(0), NodeId(1)],
         requests: 0,
-        judges: world::judges(),
+        judges: world::oracles(),
         pid_max: 4_096,
         survives: |kind| !kind.damages(),
         choices: vec![

@@ -6,7 +6,7 @@ use atproto::identity::key::SigningKey;
 use atproto::message::{Crawl, Resolve, Submit};
 use atproto::testing::directory::DirectoryV2;
 use component::oracle::{OracleKind, Violation};
-use component::{Answer, Ask, Ctx, Judge, Service, To};
+use component::{Ctx, Oracle, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::{Duration, Halt, Observed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,18 +41,18 @@ component::config! {
 
 impl Service for Mesh {
     type Config = Nothing;
-    type Heard = Ask<Crawl>;
+    type Heard = Request<Crawl>;
     type Timer = ();
 
     fn boot(_: &Arc<Nothing>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.state(Fact::Known { servers: Vec::new() });
+        ctx.emit(Fact::Known { servers: Vec::new() });
         Ok(Mesh(BTreeSet::new()))
     }
 
-    fn hear(&mut self, Ask { call, question }: Ask<Crawl>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, question }: Request<Crawl>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.0.extend(question.servers);
-        ctx.state(Fact::Known { servers: self.0.iter().cloned().collect() });
-        call.answer((), ctx);
+        ctx.emit(Fact::Known { servers: self.0.iter().cloned().collect() });
+        call.reply((), ctx);
         Ok(())
     }
 }
@@ -85,7 +85,7 @@ component::config! {
 
 component::hears! {
     /// What an author hears, all from the directory.
-    pub enum Heard { Submitted(Answer<Submit>), Resolved(Answer<Resolve>) }
+    pub enum Heard { Submitted(Reply<Submit>), Resolved(Reply<Resolve>) }
 }
 
 /// Submits one operation after the other, and finally checks that the directory has them.
@@ -129,13 +129,13 @@ impl Service for Author {
         let json = serde_json::to_vec(&operation).unwrap();
         self.accounts.retain(|(known, _)| *known != did);
         self.accounts.push((did.clone(), operation));
-        ctx.ask(self.config.submit, Submit { did, operation: json.into() }, RETRY);
+        ctx.request(self.config.submit, Submit { did, operation: json.into() }, RETRY);
         Ok(())
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Submitted(Answer { answer, .. }) => {
+            Heard::Submitted(Reply { answer, .. }) => {
                 assert_eq!(answer, Some(Ok(())), "all operations are valid");
                 self.done += 1;
                 if self.done < self.config.operations {
@@ -143,7 +143,7 @@ impl Service for Author {
                     return Ok(());
                 }
             }
-            Heard::Resolved(Answer { question, answer, .. }) => {
+            Heard::Resolved(Reply { question, answer, .. }) => {
                 let found = answer.flatten().map(|json| Operation::parse(&json).unwrap());
                 if found.as_ref() != Some(&self.accounts[self.resolved].1) {
                     self.lost.push(question.did);
@@ -152,10 +152,10 @@ impl Service for Author {
             }
         }
         if let Some((did, _)) = self.accounts.get(self.resolved) {
-            ctx.ask(self.config.resolve, Resolve { did: did.clone() }, RETRY);
+            ctx.request(self.config.resolve, Resolve { did: did.clone() }, RETRY);
         } else {
             let servers = self.servers.iter().cloned().collect();
-            ctx.state(Fact::Done { servers, lost: std::mem::take(&mut self.lost) });
+            ctx.emit(Fact::Done { servers, lost: std::mem::take(&mut self.lost) });
         }
         Ok(())
     }
@@ -169,7 +169,7 @@ pub struct Discovery {
     all: Option<BTreeSet<String>>,
 }
 
-impl Judge for Discovery {
+impl Oracle for Discovery {
     type Fact = Fact;
     const NAME: &'static str = "discovery";
     const ABOUT: &'static str = "the directory forgets nothing, and the mesh learns of every server";
@@ -206,6 +206,6 @@ impl Judge for Discovery {
 }
 
 /// The oracle, for a rig.
-pub fn judges() -> Vec<OracleKind> {
-    vec![component::judge::judge::<Discovery>()]
+pub fn oracles() -> Vec<OracleKind> {
+    vec![component::oracle::<Discovery>()]
 }

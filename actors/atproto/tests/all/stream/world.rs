@@ -8,7 +8,7 @@ use atproto::relay::Relay;
 use atproto::stream::worker::Worker;
 use atproto::testing::server::address;
 use atproto::wire::{Cid, Frame};
-use component::{Answer, Ask, Ctx, Service, To};
+use component::{Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::plan::Plan;
 use contract::{Duration, Halt, Time, Value, mark};
@@ -42,7 +42,7 @@ pub struct Directory(Vec<u8>);
 
 impl Service for Directory {
     type Config = Which;
-    type Heard = Ask<Resolve>;
+    type Heard = Request<Resolve>;
     type Timer = ();
 
     fn boot(which: &Arc<Which>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -57,8 +57,8 @@ impl Service for Directory {
         Ok(Directory(serde_json::to_vec(&Operation::update(&profile, None, &owner).unwrap()).unwrap()))
     }
 
-    fn hear(&mut self, Ask { call, .. }: Ask<Resolve>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        call.answer(Some(self.0.clone().into()), ctx);
+    fn hear(&mut self, Request { call, .. }: Request<Resolve>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        call.reply(Some(self.0.clone().into()), ctx);
         Ok(())
     }
 }
@@ -70,7 +70,7 @@ component::config! {
 
 component::hears! {
     /// What the server hears, all from the relay.
-    pub enum Heard { Subscribe(Ask<Subscribe>), Noted(Answer<Crawl>) }
+    pub enum Heard { Subscribe(Request<Subscribe>), Noted(Reply<Crawl>) }
 }
 
 /// The server.
@@ -84,16 +84,16 @@ impl Service for Server {
 
     fn boot(config: &Arc<ServerConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let messages = given(&config.which).messages.into_iter().map(|(message, _)| message.into()).collect();
-        ctx.ask(config.relay, Crawl { servers: vec![address(0)] }, RETRY);
+        ctx.request(config.relay, Crawl { servers: vec![address(0)] }, RETRY);
         Ok(Server(Batch { messages, cursor: u64::MAX }))
     }
 
     /// Says everything once, and then nothing more.
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if let Heard::Subscribe(Ask { call, question }) = heard
+        if let Heard::Subscribe(Request { call, question }) = heard
             && question.cursor != Some(self.0.cursor)
         {
-            call.answer(self.0.clone(), ctx);
+            call.reply(self.0.clone(), ctx);
         }
         Ok(())
     }
@@ -112,20 +112,20 @@ const RETRY: Retry = Retry { first: Duration::from_secs(2), longest: Duration::f
 
 impl Service for Reader {
     type Config = ReaderConfig;
-    type Heard = Answer<Subscribe>;
+    type Heard = Reply<Subscribe>;
     type Timer = ();
 
     fn boot(config: &Arc<ReaderConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.ask(config.relay, Subscribe { server: String::new(), connection: 1, cursor: Some(0) }, RETRY);
+        ctx.request(config.relay, Subscribe { server: String::new(), connection: 1, cursor: Some(0) }, RETRY);
         Ok(Reader(Arc::clone(config)))
     }
 
-    fn hear(&mut self, answer: Answer<Subscribe>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: Reply<Subscribe>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Batch { messages, cursor } = answer.answer.unwrap();
         for message in messages {
             ctx.mark(mark!("reader.got", message = name(&message)));
         }
-        ctx.ask(self.0.relay, Subscribe { server: String::new(), connection: 1, cursor: Some(cursor) }, RETRY);
+        ctx.request(self.0.relay, Subscribe { server: String::new(), connection: 1, cursor: Some(cursor) }, RETRY);
         Ok(())
     }
 }

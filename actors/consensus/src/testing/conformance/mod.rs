@@ -46,7 +46,7 @@ pub struct Examiner {
 
 impl Service for Examiner {
     type Config = Config;
-    type Heard = component::Answer<Ask>;
+    type Heard = component::Reply<Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -64,7 +64,7 @@ impl Service for Examiner {
         Ok(examiner)
     }
 
-    fn hear(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(Ended { question, answer: Some(answer), .. }) = self.members.hear(heard, ctx) else { return Ok(()) };
         let step = &self.script[self.at];
         match step.check(&mut self.bindings, &answer) {

@@ -12,7 +12,7 @@
 //! See Gray and Cheriton, "Leases" (1989), and etcd#15247 and #12528, where a leader that was stuck in a sync ended
 //! leases that their holders had renewed elsewhere. Each fact takes logarithmic time in the number of leases.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, Time};
 use std::collections::BTreeMap;
@@ -105,7 +105,7 @@ fn broken(shape: &str, facts: String) -> Violation {
     Leases::broken("C2", shape, facts)
 }
 
-impl Judge for Leases {
+impl Oracle for Leases {
     type Fact = Fact;
     const NAME: &'static str = "leases";
     const ABOUT: &'static str = "a lease lasts for as long as its holder was promised when it renewed it";

@@ -1,7 +1,7 @@
 //! Changes of membership and leadership (C5): each takes effect at most once, and not after its operator has looked again.
 
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ struct Route {
     slot: u64,
 }
 
-impl Judge for Membership {
+impl Oracle for Membership {
     type Fact = Fact;
     const NAME: &'static str = "membership";
     const ABOUT: &'static str = "a late copy of a change of the routing service's members has no effect";

@@ -1,6 +1,6 @@
 //! Oracles for what the Routing Coordination Service promises to lease holders and watchers.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 pub mod leases;
@@ -13,9 +13,9 @@ pub mod watch;
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
-        judge::<watch::Watch>(),
-        judge::<leases::Leases>(),
-        judge::<revisions::Revisions>(),
-        judge::<membership::Membership>(),
+        oracle::<watch::Watch>(),
+        oracle::<leases::Leases>(),
+        oracle::<revisions::Revisions>(),
+        oracle::<membership::Membership>(),
     ]
 }

@@ -4,7 +4,7 @@
 //! never a refused one. A restore may lose only what was acknowledged after its backup. All backups and restores of a
 //! run must include the routing service. No revision stands for two writes, even if one of them was lost.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +113,7 @@ impl Revisions {
     }
 }
 
-impl Judge for Revisions {
+impl Oracle for Revisions {
     type Fact = Fact;
     const NAME: &'static str = "revisions";
     const ABOUT: &'static str =

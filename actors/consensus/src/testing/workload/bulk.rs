@@ -70,7 +70,7 @@ pub(crate) struct Bulk {
 
 impl Service for Bulk {
     type Config = Config;
-    type Heard = component::Answer<bulk::Step>;
+    type Heard = component::Reply<bulk::Step>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -130,7 +130,7 @@ impl Service for Bulk {
             let put = |nth| Step::Put { key: batch_key(batch, nth), value: Vec::new().into(), lease: 0 };
             return self.write(Purpose::Create { batch }, (0..BATCH_KEYS).map(put).collect(), ctx);
         }
-        ctx.state(Fact::Requested { key: VALUES.start + nth });
+        ctx.emit(Fact::Requested { key: VALUES.start + nth });
         let key: Blob = format!("large/{nth}").into_bytes().into();
         if kind == 0 {
             return self.begin(Purpose::Read, &Request::Plain(Ask::Read(read(Keys::One(key)))), ctx);
@@ -158,7 +158,7 @@ impl Bulk {
 
     fn send(&self, ctx: &mut Ctx<'_, Self>) {
         let Some(Open { transfer, step, .. }) = &self.open else { unreachable!("a request is open") };
-        ctx.ask_as(*step, self.config.members[self.member], transfer.step(), once(self.config.patience));
+        ctx.request_with_id(*step, self.config.members[self.member], transfer.step(), once(self.config.patience));
     }
 
     fn on_reply(&mut self, reply: Reply, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -170,14 +170,14 @@ impl Bulk {
             }
             (_, Reply::Plain(Answer::Refused(Refusal::NoSession))) => self.session = None,
             (Purpose::Write { value }, Reply::Plain(Answer::Done { revision, .. })) => {
-                ctx.state(Fact::Written { value, revision });
+                ctx.emit(Fact::Written { value, revision });
             }
             (_, Reply::Plain(Answer::Refused(Refusal::Invalid(why)))) if why == NO_SPACE || why == NOT_UPGRADED => {
                 if let Purpose::Write { value } = purpose {
-                    ctx.state(Fact::Refused { value });
+                    ctx.emit(Fact::Refused { value });
                 }
             }
-            (Purpose::Read, Reply::Plain(Answer::Range(range))) => ctx.state(read_fact(&range)),
+            (Purpose::Read, Reply::Plain(Answer::Range(range))) => ctx.emit(read_fact(&range)),
             (Purpose::Create { batch }, Reply::Plain(Answer::Done { .. })) => {
                 return self.begin(Purpose::Count { batch }, &Request::Count(read(batch_keys(batch))), ctx);
             }

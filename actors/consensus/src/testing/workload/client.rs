@@ -68,7 +68,7 @@ enum Kind {
 
 impl Service for Client {
     type Config = Config;
-    type Heard = component::Answer<Ask>;
+    type Heard = component::Reply<Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -83,7 +83,7 @@ impl Service for Client {
         Ok(client)
     }
 
-    fn hear(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(ended) = self.service.hear(heard, ctx) {
             self.on_ended(ended, ctx);
         }

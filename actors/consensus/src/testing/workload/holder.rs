@@ -57,9 +57,9 @@ component::hears! {
     /// Messages that a holder receives.
     pub enum Heard {
         /// From members.
-        Service(component::Answer<Ask>),
+        Service(component::Reply<Ask>),
         /// From the resource.
-        Written(component::Answer<Write>),
+        Written(component::Reply<Write>),
     }
 }
 
@@ -327,7 +327,7 @@ impl Holder {
             return self.lose(ctx);
         }
         let write = Write { lock: self.config.lock(), token: lease.token(), traced: token };
-        ctx.ask(self.config.resource, write, self.config.service.retry);
+        ctx.request(self.config.resource, write, self.config.service.retry);
         ctx.set_timer_about(Timer::Write, self.config.write_every);
     }
 

@@ -45,9 +45,9 @@ component::config! {
 component::hears! {
     /// Messages that an operator receives.
     pub(crate) enum Input {
-        Admin(component::Answer<admin::Ask>),
-        Service(component::Answer<Ask>),
-        Change(component::Answer<change::Request>),
+        Admin(component::Reply<admin::Ask>),
+        Service(component::Reply<Ask>),
+        Change(component::Reply<change::Request>),
     }
 }
 
@@ -103,7 +103,7 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
         match heard {
             Input::Change(heard) => {
                 if let Some(change::Reply::Prepared { status, ticket }) = heard.answer {
-                    ctx.state(Fact::Looked { slot: status.me.slot.into() });
+                    ctx.emit(Fact::Looked { slot: status.me.slot.into() });
                     // A candidate's term may not be durable yet, and a crash would take it back.
                     let is_later = status.term > self.term && status.leader.is_some();
                     if is_later || (status.term == self.term && ticket.is_some()) {
@@ -144,9 +144,9 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
         self.ticket = None;
         for &member in &self.config.members {
             if TICKETS {
-                ctx.ask(Directory::known(member.process()), change::Request::Prepare, once(TIMEOUT));
+                ctx.request(Directory::known(member.process()), change::Request::Prepare, once(TIMEOUT));
             } else {
-                ctx.ask(member, admin::Ask::Status, once(TIMEOUT));
+                ctx.request(member, admin::Ask::Status, once(TIMEOUT));
             }
         }
         Ok(())
@@ -195,12 +195,15 @@ impl<const TICKETS: bool> Workload<TICKETS> {
     fn administer(&self, change: admin::Ask, leader: MemberId, ctx: &mut Ctx<'_, Self>) {
         let member = self.config.members[leader.slot as usize];
         if let Some(ticket) = self.ticket {
-            ctx.state(Fact::Requested { ticket, slot: leader.slot.into() });
-            let id =
-                ctx.ask(Directory::known(member.process()), change::Request::Apply { ticket, change }, once(TIMEOUT));
+            ctx.emit(Fact::Requested { ticket, slot: leader.slot.into() });
+            let id = ctx.request(
+                Directory::known(member.process()),
+                change::Request::Apply { ticket, change },
+                once(TIMEOUT),
+            );
             ctx.forget::<change::Request>(id);
         } else {
-            let id = ctx.ask(member, change, once(TIMEOUT));
+            let id = ctx.request(member, change, once(TIMEOUT));
             ctx.forget::<admin::Ask>(id);
         }
     }

@@ -43,7 +43,7 @@ pub struct Watcher {
 
 impl Service for Watcher {
     type Config = Config;
-    type Heard = component::Answer<Ask>;
+    type Heard = component::Reply<Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -54,7 +54,7 @@ impl Service for Watcher {
         Ok(watcher)
     }
 
-    fn hear(&mut self, heard: component::Answer<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(ended) = self.service.hear(heard, ctx) {
             self.on_ended(ended, ctx);
         }

@@ -40,7 +40,7 @@ pub(crate) struct Workload<const WRITES: bool> {
 
 impl<const WRITES: bool> Service for Workload<WRITES> {
     type Config = Config;
-    type Heard = component::Answer<Ask>;
+    type Heard = component::Reply<Ask>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -55,7 +55,7 @@ impl<const WRITES: bool> Service for Workload<WRITES> {
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(ended) = self.service.hear(heard, ctx) else { return Ok(()) };
         if let Outcome::Answered(answer) = ended.outcome {
-            ctx.state(self.fact(answer));
+            ctx.emit(self.fact(answer));
             self.left -= 1;
         }
         match self.left {
@@ -72,7 +72,7 @@ impl<const WRITES: bool> Service for Workload<WRITES> {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let reads_back = self.left <= KEYS;
         let key = if reads_back { self.left - 1 } else { ctx.random_below(KEYS) };
-        ctx.state(Fact::Requested { key });
+        ctx.emit(Fact::Requested { key });
         let key = format!("values/{key}").into_bytes().into();
         match if reads_back { 0 } else { ctx.random_below(8) } {
             kind @ 0..=2 => {

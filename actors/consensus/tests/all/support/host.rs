@@ -1,7 +1,7 @@
 //! A client on its own: a test receives what it sends, answers it, and moves its clock.
 
 use component::service::Due;
-use component::{Answered, Asked, Ctx, Service, Serving};
+use component::{Ctx, ReplyMessage, RequestMessage, Service, Serving};
 use consensus::rcs::client::{Client, Config, Ended};
 use consensus::rcs::message::{Answer, Ask, Operation, Read, Watch};
 use contract::plan::Directory;
@@ -26,7 +26,7 @@ component::hears! {
         /// From the test.
         Order(Order),
         /// From members.
-        Answer(component::Answer<Ask>),
+        Answer(component::Reply<Ask>),
     }
 }
 
@@ -90,7 +90,7 @@ impl Bench {
 
     /// Delivers a member's reply; returns the request that this ended, if any.
     pub fn reply(&mut self, from: u32, id: u64, answer: Answer) -> Option<Ended> {
-        self.deliver(from, Answered::<Ask> { id, answer });
+        self.deliver(from, ReplyMessage::<Ask> { id, answer });
         self.asker.service.ended.pop()
     }
 
@@ -109,7 +109,7 @@ impl Bench {
     }
 
     /// The requests that were sent since the last call, each with its member.
-    pub fn all_sent(&mut self) -> Vec<(u32, Asked<Ask>)> {
+    pub fn all_sent(&mut self) -> Vec<(u32, RequestMessage<Ask>)> {
         self.host.take().into_iter().map(|(to, asked)| (to.0, asked)).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! One append process on one disk, and the member that talks to it.
 
-use component::{Answered, Asked, Serving};
+use component::{ReplyMessage, RequestMessage, Serving};
 use consensus::raft::{Configuration, Entry, Hard, MemberId, Payload as Says, Position, SnapshotMeta};
 use consensus::wal::message::{Answer, Ask, Held, Request, Task, Write};
 use consensus::wal::{Config, Log};
@@ -103,7 +103,7 @@ impl Rig {
     /// Sends a request under that number.
     pub fn ask_as(&mut self, id: u64, ask: Ask) -> Result<Vec<(u64, Answer)>, Halt> {
         let question = Request { session: self.session, ask };
-        let request = Asked { id, reply_to: Directory::known(ProcessId(1)), question };
+        let request = RequestMessage { id, reply_to: Directory::known(ProcessId(1)), question };
         let cell = self.cell.as_mut().expect("the process runs");
         match cell.deliver(ProcessId(1), Box::new(request), &mut self.world) {
             Ok(()) => Ok(self.answers()),
@@ -162,7 +162,7 @@ impl Rig {
     }
 
     fn answers(&mut self) -> Vec<(u64, Answer)> {
-        self.world.take::<Answered<Request>>().into_iter().map(|(_, it)| (it.id, it.answer)).collect()
+        self.world.take::<ReplyMessage<Request>>().into_iter().map(|(_, it)| (it.id, it.answer)).collect()
     }
 }
 

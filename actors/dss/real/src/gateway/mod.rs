@@ -7,7 +7,7 @@ mod index;
 mod watch;
 
 use crate::bucket::{Bucket, explain};
-use component::{Answered, Asked, Facts};
+use component::{Facts, ReplyMessage, RequestMessage};
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
 use dss::fact::Fact;
@@ -52,9 +52,9 @@ pub enum Done {
     /// A request was served.
     Served {
         /// The sender of the request.
-        reply_to: Addr<Answered<Ask>>,
+        reply_to: Addr<ReplyMessage<Ask>>,
         /// The reply.
-        answered: Answered<Ask>,
+        answered: ReplyMessage<Ask>,
         /// The key that was stored, for the oracles.
         stored: Option<String>,
         /// The keys that were deleted, for the oracles.
@@ -66,9 +66,9 @@ pub enum Done {
 message!(Done = "objects.done/1");
 
 host::gateway! {
-    thread objects: Asked<Ask>, room OPEN_MAX, runs serve {
+    thread objects: RequestMessage<Ask>, room OPEN_MAX, runs serve {
         /// A request.
-        Asked(Asked<Ask>),
+        Asked(RequestMessage<Ask>),
     }
     reports {
         /// From its own thread.
@@ -110,7 +110,7 @@ struct Server {
 }
 
 /// Serves requests and watches the store until the process ends.
-async fn serve(Config { bucket, mailbox }: Config, waiting: Requests<Asked<Ask>>) {
+async fn serve(Config { bucket, mailbox }: Config, waiting: Requests<RequestMessage<Ask>>) {
     let payload_bytes = waiting.message_bytes_max.saturating_sub(ENVELOPE_BYTES).max(1);
     let server = Server { bucket, mailbox, index: Index::default(), watch: Watch::default(), payload_bytes };
     let Server { bucket, mailbox, index, watch, .. } = &server;
@@ -125,7 +125,7 @@ async fn serve(Config { bucket, mailbox }: Config, waiting: Requests<Asked<Ask>>
 }
 
 impl Server {
-    async fn run(&self, mut waiting: Requests<Asked<Ask>>) {
+    async fn run(&self, mut waiting: Requests<RequestMessage<Ask>>) {
         let (mut open, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
             tokio::select! {
@@ -145,7 +145,7 @@ impl Server {
         }
     }
 
-    async fn answer(&self, Asked { id, reply_to, question }: Asked<Ask>) {
+    async fn answer(&self, RequestMessage { id, reply_to, question }: RequestMessage<Ask>) {
         let (mut stored, mut deleted) = (None, Vec::new());
         let served = match question {
             Ask::List { after } => match self.index.page(&self.bucket, &after, self.payload_bytes) {
@@ -171,7 +171,7 @@ impl Server {
             }
         };
         self.mailbox.put(match served {
-            Ok(answer) => Done::Served { reply_to, answered: Answered { id, answer }, stored, deleted },
+            Ok(answer) => Done::Served { reply_to, answered: ReplyMessage { id, answer }, stored, deleted },
             Err(error) => Done::Failed(explain(&error)),
         });
     }

@@ -1,6 +1,6 @@
 //! The oracle of what the snapshot store promises.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 mod records;
@@ -11,5 +11,5 @@ mod tests;
 
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![judge::<snapshots::Snapshots>(), judge::<renewals::Renewals>()]
+    vec![oracle::<snapshots::Snapshots>(), oracle::<renewals::Renewals>()]
 }

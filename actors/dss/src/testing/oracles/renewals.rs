@@ -2,7 +2,7 @@
 //!
 //! A pause or a partition may cost a reader its lease. So this is checked only if the scenario promises that there is none.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ pub struct Renewals {
     readers: BTreeMap<u64, ProcessId>,
 }
 
-impl Judge for Renewals {
+impl Oracle for Renewals {
     type Fact = Fact;
     const NAME: &'static str = "renewals";
     const ABOUT: &'static str = "a slow reader of snapshots keeps its lease, unless a fault delays it (S5)";

@@ -14,7 +14,7 @@
 
 use super::records::{Record, Records};
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use consensus::rcs::schema::snapshot::State;
 use contract::{Observed, ProcessId};
@@ -166,7 +166,7 @@ fn broken(invariant: &'static str, shape: &str, facts: String) -> Violation {
     Snapshots::broken(invariant, shape, facts)
 }
 
-impl Judge for Snapshots {
+impl Oracle for Snapshots {
     type Fact = Fact;
     const NAME: &'static str = "snapshots";
     const ABOUT: &'static str = "a territory has one committed snapshot, which can be read; garbage collection deletes exactly the unneeded ones";

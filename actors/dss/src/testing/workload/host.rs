@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// Asks a host for a snapshot. The reply is the log entry up to which the territory is now covered.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Take;
-component::question!(Take => u64 = "dss.take/1");
+component::request!(Take => u64 = "dss.take/1");
 
 component::config! {
     /// Configuration of a host.
@@ -45,13 +45,13 @@ component::hears! {
     /// Messages that a host receives.
     pub enum Heard {
         /// From clients.
-        Take(component::Ask<Take>),
+        Take(component::Request<Take>),
         /// From the log.
-        Log(component::Answer<Follow>),
+        Log(component::Reply<Follow>),
         /// From the routing service.
-        Service(component::Answer<Ask>),
+        Service(component::Reply<Ask>),
         /// From the object store.
-        Objects(component::Answer<objects::Ask>),
+        Objects(component::Reply<objects::Ask>),
     }
 }
 
@@ -101,7 +101,7 @@ impl Service for Host {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let reply = match heard {
-            Heard::Take(component::Ask { call, .. }) => {
+            Heard::Take(component::Request { call, .. }) => {
                 if !self.served.contains_key(&call.id) {
                     self.waiting.insert(call.id, call);
                 }
@@ -159,7 +159,7 @@ impl Host {
                 None => {}
                 Some(upload::Ended::Committed(lsn)) => {
                     for call in std::mem::take(&mut self.served).into_values() {
-                        call.answer(lsn, ctx);
+                        call.reply(lsn, ctx);
                     }
                     if self.waiting.is_empty() { self.phase = Phase::Idle } else { self.follow(None, ctx) }
                 }
@@ -182,7 +182,7 @@ impl Host {
         let territory = self.territory.name().to_owned();
         let from = self.territory.lsn + 1;
         let retry = Retry { deadline: None, ..self.config.access.service.retry };
-        ctx.ask(self.config.log, Follow { territory, from, append: self.config.entries }, retry);
+        ctx.request(self.config.log, Follow { territory, from, append: self.config.entries }, retry);
         self.phase = Phase::Following(recovery);
     }
 

@@ -25,7 +25,7 @@ pub struct Follow {
     /// How many entries to append.
     pub append: u64,
 }
-component::question!(Follow => Option<u64> = "dss.follow/1");
+component::request!(Follow => Option<u64> = "dss.follow/1");
 
 component::config! {
     /// Configuration of the log.
@@ -39,9 +39,9 @@ component::hears! {
     /// Messages that the log receives.
     pub enum Heard {
         /// From hosts.
-        Follow(component::Ask<Follow>),
+        Follow(component::Request<Follow>),
         /// From the routing service.
-        Service(component::Answer<Ask>),
+        Service(component::Reply<Ask>),
     }
 }
 
@@ -86,11 +86,11 @@ impl Service for Log {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Follow(component::Ask { call, question: Follow { territory, from, append } }) => {
+            Heard::Follow(component::Request { call, question: Follow { territory, from, append } }) => {
                 let Span { first, end } = self.entries.entry(territory).or_insert(EMPTY);
                 assert!(from <= *end + 1, "nobody has entries that were never appended");
                 *end += append;
-                call.answer((from >= *first).then_some(*end), ctx);
+                call.reply((from >= *first).then_some(*end), ctx);
             }
             Heard::Service(heard) => {
                 if let Some(ended) = self.service.hear(heard, ctx) {
@@ -122,7 +122,7 @@ impl Log {
                     self.listing = Some(listing);
                     return;
                 }
-                ctx.state(Fact::Listed {});
+                ctx.emit(Fact::Listed {});
                 self.records.clear();
                 for row in &listing.rows {
                     self.on_record(row, ctx);
@@ -155,20 +155,20 @@ impl Log {
             // Not before: a run ends when everybody who has begun is done, and others may not have begun yet.
             ctx.mark(mark!("workload.done"));
         }
-        ctx.state(Fact::Recorded { territory, snapshot, generation: row.created, state, lsn });
+        ctx.emit(Fact::Recorded { territory, snapshot, generation: row.created, state, lsn });
         self.records.insert(row.key.clone(), found);
     }
 
     fn on_deleted(&mut self, key: &Blob, ctx: &mut Ctx<'_, Self>) {
         let Some(Found { record, .. }) = self.records.remove(key) else { return };
-        ctx.state(Fact::Dropped { territory: record.territory_id, snapshot: record.snapshot_uuid });
+        ctx.emit(Fact::Dropped { territory: record.territory_id, snapshot: record.snapshot_uuid });
     }
 
     /// Every change up to `revision` is stated. Trims what no recovery needs any more.
     fn told(&mut self, revision: u64, ctx: &mut Ctx<'_, Self>) {
         assert!(revision >= self.revision, "a watch does not go back");
         self.revision = revision;
-        ctx.state(Fact::Told { revision });
+        ctx.emit(Fact::Told { revision });
         let territories: BTreeSet<&String> = self.records.values().map(|found| &found.record.territory_id).collect();
         for territory in territories {
             let records: Vec<&Found<Snapshot>> =
@@ -177,7 +177,7 @@ impl Log {
             let Span { first, .. } = self.entries.entry(territory.clone()).or_insert(EMPTY);
             if needed > *first {
                 *first = needed;
-                ctx.state(Fact::Trimmed { territory: territory.clone(), first: needed });
+                ctx.emit(Fact::Trimmed { territory: territory.clone(), first: needed });
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::host::Take;
 use crate::testing::oracles::renewals::Fact;
-use component::{Answer, Ctx, Service};
+use component::{Ctx, Reply, Service};
 use contract::Halt;
 use std::sync::Arc;
 
@@ -12,15 +12,15 @@ pub(crate) struct NoDelays;
 
 impl Service for NoDelays {
     type Config = ();
-    type Heard = Answer<Take>;
+    type Heard = Reply<Take>;
     type Timer = ();
 
     fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ctx.state(Fact::NoDelays {});
+        ctx.emit(Fact::NoDelays {});
         Ok(NoDelays)
     }
 
-    fn hear(&mut self, _: Answer<Take>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, _: Reply<Take>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         unreachable!("it asks nothing")
     }
 }

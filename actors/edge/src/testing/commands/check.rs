@@ -2,7 +2,7 @@
 
 use super::RETRY;
 use crate::message::{Cordon, Cordoned};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::{Duration, Halt, Time, mark};
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(crate) struct Check {
 
 impl Service for Check {
     type Config = Config;
-    type Heard = Answer<Cordon>;
+    type Heard = Reply<Cordon>;
     /// Time to ask again.
     type Timer = ();
 
@@ -35,7 +35,7 @@ impl Service for Check {
         Ok(command)
     }
 
-    fn hear(&mut self, reply: Answer<Cordon>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, reply: Reply<Cordon>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.safe_for = match reply.answer {
             Some(Cordoned::Empty(lasts)) => self.safe_for.min(lasts),
             _ => Duration::ZERO,
@@ -56,7 +56,7 @@ impl Service for Check {
         self.asked_at = ctx.now();
         self.safe_for = Duration::MAX;
         for &edge in &self.config.buffers {
-            ctx.ask(edge, Cordon::default(), RETRY);
+            ctx.request(edge, Cordon::default(), RETRY);
         }
         Ok(())
     }

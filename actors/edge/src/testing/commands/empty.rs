@@ -4,7 +4,7 @@ use super::RETRY;
 use crate::message::{Locate, Rows, Scan};
 use crate::testing::oracles::confirmed::Fact;
 use crate::testing::workload::payload;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
@@ -22,9 +22,9 @@ component::hears! {
     /// Replies to the command.
     pub enum Heard {
         /// From an edge.
-        Located(Answer<Locate>),
+        Located(Reply<Locate>),
         /// From the primary.
-        Rows(Answer<Scan>),
+        Rows(Reply<Scan>),
     }
 }
 
@@ -44,27 +44,27 @@ impl Service for Empty {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut command = Empty { config: Arc::clone(config), empty_edges: 0, intact: Vec::new() };
-        ctx.state(Fact::Reading {});
+        ctx.emit(Fact::Reading {});
         command.wake((), ctx)?;
         Ok(command)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Located(Answer { answer: Some(located), .. }) if located.total() == 0 => {
+            Heard::Located(Reply { answer: Some(located), .. }) if located.total() == 0 => {
                 self.empty_edges += 1;
                 self.wake((), ctx)?;
             }
             Heard::Located(_) => ctx.set_timer((), POLL),
-            Heard::Rows(Answer { answer: Some(page), .. }) => self.on_rows(page, ctx),
-            Heard::Rows(Answer { answer: None, .. }) => {}
+            Heard::Rows(Reply { answer: Some(page), .. }) => self.on_rows(page, ctx),
+            Heard::Rows(Reply { answer: None, .. }) => {}
         }
         Ok(())
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match self.config.buffers.get(self.empty_edges) {
-            Some(&edge) => _ = ctx.ask(edge, Locate(Vec::new()), RETRY),
+            Some(&edge) => _ = ctx.request(edge, Locate(Vec::new()), RETRY),
             None => self.scan(1, ctx),
         }
         Ok(())
@@ -73,7 +73,7 @@ impl Service for Empty {
 
 impl Empty {
     fn scan(&self, from: u64, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(self.config.primary, Scan { from, limit: u64::MAX }, RETRY);
+        ctx.request(self.config.primary, Scan { from, limit: u64::MAX }, RETRY);
     }
 
     fn on_rows(&mut self, Rows { rows, next }: Rows, ctx: &mut Ctx<'_, Self>) {
@@ -82,7 +82,7 @@ impl Empty {
         if let Some(from) = next {
             return self.scan(from, ctx);
         }
-        ctx.state(Fact::ReadBack { ids: std::mem::take(&mut self.intact) });
+        ctx.emit(Fact::ReadBack { ids: std::mem::take(&mut self.intact) });
         ctx.mark(mark!("workload.done"));
     }
 }

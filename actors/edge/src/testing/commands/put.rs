@@ -4,7 +4,7 @@ use super::RETRY;
 use crate::message::{Ingest, Ingested, Record};
 use crate::testing::oracles::confirmed::Fact;
 use crate::testing::workload::payload;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::{Halt, Wall, mark};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(crate) struct Put;
 
 impl Service for Put {
     type Config = Config;
-    type Heard = Answer<Ingest>;
+    type Heard = Reply<Ingest>;
     type Timer = Infallible;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -37,9 +37,9 @@ impl Service for Put {
         Ok(Put)
     }
 
-    fn hear(&mut self, reply: Answer<Ingest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, reply: Reply<Ingest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if reply.answer == Some(Ingested::Accepted) {
-            ctx.state(Fact::Confirmed { id: reply.question.0.id });
+            ctx.emit(Fact::Confirmed { id: reply.question.0.id });
         }
         if ctx.open::<Ingest>() == 0 {
             ctx.mark(mark!("workload.done"));
@@ -51,9 +51,9 @@ impl Service for Put {
 /// Sends a record of random length to a random edge.
 pub(super) fn hand_in<S>(id: u64, buffers: &[To<Ingest>], ctx: &mut Ctx<'_, S>)
 where
-    S: Service<Heard = Answer<Ingest>>,
+    S: Service<Heard = Reply<Ingest>>,
 {
     let payload = payload(id, 1 + ctx.random_below(RECORD_BYTES) as usize);
     let edge = buffers[ctx.random_below(buffers.len() as u64) as usize];
-    ctx.ask(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
+    ctx.request(edge, Ingest(Record { id, taken_at: Wall::default(), payload }), RETRY);
 }

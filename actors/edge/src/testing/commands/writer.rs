@@ -2,7 +2,7 @@
 
 use super::put::hand_in;
 use crate::message::Ingest;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub(crate) struct Writer {
 
 impl Service for Writer {
     type Config = Config;
-    type Heard = Answer<Ingest>;
+    type Heard = Reply<Ingest>;
     /// Time for the next record.
     type Timer = ();
 
@@ -36,7 +36,7 @@ impl Service for Writer {
         Ok(Writer { config: Arc::clone(config), sent: 0 })
     }
 
-    fn hear(&mut self, _: Answer<Ingest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, _: Reply<Ingest>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.sent >= self.config.records && ctx.open::<Ingest>() == 0 {
             ctx.mark(mark!("workload.done"));
         }

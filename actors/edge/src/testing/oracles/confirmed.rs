@@ -3,7 +3,7 @@
 //! It reads the operator's commands, which never overlap with each other, a backup or a restore. Other clients do overlap with them,
 //! so their records count from the moment when an edge accepts them.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ impl Confirmed {
     }
 }
 
-impl Judge for Confirmed {
+impl Oracle for Confirmed {
     type Fact = Fact;
     const NAME: &'static str = "confirmed";
     const ABOUT: &'static str = "each confirmed record reaches the ledger once, unless a restore takes it back";

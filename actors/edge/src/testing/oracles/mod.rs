@@ -1,6 +1,6 @@
 //! Oracles for what an edge and its primary promise for every record.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 use outbound::testing::oracles::{Exchanges, Outbound};
 
@@ -13,10 +13,10 @@ mod tests;
 /// The oracles that scenario files can use, including those of the outbound gateway.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
-        judge::<custody::Custody>(),
-        judge::<exactly_once::ExactlyOnce>(),
-        judge::<Outbound>(),
-        judge::<confirmed::Confirmed>(),
-        judge::<Exchanges>(),
+        oracle::<custody::Custody>(),
+        oracle::<exactly_once::ExactlyOnce>(),
+        oracle::<Outbound>(),
+        oracle::<confirmed::Confirmed>(),
+        oracle::<Exchanges>(),
     ]
 }

@@ -2,7 +2,7 @@
 
 pub mod custody;
 
-use component::{Answered, Asked, Question};
+use component::{Question, ReplyMessage, RequestMessage};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::plan::Directory;
 use contract::{Addr, Duration, Halt, Message, ProcessId};
@@ -71,8 +71,8 @@ impl Rig {
 
     /// Asks it; `None` if it does not answer.
     pub fn ask<Q: Question>(&mut self, from: u32, id: u64, question: Q) -> Option<Q::Answer> {
-        self.send(from, Asked { id, reply_to: addr(from), question }).ok()?;
-        let answers = self.take::<Answered<Q>>().into_iter().map(|(_, answered)| answered);
+        self.send(from, RequestMessage { id, reply_to: addr(from), question }).ok()?;
+        let answers = self.take::<ReplyMessage<Q>>().into_iter().map(|(_, answered)| answered);
         answers.filter(|answered| answered.id == id).last().map(|answered| answered.answer)
     }
 

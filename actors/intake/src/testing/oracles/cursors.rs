@@ -1,7 +1,7 @@
 //! Checks **N3**: an intake pauses if the ledger was replaced, and only then. It never skips a record of the new one.
 //! Also checks **N4**: a record keeps its position for the hosts, and no other record ever has that position.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +69,7 @@ impl Cursors {
     }
 }
 
-impl Judge for Cursors {
+impl Oracle for Cursors {
     type Fact = Fact;
     const NAME: &'static str = "cursors";
     const ABOUT: &'static str = "an intake notices a new or restored ledger, and skips none of its records (N3, N4)";

@@ -5,7 +5,7 @@
 //!   oracle `territories`.
 
 use crate::facts::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ pub struct Intakes {
     sent: BTreeMap<u64, (u32, u64, u64)>,
 }
 
-impl Judge for Intakes {
+impl Oracle for Intakes {
     type Fact = Fact;
     const NAME: &'static str = "intakes";
     const ABOUT: &'static str = "each delivered record reaches the graph (N1), once (N2)";

@@ -7,10 +7,10 @@ mod tests;
 
 pub use intakes::Intakes;
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 /// The oracles that scenario files can use.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![judge::<Intakes>(), judge::<cursors::Cursors>()]
+    vec![oracle::<Intakes>(), oracle::<cursors::Cursors>()]
 }

@@ -4,14 +4,14 @@
 //! time may arrive long after the next claim. N2 rests on the word of clients alone.
 
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::{OracleKind, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![component::judge::<Names>()]
+    vec![component::oracle::<Names>()]
 }
 
 /// The oracle.
@@ -35,7 +35,7 @@ struct Numbered {
     event: u64,
 }
 
-impl Judge for Names {
+impl Oracle for Names {
     type Fact = Fact;
     const NAME: &'static str = "names";
     const ABOUT: &'static str = "at most one incarnation of a named actor acts (N1), and its answers stay true (N2)";
@@ -89,7 +89,7 @@ mod tests {
             "a names.claimed name=x token=8 <- N1",
             "client names.numbered name=x order=3 number=0 <- N2",
         ] {
-            check(component::judge::<super::Names>(), &format!("{start}{end}"));
+            check(component::oracle::<super::Names>(), &format!("{start}{end}"));
         }
     }
 }

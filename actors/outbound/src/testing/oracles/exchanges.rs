@@ -3,7 +3,7 @@
 //! - **O6** A charge covers the bill. An exact one equals it, and an estimate stays near it.
 //! - **O7** No private value reaches the vendor, and the client reads what it sent.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 
@@ -30,7 +30,7 @@ component::facts! {
 #[non_exhaustive]
 pub struct Exchanges;
 
-impl Judge for Exchanges {
+impl Oracle for Exchanges {
     type Fact = Fact;
     const NAME: &'static str = "exchanges";
     const ABOUT: &'static str =

@@ -8,10 +8,10 @@ mod tests;
 pub use exchanges::Exchanges;
 pub use outbound::Outbound;
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 
 /// The oracles that scenario files can use. `edge::oracles` includes them.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![judge::<Outbound>(), judge::<Exchanges>()]
+    vec![oracle::<Outbound>(), oracle::<Exchanges>()]
 }

@@ -6,7 +6,7 @@
 
 use crate::evidence::{EVIDENCE, record_ids};
 use crate::facts::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,7 @@ impl Outbound {
     }
 }
 
-impl Judge for Outbound {
+impl Oracle for Outbound {
     type Fact = Fact;
     const NAME: &'static str = "outbound";
     const ABOUT: &'static str =

@@ -13,7 +13,7 @@ use super::operator::{Epochs, Event, Follows};
 use crate::chain::Stretch;
 pub use crate::fact::Fact;
 use crate::message::LedgerId;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +104,7 @@ impl Follows for Copies {
     }
 }
 
-impl Judge for Copies {
+impl Oracle for Copies {
     type Fact = Fact;
     const NAME: &'static str = "copies";
     const ABOUT: &'static str = "a bookie's disk forgets nothing, and records with too few copies get more";

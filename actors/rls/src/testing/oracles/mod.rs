@@ -1,6 +1,6 @@
 //! Oracles for what the replicated log promises.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 use operator::Operated;
 
@@ -12,5 +12,5 @@ mod tests;
 
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
-    vec![judge::<Operated<territory_log::TerritoryLog>>(), judge::<Operated<copies::Copies>>()]
+    vec![oracle::<Operated<territory_log::TerritoryLog>>(), oracle::<Operated<copies::Copies>>()]
 }

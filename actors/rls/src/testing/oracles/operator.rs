@@ -2,7 +2,7 @@
 
 use crate::message::LedgerId;
 use component::oracle::Violation;
-use component::{Facts, Judge, Unreadable};
+use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId};
 
 component::facts! {
@@ -24,7 +24,7 @@ component::facts! {
 }
 
 /// An oracle that also follows [`Event`]s.
-pub trait Follows: Judge {
+pub trait Follows: Oracle {
     fn follow(&mut self, event: Event, seen: &Observed) -> Result<(), Violation>;
 }
 
@@ -84,7 +84,7 @@ impl<F: Facts> Facts for Either<F> {
 #[derive(Clone, Default)]
 pub struct Operated<J>(J);
 
-impl<J: Follows> Judge for Operated<J> {
+impl<J: Follows> Oracle for Operated<J> {
     type Fact = Either<J::Fact>;
     const NAME: &'static str = J::NAME;
     const ABOUT: &'static str = J::ABOUT;

@@ -15,7 +15,7 @@
 //! at the records behind the one that it names.
 
 use super::operator::{Epochs, Event, Follows};
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -250,7 +250,7 @@ impl TerritoryLog {
     }
 }
 
-impl Judge for TerritoryLog {
+impl Oracle for TerritoryLog {
     type Fact = Fact;
     const NAME: &'static str = "territory_log";
     const ABOUT: &'static str = "acknowledged records stay in a territory's log, once and in order, whoever owns it";

@@ -10,7 +10,7 @@ use crate::owners::Kind;
 use crate::testing::oracles::operator::Event;
 use crate::testing::oracles::territory_log::Fact;
 use component::config::{Given, Place, Source};
-use component::{Answer, Backoff, Ctx, Service};
+use component::{Backoff, Ctx, Service};
 use contract::plan::PlanError;
 use contract::{Halt, mark};
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub struct Admin {
 
 impl Service for Admin {
     type Config = Config;
-    type Heard = Answer<Request>;
+    type Heard = component::Reply<Request>;
     /// Time for another attempt.
     type Timer = ();
 
@@ -86,7 +86,7 @@ impl Service for Admin {
         Ok(admin)
     }
 
-    fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.backoff.observe(&answer, ctx.now());
         match answer.answer {
             None | Some(Reply::NotOpen | Reply::Status(Status { open: false, .. })) => {
@@ -101,7 +101,7 @@ impl Service for Admin {
                 // The oracle cannot identify the records of a graph.
                 if self.log >= self.config.territories.logs {
                     for fact in facts {
-                        ctx.state(fact);
+                        ctx.emit(fact);
                     }
                 }
                 self.step(ctx);
@@ -132,7 +132,7 @@ impl Admin {
     fn ask(&self, action: Action, ctx: &mut Ctx<'_, Self>) {
         let nodes = &self.config.servers.nodes;
         let retry = self.backoff.retry(COMMAND_RETRY, ctx.now());
-        ctx.ask(nodes[self.failures % nodes.len()], Request { log: self.log, action }, retry);
+        ctx.request(nodes[self.failures % nodes.len()], Request { log: self.log, action }, retry);
     }
 }
 
@@ -192,7 +192,7 @@ impl Command {
             (_, Reply::Opened { epoch, next }) => facts.push(Fact::Served { log, epoch, next }),
             (Command::Trim { below, .. }, Reply::Status(status)) => {
                 let below = *below.insert(1 + ctx.random_below(status.next));
-                ctx.state(Event::TrimAsked { log, below });
+                ctx.emit(Event::TrimAsked { log, below });
             }
             (Command::Trim { holders, .. }, Reply::Released) => _ = holders.pop(),
             (Command::Read { lsns }, Reply::Status(status)) => {

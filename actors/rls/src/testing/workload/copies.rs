@@ -4,7 +4,7 @@
 
 use crate::admin::{Lists, Step, Survey};
 use crate::message::BookieRequest;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use consensus::rcs::client::{self, Client, Outcome};
 use consensus::rcs::message::{self as rcs, Ask};
 use contract::{Duration, Halt, mark};
@@ -22,9 +22,9 @@ component::hears! {
     /// Replies to the command.
     pub enum Heard {
         /// From the routing service.
-        List(Answer<Ask>),
+        List(Reply<Ask>),
         /// From a bookie.
-        Bookie(Answer<BookieRequest>),
+        Bookie(Reply<BookieRequest>),
     }
 }
 
@@ -97,7 +97,7 @@ impl Copies {
                 self.service.read(Lists::first_page(), ctx);
             }
             Some(Step::Ask { slot, request }) => {
-                ctx.ask(self.config.bookies[slot as usize], request, Survey::RETRY);
+                ctx.request(self.config.bookies[slot as usize], request, Survey::RETRY);
             }
             Some(Step::Pause) => ctx.set_timer((), Survey::PAUSE),
             Some(Step::Done(shortfalls)) if Survey::may_replace_bookie(&shortfalls, self.wanted()) => {

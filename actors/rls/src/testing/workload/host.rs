@@ -14,7 +14,7 @@ use super::{Servers, payload};
 use crate::limits::{ENVELOPE, OVERHEAD};
 use crate::message::{Action, Batch, Claim, Reply, Request};
 use crate::testing::oracles::territory_log::Fact;
-use component::{Answer, Backoff, Ctx, Service, To};
+use component::{Backoff, Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Blob, Duration, Halt, Value, mark};
@@ -84,7 +84,7 @@ struct Lane {
 
 impl Service for Host {
     type Config = Config;
-    type Heard = Answer<Request>;
+    type Heard = component::Reply<Request>;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -112,13 +112,13 @@ impl Service for Host {
         Ok(host)
     }
 
-    fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.backoff.observe(&answer, ctx.now());
-        let Answer { question, to, answer, .. } = answer;
+        let component::Reply { question, to, answer, .. } = answer;
         match (question.action, answer) {
             (Action::Open(claim), Some(Reply::Opened { epoch, next })) => {
                 let again = matches!(claim, Claim::Again { .. });
-                ctx.state(Fact::Opened { log: self.log, epoch, next, again });
+                ctx.emit(Fact::Opened { log: self.log, epoch, next, again });
                 self.open = Some((to, epoch));
                 self.last = Some(epoch);
                 self.losses = 0;
@@ -192,7 +192,7 @@ impl Host {
         let new = Claim::New { owner: self.id, after: self.known };
         let claim = self.last.map_or(new, |epoch| Claim::Again { owner: self.id, epoch });
         let open = Request { log: self.log, action: Action::Open(claim) };
-        ctx.ask(nodes[self.server % nodes.len()], open, self.backoff.retry(self.config.retry, ctx.now()));
+        ctx.request(nodes[self.server % nodes.len()], open, self.backoff.retry(self.config.retry, ctx.now()));
     }
 
     fn open_later(&self, pause: Duration, ctx: &mut Ctx<'_, Self>) {
@@ -236,7 +236,7 @@ impl Host {
         let Some((server, epoch)) = self.open.filter(|_| !records.is_empty()) else { return };
         let payloads = records.iter().map(|(_, payload)| payload.clone()).collect();
         let batch = Batch { producer: *producer, first: *number, payloads };
-        ctx.ask(
+        ctx.request(
             server,
             Request { log: self.log, action: Action::Append { epoch, batch } },
             self.backoff.retry(self.config.retry, ctx.now()),
@@ -262,7 +262,7 @@ impl Host {
             (Some(Reply::Appended { number, lsn }), lane) => {
                 for record in batch.records().take_while(|record| record.number <= number) {
                     let lsn = lsn - (number - record.number);
-                    ctx.state(Fact::Acked { log: self.log, epoch, lsn, record: super::identify(&record) });
+                    ctx.emit(Fact::Acked { log: self.log, epoch, lsn, record: super::identify(&record) });
                     if let Some(lane) = lane {
                         let (id, _) = self.lanes[lane].records.remove(0);
                         self.lanes[lane].number += 1;
@@ -283,7 +283,7 @@ impl Host {
                 // Their numbers may come back in a reply to an earlier request.
                 (self.lanes[lane].producer, self.lanes[lane].number) = (ctx.random(), 1);
                 for (id, _) in refused {
-                    ctx.state(Fact::Refused { log: self.log, record: id });
+                    ctx.emit(Fact::Refused { log: self.log, record: id });
                     ctx.complete(Done { id, outcome: Outcome::Failed, output: Value::from("too long") });
                 }
                 self.go_on(ctx);

@@ -7,7 +7,7 @@ use super::{Servers, identify};
 use crate::history::is_restored;
 use crate::message::{Action, Claim, Holder, Reply, Request};
 use crate::testing::oracles::territory_log::Fact;
-use component::{Answer, Backoff, Ctx, Service};
+use component::{Backoff, Ctx, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt, Time, mark};
 use std::sync::Arc;
@@ -50,13 +50,13 @@ pub struct Reader {
 
 impl Service for Reader {
     type Config = Config;
-    type Heard = Answer<Request>;
+    type Heard = component::Reply<Request>;
     /// Time for the next request.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let log = config.servers.log_of(config.index);
-        ctx.state(Fact::Reading { log });
+        ctx.emit(Fact::Reading { log });
         let reader = Reader {
             config: Arc::clone(config),
             log,
@@ -73,9 +73,9 @@ impl Service for Reader {
         Ok(reader)
     }
 
-    fn hear(&mut self, answer: Answer<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.backoff.observe(&answer, ctx.now());
-        let Answer { question, answer, .. } = answer;
+        let component::Reply { question, answer, .. } = answer;
         match (question.action, answer) {
             (Action::Release { .. }, _) => return Ok(()),
             (_, Some(reply @ (Reply::Rows { .. } | Reply::Trimmed { .. }))) => {
@@ -85,7 +85,7 @@ impl Service for Reader {
             }
             (_, Some(Reply::Status(status))) if status.epoch > 0 => self.on_epoch(status.epoch, ctx),
             (_, Some(Reply::Opened { epoch, next })) => {
-                ctx.state(Fact::Served { log: self.log, epoch, next });
+                ctx.emit(Fact::Served { log: self.log, epoch, next });
                 self.refusals = 0;
             }
             (_, None | Some(Reply::NotOpen | Reply::Status(_))) => {
@@ -112,7 +112,7 @@ impl Service for Reader {
 
 impl Reader {
     fn ask(&self, action: Action, ctx: &mut Ctx<'_, Self>) {
-        ctx.ask(
+        ctx.request(
             self.config.servers.nodes[self.server],
             Request { log: self.log, action },
             self.backoff.retry(self.config.retry, ctx.now()),
@@ -134,24 +134,24 @@ impl Reader {
                 self.released = self.released.max(self.next);
                 self.next = 1;
                 self.released_at = None;
-                ctx.state(Fact::Reading { log: self.log });
+                ctx.emit(Fact::Reading { log: self.log });
             }
             (_, Some(Reply::Rows { from, records })) => {
                 assert!(from == self.next, "an answer repeats the question");
                 for record in &records {
-                    ctx.state(Fact::Shown { log: self.log, lsn: self.next, record: identify(record) });
+                    ctx.emit(Fact::Shown { log: self.log, lsn: self.next, record: identify(record) });
                     self.next += 1;
                 }
                 self.release(ctx);
             }
             (_, Some(Reply::Trimmed { start })) => {
                 let holds = self.holder().is_some() && start > self.released;
-                ctx.state(Fact::Skipped { log: self.log, start, holds });
+                ctx.emit(Fact::Skipped { log: self.log, start, holds });
                 self.next = start;
             }
             (Some(_), None) if self.must_repeat(ctx.now()) => self.release(ctx),
             // The first epoch decides which history it reads.
-            _ => ctx.state(Fact::Reading { log: self.log }),
+            _ => ctx.emit(Fact::Reading { log: self.log }),
         }
     }
 

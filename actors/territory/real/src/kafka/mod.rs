@@ -20,7 +20,7 @@ mod writer;
 pub use address::{Engine, Servers};
 
 use cluster::Cluster;
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use connection::Error;
 use contract::cell::{self, Blueprint};
 use contract::{Addr, Context, Halt, mark, message};
@@ -74,9 +74,9 @@ pub struct Config {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
     /// Records were published.
-    Published(Addr<Answered<Publish>>, Answered<Publish>),
+    Published(Addr<ReplyMessage<Publish>>, ReplyMessage<Publish>),
     /// Records were read.
-    Consumed(Addr<Answered<Consume>>, Answered<Consume>),
+    Consumed(Addr<ReplyMessage<Consume>>, ReplyMessage<Consume>),
     /// Kafka could not be used.
     Failed(String),
 }
@@ -84,16 +84,16 @@ message!(Done = "stream.done/1");
 
 #[derive(Clone, Debug)]
 enum Work {
-    Publish(Asked<Publish>),
-    Consume(Asked<Consume>),
+    Publish(RequestMessage<Publish>),
+    Consume(RequestMessage<Consume>),
 }
 
 host::gateway! {
     thread kafka: Work, room OPEN_MAX, runs serve {
         /// From an egress.
-        Publish(Asked<Publish>) => Work::Publish,
+        Publish(RequestMessage<Publish>) => Work::Publish,
         /// From readers.
-        Consume(Asked<Consume>) => Work::Consume,
+        Consume(RequestMessage<Consume>) => Work::Consume,
     }
     reports {
         /// From its own thread.
@@ -150,12 +150,12 @@ async fn serve(Config { engine, mailbox }: Config, mut waiting: Requests<Work>) 
 /// `None` if the sender must ask again.
 async fn serve_one(topic: &Topic, work: Work) -> Result<Option<Done>, Error> {
     Ok(match work {
-        Work::Publish(Asked { id, reply_to, question }) => {
+        Work::Publish(RequestMessage { id, reply_to, question }) => {
             let is_there = topic.publish(question.first, &question.records).await?;
-            is_there.map(|answer| Done::Published(reply_to, Answered { id, answer }))
+            is_there.map(|answer| Done::Published(reply_to, ReplyMessage { id, answer }))
         }
-        Work::Consume(Asked { id, reply_to, question }) => {
-            topic.consume(question.from).await?.map(|answer| Done::Consumed(reply_to, Answered { id, answer }))
+        Work::Consume(RequestMessage { id, reply_to, question }) => {
+            topic.consume(question.from).await?.map(|answer| Done::Consumed(reply_to, ReplyMessage { id, answer }))
         }
     })
 }

@@ -13,7 +13,7 @@ pub(super) fn publish_unnumbered(egress: &mut Egress, ctx: &mut Ctx<'_, Egress>)
     let retry = if planted.has(Defect::PublishesOnce) { once(retry.first) } else { Retry { deadline: None, ..retry } };
     while !egress.queue.is_empty() && egress.sending.len() < at_once {
         let (batch, last) = egress.take_batch(ctx);
-        egress.sending.insert(ctx.ask(egress.config.stream, Publish { first: None, ..batch }, retry), last);
+        egress.sending.insert(ctx.request(egress.config.stream, Publish { first: None, ..batch }, retry), last);
         // Defects are also swept in pairs.
         if planted.has(Defect::ReleasesUnpublished) {
             egress.release(last, ctx);

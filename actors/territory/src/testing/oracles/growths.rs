@@ -5,7 +5,7 @@
 //! - **PE2** Both sides decide by the same policy, once: whoever reads the log later finds the same decision.
 
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -74,7 +74,7 @@ impl Growths {
     }
 }
 
-impl Judge for Growths {
+impl Oracle for Growths {
     type Fact = Fact;
     const NAME: &'static str = "growths";
     const ABOUT: &'static str = "edges between subgraphs grow on both sides or on none (SA1-SA3), by one policy (PE2)";

@@ -7,7 +7,7 @@
 
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};
 use std::collections::BTreeMap;
@@ -79,7 +79,7 @@ impl Hubs {
     }
 }
 
-impl Judge for Hubs {
+impl Oracle for Hubs {
     type Fact = Fact;
     const NAME: &'static str = "hubs";
     const ABOUT: &'static str =

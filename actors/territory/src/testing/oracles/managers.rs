@@ -5,7 +5,7 @@
 //!   with none.
 
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ fn may_follow((epoch, state): &(u64, String), (next_epoch, next_state): &(u64, S
     }
 }
 
-impl Judge for Managers {
+impl Oracle for Managers {
     type Fact = Fact;
     const NAME: &'static str = "managers";
     const ABOUT: &'static str = "only the elected manager changes records (T1), and migrations go forward (T4)";

@@ -6,7 +6,7 @@
 //! Managers state only what they hear, not how long it took. Both bounds allow for the largest `clock_drift`, which is half.
 
 use crate::fact::OutageFact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Duration, Observed, Time};
 use std::collections::BTreeMap;
@@ -74,7 +74,7 @@ impl Outages {
     }
 }
 
-impl Judge for Outages {
+impl Oracle for Outages {
     type Fact = OutageFact;
     const NAME: &'static str = "outages";
     const ABOUT: &'static str = "a territory's log has the true length of each outage (R5)";

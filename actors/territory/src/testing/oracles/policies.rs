@@ -4,7 +4,7 @@
 //! - **PE3** The newest policy that can be read is soon in force everywhere, whatever else was ordained.
 
 use crate::fact::Fact;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ fn is_valid(text: &str) -> bool {
         .is_ok_and(|limits| limits.keys().eq(["synapses", "weight"]) && limits.values().all(|limit| *limit > 0))
 }
 
-impl Judge for Policies {
+impl Oracle for Policies {
     type Fact = Fact;
     const NAME: &'static str = "policies";
     const ABOUT: &'static str =

@@ -5,7 +5,7 @@
 //!
 //! A disk can be lost just after an audit, so the snapshots need not exist at the very moment of the release.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -79,7 +79,7 @@ impl Recoverable {
     }
 }
 
-impl Judge for Recoverable {
+impl Oracle for Recoverable {
     type Fact = Fact;
     const NAME: &'static str = "recoverable";
     const ABOUT: &'static str = "a territory's lost snapshots are replaced, before more of its log is released (R4)";

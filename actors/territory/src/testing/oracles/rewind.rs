@@ -2,16 +2,16 @@
 //!
 //! Everything before the backup must still hold. The LSNs and versions after it are used again.
 
+use component::oracle;
 use component::oracle::{Oracle, OracleKind, Violation};
-use component::{Judge, judge};
 use contract::{Observed, ProcessId};
 
 /// Like [`judge`], for an oracle that knows nothing of restores.
-pub(super) fn rewinding<J: Judge>() -> OracleKind {
+pub(super) fn rewinding<J: component::Oracle>() -> OracleKind {
     let make = || -> Box<dyn Oracle> {
-        Box::new(Rewinding { current: (judge::<J>().make)(), backup: None, undone: Vec::new(), is_at_backup: false })
+        Box::new(Rewinding { current: (oracle::<J>().make)(), backup: None, undone: Vec::new(), is_at_backup: false })
     };
-    OracleKind { make, ..judge::<J>() }
+    OracleKind { make, ..oracle::<J>() }
 }
 
 #[derive(Clone)]

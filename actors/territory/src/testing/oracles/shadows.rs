@@ -5,7 +5,7 @@
 
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 
@@ -13,7 +13,7 @@ use contract::Observed;
 #[derive(Clone, Debug, Default)]
 pub struct Shadows(Logs);
 
-impl Judge for Shadows {
+impl Oracle for Shadows {
     type Fact = Fact;
     const NAME: &'static str = "shadows";
     const ABOUT: &'static str = "a shadow's trial writes leave no trace (W1), and its verdict is right (W2)";

@@ -7,7 +7,7 @@
 
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ impl Territories {
     }
 }
 
-impl Judge for Territories {
+impl Oracle for Territories {
     type Fact = Fact;
     const NAME: &'static str = "territories";
     const ABOUT: &'static str = "territories follow from their logs (R1-R3), and subgraphs move as a whole (T2, T3)";

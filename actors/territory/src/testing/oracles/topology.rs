@@ -8,7 +8,7 @@
 use crate::fact::Fact;
 use crate::testing::oracles::decay::splitmix64;
 use crate::testing::oracles::fold::Logs;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Duration, Observed, ProcessId, Time};
 use std::collections::BTreeMap;
@@ -89,7 +89,7 @@ fn components(edges: impl Iterator<Item = (u32, u32)>) -> u64 {
     count
 }
 
-impl Judge for Topology {
+impl Oracle for Topology {
     type Fact = Fact;
     const NAME: &'static str = "topology";
     const ABOUT: &'static str =

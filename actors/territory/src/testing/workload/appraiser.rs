@@ -2,7 +2,7 @@
 
 use crate::fact::Fact;
 use crate::shadow::message::{Appraise, Flaw, word};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub struct Appraiser {
 
 impl Service for Appraiser {
     type Config = Config;
-    type Heard = Answer<Appraise>;
+    type Heard = Reply<Appraise>;
     /// Time for the next request.
     type Timer = ();
 
@@ -37,7 +37,7 @@ impl Service for Appraiser {
         Ok(Appraiser { config: Arc::clone(config), done: 0 })
     }
 
-    fn hear(&mut self, Answer { answer, .. }: Answer<Appraise>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Reply { answer, .. }: Reply<Appraise>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some((territory, verdict)) = answer.and_then(|it| Some((it.territory, it.verdict?))) {
             let right = match (self.config.is_slow, self.config.is_contended) {
                 (true, _) => Err(Flaw::Slow),
@@ -45,7 +45,7 @@ impl Service for Appraiser {
                 _ => Ok(()),
             };
             let [verdict, right] = [verdict, right].map(|verdict| word(verdict).to_owned());
-            ctx.state(Fact::Appraised { territory, verdict, right });
+            ctx.emit(Fact::Appraised { territory, verdict, right });
             self.done += 1;
         }
         if self.done < self.config.shadows.len() {
@@ -57,7 +57,7 @@ impl Service for Appraiser {
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        ctx.ask(self.config.shadows[self.done], Appraise, self.config.retry);
+        ctx.request(self.config.shadows[self.done], Appraise, self.config.retry);
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use crate::fact::Fact;
 use crate::manager::view::{self, View};
 use crate::message::{Inspect, Page, Read, Status};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use consensus::rcs::client::{self, Client, Outcome};
 use consensus::rcs::message;
 use contract::{Duration, Halt, mark};
@@ -25,11 +25,11 @@ component::hears! {
     /// Messages that the command receives.
     pub enum Heard {
         /// From the routing service.
-        Service(Answer<message::Ask>),
+        Service(Reply<message::Ask>),
         /// From hosts.
-        Status(Answer<Inspect>),
+        Status(Reply<Inspect>),
         /// From hosts.
-        Page(Answer<Read>),
+        Page(Reply<Read>),
     }
 }
 
@@ -76,7 +76,7 @@ impl Service for Check {
                 let Some(ended) = self.service.hear(answer, ctx) else { return Ok(()) };
                 self.on_records(ended.outcome, ctx)
             }
-            Heard::Status(Answer { answer, .. }) => answer.and_then(|status| self.on_status(&status, ctx)),
+            Heard::Status(Reply { answer, .. }) => answer.and_then(|status| self.on_status(&status, ctx)),
             Heard::Page(answer) => self.on_page(answer, ctx),
         };
         if progress.is_none() {
@@ -114,16 +114,16 @@ impl Check {
         self.ask_next(ctx)
     }
 
-    fn on_page(&mut self, Answer { question, answer, to, .. }: Answer<Read>, ctx: &mut Ctx<'_, Self>) -> Option<()> {
+    fn on_page(&mut self, Reply { question, answer, to, .. }: Reply<Read>, ctx: &mut Ctx<'_, Self>) -> Option<()> {
         let is_same = |page: &Page| question.version.is_none_or(|version| version == page.version);
         let Page { version, edges, next } = answer.flatten().filter(is_same)?;
         let Attempt { subgraph, digest, .. } = &mut self.attempt;
         *digest = edges.iter().fold(*digest, |sum, edge| sum.wrapping_add(edge.digest()));
         if let Some(first) = next {
-            ctx.ask(to, Read { version: Some(version), first, ..question }, self.config.service.retry);
+            ctx.request(to, Read { version: Some(version), first, ..question }, self.config.service.retry);
             return Some(());
         }
-        ctx.state(Fact::Seen { subgraph: *subgraph, version, digest: std::mem::take(digest) });
+        ctx.emit(Fact::Seen { subgraph: *subgraph, version, digest: std::mem::take(digest) });
         *subgraph += 1;
         self.ask_next(ctx)
     }
@@ -132,10 +132,10 @@ impl Check {
         let Attempt { ref view, territory, subgraph, .. } = self.attempt;
         let Config { hosts, readers, service } = &*self.config;
         if let Some(post) = view.posts.get(&territory) {
-            ctx.ask(*hosts.get(post.record.host as usize)?, Inspect, service.retry);
+            ctx.request(*hosts.get(post.record.host as usize)?, Inspect, service.retry);
         } else if subgraph < view.subgraphs()? {
             let read = Read { subgraph, version: None, first: (0, 0), last: (u32::MAX, u32::MAX) };
-            ctx.ask(*readers.get(view.host_of(subgraph)? as usize)?, read, service.retry);
+            ctx.request(*readers.get(view.host_of(subgraph)? as usize)?, read, service.retry);
         } else {
             ctx.mark(mark!("workload.done"));
         }

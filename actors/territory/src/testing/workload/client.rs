@@ -6,7 +6,7 @@ use crate::fact::Fact;
 use crate::graph::{Draw, Edge, hub, subgraph_of};
 use crate::manager::view::{self, View};
 use crate::message::{Page, Read, Reply, Request};
-use component::{Answer, Backoff, Ctx, Service, To};
+use component::{Backoff, Ctx, Service, To};
 use consensus::rcs::client::{self, Client as Routing, Outcome};
 use consensus::rcs::message;
 use contract::history::{Done, Op, Outcome as Ended};
@@ -58,11 +58,11 @@ component::hears! {
     /// Messages that a client receives.
     pub enum Heard {
         /// From hosts.
-        Host(Answer<Request>),
+        Host(component::Reply<Request>),
         /// From hosts.
-        Page(Answer<Read>),
+        Page(component::Reply<Read>),
         /// From the routing service.
-        Service(Answer<message::Ask>),
+        Service(component::Reply<message::Ask>),
     }
 }
 
@@ -237,9 +237,11 @@ impl<S: Source> Client<S> {
         let retry = self.backoff.retry(service.retry, ctx.now());
         match (&self.open, host) {
             (Some(Open::Request(open)), Some(host)) if host < hosts.len() => {
-                _ = ctx.ask(hosts[host], open.clone(), retry);
+                _ = ctx.request(hosts[host], open.clone(), retry);
             }
-            (Some(Open::Read(open, _)), Some(host)) if host < hosts.len() => _ = ctx.ask(readers[host], *open, retry),
+            (Some(Open::Read(open, _)), Some(host)) if host < hosts.len() => {
+                _ = ctx.request(readers[host], *open, retry);
+            }
             _ => {
                 let listing = view::listing();
                 self.listing = Some((self.service.read(listing.next(), ctx), listing));
@@ -264,7 +266,7 @@ impl<S: Source> Client<S> {
         self.listing = Some((self.service.read(listing.next(), ctx), listing));
     }
 
-    fn on_reply(&mut self, answer: &Answer<Request>, ctx: &mut Ctx<'_, Self>) {
+    fn on_reply(&mut self, answer: &component::Reply<Request>, ctx: &mut Ctx<'_, Self>) {
         self.backoff.observe(answer, ctx.now());
         let Some(Open::Request(open)) = &self.open else { return };
         if *open != answer.question {
@@ -292,7 +294,7 @@ impl<S: Source> Client<S> {
         ctx.set_timer_about((), self.config.rate);
     }
 
-    fn on_page(&mut self, answer: Answer<Read>, ctx: &mut Ctx<'_, Self>) {
+    fn on_page(&mut self, answer: component::Reply<Read>, ctx: &mut Ctx<'_, Self>) {
         self.backoff.observe(&answer, ctx.now());
         let Some(Open::Read(read, before)) = self.open else { return };
         if read != answer.question {
@@ -304,7 +306,7 @@ impl<S: Source> Client<S> {
             _ if read.version.is_some_and(|known| known != version) => Some(Open::all(read.subgraph)),
             Some(first) => Some(Open::Read(Read { version: Some(version), first, ..read }, digest)),
             None => {
-                ctx.state(Fact::Seen { subgraph: read.subgraph, version, digest });
+                ctx.emit(Fact::Seen { subgraph: read.subgraph, version, digest });
                 None
             }
         };

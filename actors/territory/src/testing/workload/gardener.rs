@@ -3,7 +3,7 @@
 use crate::graph::{Edge, hub, subgraph_of};
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated, Ordain};
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
@@ -28,9 +28,9 @@ component::hears! {
     /// Messages that a gardener receives.
     pub enum Heard {
         /// From hosts.
-        Grown(Answer<Mandate>),
+        Grown(Reply<Mandate>),
         /// From managers.
-        Ordained(Answer<Ordain>),
+        Ordained(Reply<Ordain>),
     }
 }
 
@@ -64,12 +64,12 @@ impl Service for Gardener {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Ordained(Answer { question, answer, .. }) => {
+            Heard::Ordained(Reply { question, answer, .. }) => {
                 if answer.flatten().is_none() {
                     self.ordain(question, ctx);
                 }
             }
-            Heard::Grown(Answer { question, answer, to, .. }) => match answer {
+            Heard::Grown(Reply { question, answer, to, .. }) => match answer {
                 _ if self.wants != Some(question) => {}
                 Some(Mandated::TooLate(version)) if question.since.is_none() => {
                     self.locator.found(question.subgraph, &self.config.hosts, to);

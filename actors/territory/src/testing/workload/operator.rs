@@ -1,7 +1,7 @@
 //! An operator: moves subgraphs to other territories, one after the other.
 
 use crate::message::{Relocate, Relocated};
-use component::{Answer, Backoff, Ctx, Service, To};
+use component::{Backoff, Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
@@ -32,7 +32,7 @@ pub struct Operator {
 
 impl Service for Operator {
     type Config = Config;
-    type Heard = Answer<Relocate>;
+    type Heard = Reply<Relocate>;
     /// Time for the next request.
     type Timer = ();
 
@@ -43,7 +43,7 @@ impl Service for Operator {
         Ok(operator)
     }
 
-    fn hear(&mut self, answer: Answer<Relocate>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, answer: Reply<Relocate>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.backoff.observe(&answer, ctx.now());
         match answer.answer {
             Some(reply @ (Relocated::Done | Relocated::Taken)) => {
@@ -71,7 +71,7 @@ impl Service for Operator {
             self.wants = Some(Relocate { subgraph, to });
         }
         if let Some(wants) = self.wants {
-            ctx.ask(managers[self.manager % managers.len()], wants, self.backoff.retry(*retry, ctx.now()));
+            ctx.request(managers[self.manager % managers.len()], wants, self.backoff.retry(*retry, ctx.now()));
         }
         Ok(())
     }

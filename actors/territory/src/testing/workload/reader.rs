@@ -2,7 +2,7 @@
 
 use crate::graph::{hub, subgraph_of};
 use crate::hubs::message::Terminals;
-use component::{Answer, Ctx, Service, To};
+use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
@@ -35,7 +35,7 @@ pub struct Reader {
 
 impl Service for Reader {
     type Config = Config;
-    type Heard = Answer<Terminals>;
+    type Heard = Reply<Terminals>;
     /// Time for the next request.
     type Timer = ();
 
@@ -44,11 +44,7 @@ impl Service for Reader {
         Ok(Reader { config: Arc::clone(config), done: 0, proxy: config.index as usize, versions: BTreeMap::new() })
     }
 
-    fn hear(
-        &mut self,
-        Answer { question, answer, .. }: Answer<Terminals>,
-        ctx: &mut Ctx<'_, Self>,
-    ) -> Result<(), Halt> {
+    fn hear(&mut self, Reply { question, answer, .. }: Reply<Terminals>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let outcome = match answer {
             Some(page) => {
                 assert!(page.version >= question.known, "a reader never goes back");
@@ -79,7 +75,7 @@ impl Service for Reader {
         // Now and then it tries another one, which must not know less.
         self.proxy += usize::from(ctx.random_below(10) == 0);
         let proxy = proxies[self.proxy % proxies.len()];
-        ctx.ask(proxy, Terminals { subgraph, hub, known, first: 0 }, retry);
+        ctx.request(proxy, Terminals { subgraph, hub, known, first: 0 }, retry);
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Reports of damage (G4): a writer that refuses to append to a damaged ledger has said where the damage is.
 
 use crate::error::LEDGER_DAMAGED;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 
@@ -21,7 +21,7 @@ pub struct Damage {
     is_reported: bool,
 }
 
-impl Judge for Damage {
+impl Oracle for Damage {
     type Fact = Fact;
     const NAME: &'static str = "damage_reports";
     const ABOUT: &'static str = "a writer that meets damage in a ledger reports it (G4)";

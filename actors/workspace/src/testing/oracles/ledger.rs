@@ -12,7 +12,7 @@
 //! After "Torturing Databases for Fun and Profit" (OSDI 2014): only reads count as evidence. A workload reads
 //! everything once its last append is acknowledged; what a repeated request appends after that is not checked.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId, Time};
 use std::collections::BTreeMap;
@@ -110,7 +110,7 @@ impl Events {
     }
 }
 
-impl Judge for Ledger {
+impl Oracle for Ledger {
     type Fact = Fact;
     const NAME: &'static str = "ledger";
     const ABOUT: &'static str = "in a shared ledger acknowledged events stay readable, numbers mean one event, repairs cut only the unacknowledged";

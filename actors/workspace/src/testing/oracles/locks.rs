@@ -2,12 +2,12 @@
 //!
 //! - **L1** A lock is never taken while another running locker holds it.
 //! - **L2** A lock is never broken while the incarnation that owns token `of` runs.
-//! - **L3** A dead holder's lock is eventually taken by a waiting process; [`Judge::waits_for`] reports the wait.
+//! - **L3** A dead holder's lock is eventually taken by a waiting process; [`Oracle::waits_for`] reports the wait.
 //!
 //! Tokens have no order: only the death of a process takes a lock away, so there is no fencing. Each fact costs time
 //! logarithmic in the number of lockers; an exit costs time linear in the number of locks.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,7 @@ impl Locks {
     }
 }
 
-impl Judge for Locks {
+impl Oracle for Locks {
     type Fact = Fact;
     const NAME: &'static str = "locks";
     const ABOUT: &'static str = "a lock has one holder; a live holder keeps it, and a dead one blocks nobody";

@@ -1,6 +1,6 @@
 //! Oracles for what the workspace promises to the programs and machines that share it.
 
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 use rewind::Rewinding;
 
@@ -16,10 +16,10 @@ mod tests;
 /// The oracles that scenario files can use.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
-        judge::<locks::Locks>(),
-        judge::<Rewinding<files::Files>>(),
-        judge::<Rewinding<ledger::Ledger>>(),
-        judge::<damage::Damage>(),
-        judge::<Rewinding<repairs::Repairs>>(),
+        oracle::<locks::Locks>(),
+        oracle::<Rewinding<files::Files>>(),
+        oracle::<Rewinding<ledger::Ledger>>(),
+        oracle::<damage::Damage>(),
+        oracle::<Rewinding<repairs::Repairs>>(),
     ]
 }

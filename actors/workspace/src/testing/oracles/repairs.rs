@@ -2,7 +2,7 @@
 //!
 //! A writer that dies between its sync and its watermark leaves the same files as a longer ledger that is copied in.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ pub struct Repairs {
     synced: BTreeMap<String, u64>,
 }
 
-impl Judge for Repairs {
+impl Oracle for Repairs {
     type Fact = Fact;
     const NAME: &'static str = "ledger_repairs";
     const ABOUT: &'static str = "the repair of a shared ledger never cuts off a valid event (G5)";

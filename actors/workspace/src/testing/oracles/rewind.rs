@@ -3,7 +3,7 @@
 //! Everything before the backup must still hold. The event numbers and versions after it are used again.
 
 use component::oracle::Violation;
-use component::{Facts, Judge, Unreadable};
+use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId, Time};
 
 const BACKED_UP: &str = "operator.backed_up";
@@ -47,7 +47,7 @@ pub(super) struct Rewinding<J> {
     rewound_at: Option<Time>,
 }
 
-impl<J: Judge> Judge for Rewinding<J> {
+impl<J: Oracle> Oracle for Rewinding<J> {
     type Fact = Fact<J::Fact>;
     const NAME: &'static str = J::NAME;
     const ABOUT: &'static str = J::ABOUT;

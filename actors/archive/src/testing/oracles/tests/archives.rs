@@ -1,7 +1,7 @@
 //! Histories of replies to readers.
 
 use crate::testing::oracles::archives::Archives;
-use component::judge::judge;
+use component::oracle;
 use component::trial::check;
 
 /// Anna writes two records, changes the first one, and has 3 messages.
@@ -13,7 +13,7 @@ const START: &str = "
 ";
 
 fn after_start(story: &str) {
-    check(judge::<Archives>(), &format!("{START}{story}"));
+    check(oracle::<Archives>(), &format!("{START}{story}"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Histories of deleted records in replies and files.
 
 use crate::testing::oracles::erasure::Erasure;
-use component::judge::judge;
+use component::oracle;
 use component::trial::check;
 
 fn after_an_update(story: &str) {
@@ -9,7 +9,7 @@ fn after_an_update(story: &str) {
         archive archive.took seq=1 did=anna kind=commit records=[a/1:5 a/2:6 a/3:6] tree=1
         archive archive.took seq=2 did=anna kind=commit records=[a/1:7 a/3:0] tree=2
     ";
-    check(judge::<Erasure>(), &format!("{start}{story}"));
+    check(oracle::<Erasure>(), &format!("{start}{story}"));
 }
 
 #[test]

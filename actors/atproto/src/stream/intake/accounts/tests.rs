@@ -8,7 +8,7 @@ use crate::planted::Planted;
 use crate::stream::store::records::DAY_NANOS;
 use crate::testing::server::account::signer;
 use crate::wire::Cid;
-use component::{Ask, Serving};
+use component::{Request, Serving};
 use contract::cell::blueprint;
 use contract::plan::Directory;
 use contract::{Duration, ProcessId, Wall, codec};
@@ -25,7 +25,7 @@ struct Owner;
 
 impl Service for Owner {
     type Config = Script;
-    type Heard = Ask<Crawl>;
+    type Heard = Request<Crawl>;
     type Timer = ();
 
     fn boot(script: &Arc<Script>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -44,7 +44,7 @@ impl Service for Owner {
         intake.before_write(ctx).map(|()| Owner)
     }
 
-    fn hear(&mut self, _: Ask<Crawl>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, _: Request<Crawl>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         unreachable!("it only boots")
     }
 }

@@ -11,7 +11,7 @@ use crate::stream::status::DESYNCHRONIZED;
 use crate::wire::Frame;
 use crate::wire::car::write_car;
 use crate::wire::frame::{AccountEvent, SyncEvent};
-use component::{Answer, Ctx, once};
+use component::{Ctx, Reply, once};
 use contract::{Duration, Time, mark};
 use serde::Deserialize;
 
@@ -85,7 +85,7 @@ impl Intake {
         self.resync.checks.push(Check { server, task, step });
     }
 
-    pub(in crate::stream::intake) fn take_chunk<S: Owner>(&mut self, reply: Answer<Subscribe>, ctx: &mut Ctx<'_, S>) {
+    pub(in crate::stream::intake) fn take_chunk<S: Owner>(&mut self, reply: Reply<Subscribe>, ctx: &mut Ctx<'_, S>) {
         let is_its = |check: &mut Check| match &check.step {
             Step::Json(download) | Step::Repository { download, .. } => download.has_sent(&reply.question),
             Step::Lookup { .. } => false,
@@ -118,7 +118,7 @@ impl Intake {
     /// Returns whether the lookup belongs to a check.
     pub(in crate::stream::intake) fn take_home<S: Owner>(
         &mut self,
-        reply: &Answer<Resolve>,
+        reply: &Reply<Resolve>,
         ctx: &mut Ctx<'_, S>,
     ) -> bool {
         if !self.resync.lookups.remove(&reply.id) {
@@ -192,7 +192,7 @@ impl Intake {
             return Ok(Outcome::Done);
         }
         // No signature covers a status. Only a lookup after it shows that this server could state it.
-        let id = ctx.ask(self.config.directory, Resolve { did: did.to_owned() }, once(self.config.patience));
+        let id = ctx.request(self.config.directory, Resolve { did: did.to_owned() }, once(self.config.patience));
         self.resync.lookups.insert(id);
         Ok(Outcome::Next(Step::Lookup { id, status }))
     }
@@ -200,7 +200,7 @@ impl Intake {
     fn on_home<S: Owner>(
         &mut self,
         server: usize,
-        reply: &Answer<Resolve>,
+        reply: &Reply<Resolve>,
         status: Status,
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Outcome, FetchError> {

@@ -13,7 +13,7 @@ pub(super) use skips::AuditsWithSkips;
 
 use crate::fact::{BY_SERVER, Fact};
 use crate::stream::standing::THROTTLED;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +59,7 @@ impl Audits {
     }
 }
 
-impl Judge for Audits {
+impl Oracle for Audits {
     type Fact = Fact;
     const NAME: &'static str = "audits";
     const ABOUT: &'static str = "the audit finds what a relay hides, and accuses it of nothing else (M3)";

@@ -4,7 +4,7 @@ use super::Audits;
 use crate::fact::Fact;
 use crate::testing::server::address;
 use component::oracle::Violation;
-use component::{Facts, Judge, Unreadable};
+use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -56,7 +56,7 @@ impl Facts for FactOrSkip {
     }
 }
 
-impl Judge for AuditsWithSkips {
+impl Oracle for AuditsWithSkips {
     type Fact = FactOrSkip;
     const NAME: &'static str = Audits::NAME;
     const ABOUT: &'static str = Audits::ABOUT;

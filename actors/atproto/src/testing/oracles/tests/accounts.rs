@@ -1,7 +1,7 @@
 //! Histories of changes of accounts.
 
 use crate::testing::oracles::accounts::Accounts;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 fn after_a_deletion(story: &str) {
@@ -11,7 +11,7 @@ fn after_a_deletion(story: &str) {
         pds server.announced server=home seq=1 did=anna what=deleted@1
         watcher watcher.heard seq=7 did=anna what=deleted@1
     ";
-    check(judge::<Accounts>(), &format!("{start}{story}"));
+    check(oracle::<Accounts>(), &format!("{start}{story}"));
 }
 
 #[test]

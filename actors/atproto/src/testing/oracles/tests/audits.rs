@@ -1,7 +1,7 @@
 //! Histories of audits.
 
 use crate::testing::oracles::audits::{Audits, AuditsWithSkips};
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 fn after_a_sighting(story: &str) {
@@ -9,7 +9,7 @@ fn after_a_sighting(story: &str) {
         directory directory.key did=anna key=k1 server=https://pds-0.test seq=1
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
     ";
-    check(judge::<AuditsWithSkips>(), &format!("{start}{story}"));
+    check(oracle::<AuditsWithSkips>(), &format!("{start}{story}"));
 }
 
 #[test]
@@ -110,5 +110,5 @@ fn an_oracle_that_hears_of_no_skips_excuses_none() {
         audit audit.verdict commit=11 verdict=unverifiable after_us=5
         relay relay.hidden did=anna commit=11
         finish      <- M3";
-    check(judge::<Audits>(), story);
+    check(oracle::<Audits>(), story);
 }

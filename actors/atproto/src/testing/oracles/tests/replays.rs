@@ -1,7 +1,7 @@
 //! Histories of consumers.
 
 use crate::testing::oracles::replays::Replays;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 fn after_start(story: &str) {
@@ -12,7 +12,7 @@ fn after_start(story: &str) {
         relay relay.sent seq=3 commit=13
         relay relay.sent seq=5 commit=15
         a consumer.connected cursor=1";
-    check(judge::<Replays>(), &format!("{start}\n{story}"));
+    check(oracle::<Replays>(), &format!("{start}\n{story}"));
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn commits_are_whole_and_have_no_deleted_record() {
 
 #[test]
 fn a_commit_does_not_carry_what_it_deletes() {
-    check(judge::<Replays>(), "consumer consumer.carried seq=1 path=a      <- C4");
+    check(oracle::<Replays>(), "consumer consumer.carried seq=1 path=a      <- C4");
 }
 
 #[test]
@@ -64,6 +64,6 @@ fn after_a_repair_only_a_record_with_the_same_contents_has_returned() {
             consumer consumer.connected cursor=0
             consumer consumer.commit seq=1 did=anna written=[a/1] deleted=[] is_whole=true      {verdict}"
         );
-        check(judge::<Replays>(), &story);
+        check(oracle::<Replays>(), &story);
     }
 }

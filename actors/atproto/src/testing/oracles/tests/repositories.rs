@@ -1,13 +1,13 @@
 //! Histories of servers and an archive.
 
 use crate::testing::oracles::repositories::Repositories;
-use component::judge::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
 fn the_archive_must_come_to_equal_the_repositories() {
     check(
-        judge::<Repositories>(),
+        oracle::<Repositories>(),
         "
         client comparison.requested
         pds server.status did=anna moves=0 is_active=true
@@ -29,5 +29,5 @@ fn the_archive_must_come_to_equal_the_repositories() {
 
 #[test]
 fn a_run_without_records_fails() {
-    check(judge::<Repositories>(), "client comparison.requested\npending no record was written");
+    check(oracle::<Repositories>(), "client comparison.requested\npending no record was written");
 }

@@ -1,7 +1,7 @@
 //! Histories of streams.
 
 use crate::testing::oracles::streams::Streams;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// An account on server 0, and its first commits.
@@ -12,7 +12,7 @@ const START: &str = "
 ";
 
 fn after_start(story: &str) {
-    check(judge::<Streams>(), &format!("{START}{story}"));
+    check(oracle::<Streams>(), &format!("{START}{story}"));
 }
 
 #[test]

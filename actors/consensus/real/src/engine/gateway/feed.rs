@@ -7,7 +7,7 @@
 use super::Finished;
 use super::progress::Demand;
 use super::space::{ITEM_BYTES, Room, Space};
-use component::Answered;
+use component::ReplyMessage;
 use consensus::rcs::message::{self, Answer, Ask, Change, Refusal, Watch};
 use contract::Addr;
 use host::ProcessHandle;
@@ -57,7 +57,7 @@ struct Shared {
 struct Poll {
     watch: Watch,
     call: u64,
-    reply_to: Addr<Answered<Ask>>,
+    reply_to: Addr<ReplyMessage<Ask>>,
     asked: Instant,
     /// The store's revision when the poll arrived. The reply should cover everything up to it.
     reached: u64,
@@ -94,7 +94,7 @@ impl Feed {
     }
 
     /// Answers a poll. `None` means that the reply comes later, through the mailbox.
-    pub fn ask(&self, watch: Watch, call: u64, reply_to: Addr<Answered<Ask>>) -> Option<Answer> {
+    pub fn ask(&self, watch: Watch, call: u64, reply_to: Addr<ReplyMessage<Ask>>) -> Option<Answer> {
         let reached = match self.reached(&watch) {
             Ok(reached) => reached,
             Err(answer) => return Some(answer),
@@ -235,7 +235,7 @@ impl Feed {
                 Told::Past => Answer::Retry { leader: None },
             };
             // If the reply is lost, the client retries.
-            self.mailbox.put(Finished { reply_to: poll.reply_to, answered: Answered { id: poll.call, answer } });
+            self.mailbox.put(Finished { reply_to: poll.reply_to, answered: ReplyMessage { id: poll.call, answer } });
             false
         });
     }

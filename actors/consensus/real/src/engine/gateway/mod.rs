@@ -34,7 +34,7 @@ mod tests;
 pub(super) use options::Options;
 
 use super::Servers;
-use component::{Answered, Asked};
+use component::{ReplyMessage, RequestMessage};
 use consensus::rcs::message::{Answer, Ask};
 use consensus::wal;
 use contract::cell::{self, Blueprint};
@@ -98,8 +98,8 @@ pub struct Config {
 /// A reply that a worker thread passes to the process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Finished {
-    reply_to: Addr<Answered<Ask>>,
-    answered: Answered<Ask>,
+    reply_to: Addr<ReplyMessage<Ask>>,
+    answered: ReplyMessage<Ask>,
 }
 message!(Finished = "engine.finished/2");
 
@@ -107,7 +107,7 @@ inbox! {
     /// All messages to a gateway.
     pub enum Inbox {
         /// A client's request.
-        Client(Asked<Ask>),
+        Client(RequestMessage<Ask>),
         /// A reply from one of its own threads.
         Finished(Finished),
     }
@@ -123,7 +123,7 @@ pub struct Gateway {
 /// A client's request, with a random number drawn by the process.
 #[derive(Debug)]
 struct Job {
-    asked: Asked<Ask>,
+    asked: RequestMessage<Ask>,
     /// Used for new session and lease numbers.
     random: u64,
     permit: Permit,
@@ -164,7 +164,7 @@ impl Actor for Gateway {
                 let (reply_to, id, random) = (asked.reply_to, asked.id, ctx.random());
                 let Some(permit) = self.pending.admit(reply_to, id) else { return Ok(()) };
                 if self.jobs.try_send(Job { asked, random, permit }).is_err() {
-                    ctx.send(reply_to, Answered { id, answer: Answer::Retry { leader: None } });
+                    ctx.send(reply_to, ReplyMessage { id, answer: Answer::Retry { leader: None } });
                 }
             }
             // Any process could send this message. Accept it only from our own threads.
@@ -184,7 +184,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, mailbox:
     loop {
         // No thread panics while it holds the lock.
         let job = waiting.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok(Job { asked: Asked { id: call, reply_to, question }, random, permit }) = job else { return };
+        let Ok(Job { asked: RequestMessage { id: call, reply_to, question }, random, permit }) = job else { return };
         let answer = match question {
             Ask::Do { id, operation } => service.operate(id, &operation, random),
             Ask::Read(read) => {
@@ -200,7 +200,7 @@ fn work(waiting: &Mutex<Receiver<Job>>, service: &Service, feed: &Feed, mailbox:
         };
         drop(permit);
         // If the reply is lost, the client retries.
-        mailbox.put(Finished { reply_to, answered: Answered { id: call, answer } });
+        mailbox.put(Finished { reply_to, answered: ReplyMessage { id: call, answer } });
     }
 }
 
@@ -211,7 +211,7 @@ struct Idle;
 inbox! {
     /// Requests to an append process, which this one never answers.
     enum Unanswered {
-        Log(Asked<wal::message::Request>),
+        Log(RequestMessage<wal::message::Request>),
     }
 }
 

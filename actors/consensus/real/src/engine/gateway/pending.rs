@@ -2,7 +2,7 @@
 //!
 //! Clients retry after milliseconds. If each retry went to etcd, a slow server would get several times the load, and stay slow.
 
-use component::Answered;
+use component::ReplyMessage;
 use consensus::rcs::message::Ask;
 use contract::Addr;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ pub struct Pending(Arc<Mutex<BTreeSet<Call>>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Call {
-    reply_to: Addr<Answered<Ask>>,
+    reply_to: Addr<ReplyMessage<Ask>>,
     id: u64,
 }
 
@@ -27,7 +27,7 @@ pub struct Permit {
 
 impl Pending {
     /// `None` for a retry of a pending request, whose answer serves both.
-    pub fn admit(&self, reply_to: Addr<Answered<Ask>>, id: u64) -> Option<Permit> {
+    pub fn admit(&self, reply_to: Addr<ReplyMessage<Ask>>, id: u64) -> Option<Permit> {
         let call = Call { reply_to, id };
         let is_new = self.lock().insert(call);
         is_new.then(|| Permit { pending: self.clone(), call })

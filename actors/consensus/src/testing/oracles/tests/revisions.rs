@@ -1,7 +1,7 @@
 //! Revisions (C4): what the oracle must reject and accept.
 
 use crate::testing::oracles::revisions::Revisions;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 const START: &str = "
@@ -31,13 +31,13 @@ fn a_restore_may_lose_only_writes_after_its_backup() {
         "a value.leased lease=5 <- C4",
     ] {
         let restore = "member operator.restored\nlate value.written value=13 revision=4\na value.requested key=1";
-        check(judge::<Revisions>(), &format!("{START}\n{restore}\n{end}"));
+        check(oracle::<Revisions>(), &format!("{START}\n{restore}\n{end}"));
     }
 }
 
 #[test]
 fn without_a_restore_only_local_reads_may_be_stale() {
     for end in ["value.read_locally revision=2\nfinish", "value.read value=10 modified=2 revision=3 <- C4"] {
-        check(judge::<Revisions>(), &format!("{START}\nlate {end}"));
+        check(oracle::<Revisions>(), &format!("{START}\nlate {end}"));
     }
 }

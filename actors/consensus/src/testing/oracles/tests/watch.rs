@@ -1,14 +1,14 @@
 //! The watch contract (C3): what the oracle must reject and accept, and what it waits for.
 
 use crate::testing::oracles::watch::Watch;
-use component::judge;
+use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
 use contract::{Mark, Observed};
 
 #[test]
 fn a_watcher_that_gets_everything_in_order_is_accepted() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         client watch.started watcher=w from=1
         primary store.changed revision=1 key=a
@@ -29,7 +29,7 @@ fn a_watcher_that_gets_everything_in_order_is_accepted() {
 #[test]
 fn a_watcher_of_a_prefix_gets_only_that() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         primary store.changed revision=1 key=a/1
         primary store.changed revision=2 key=b/1
@@ -45,7 +45,7 @@ fn a_watcher_of_a_prefix_gets_only_that() {
 #[test]
 fn a_watcher_may_resume_where_it_was_or_before() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         primary store.changed revision=1 key=a
         primary store.changed revision=2 key=a
@@ -66,7 +66,7 @@ fn a_watcher_may_resume_where_it_was_or_before() {
 #[test]
 fn a_watcher_that_was_compacted_away_begins_anew() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         client watch.started watcher=w from=1
         primary store.changed revision=1 key=a
@@ -137,14 +137,14 @@ fn what_breaks_the_contract_is_rejected() {
             primary store.changed revision=3 key=c
             client watch.started watcher=w from=1
             client watch.event watcher=w revision=1 key=a\n";
-        check(judge::<Watch>(), &format!("{before}{story}"));
+        check(oracle::<Watch>(), &format!("{before}{story}"));
     }
 }
 
 #[test]
 fn an_event_outside_the_prefix_is_rejected() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         primary store.changed revision=1 key=b/1
         client watch.started watcher=w from=1 prefix=a/
@@ -161,7 +161,7 @@ fn marks_that_make_no_sense_are_reported() {
         "primary store.changed revision=1   <- MARKS",
         "primary store.compacted key=1   <- MARKS",
     ] {
-        check(judge::<Watch>(), story);
+        check(oracle::<Watch>(), story);
     }
 }
 
@@ -255,7 +255,7 @@ fn early_progress(facts: &mut Vec<Observed>, pick: usize) -> bool {
 #[test]
 fn generated_histories() {
     check_generated(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         100,
         generate,
         &[
@@ -270,7 +270,7 @@ fn generated_histories() {
 #[test]
 fn nobody_waits_for_the_watchers_of_an_excused_process_which_are_judged_all_the_same() {
     check(
-        judge::<Watch>(),
+        oracle::<Watch>(),
         "
         client watch.started watcher=w from=1
         client2 watch.started watcher=v from=1

@@ -11,7 +11,7 @@
 
 mod store;
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -184,7 +184,7 @@ fn broken(shape: &str, facts: String) -> Violation {
     Watch::broken("C3", shape, facts)
 }
 
-impl Judge for Watch {
+impl Oracle for Watch {
     type Fact = Fact;
     const NAME: &'static str = "watch";
     const ABOUT: &'static str =

@@ -1,13 +1,13 @@
 //! Histories for the oracle `renewals`.
 
 use crate::testing::oracles::renewals::Renewals;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
 fn a_lease_may_end_under_its_reader_only_if_faults_can_delay_it() {
     check(
-        judge::<Renewals>(),
+        oracle::<Renewals>(),
         "
         host dss.reading lease=1
         rcs lease.ended lease=1

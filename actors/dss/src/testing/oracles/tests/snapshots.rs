@@ -3,7 +3,7 @@
 use crate::fact::Fact;
 use crate::testing::oracles::snapshots::Snapshots;
 use component::trial::{Mutation, Step, Teller, check, check_generated, find, same, set};
-use component::{Facts, judge};
+use component::{Facts, oracle};
 use consensus::rcs::schema::snapshot::State;
 use contract::{Mark, Observed};
 
@@ -38,12 +38,12 @@ fn three() -> String {
 
 #[track_caller]
 fn after_two(story: &str) {
-    check(judge::<Snapshots>(), &format!("{TWO}\n{story}"));
+    check(oracle::<Snapshots>(), &format!("{TWO}\n{story}"));
 }
 
 #[track_caller]
 fn after_three(story: &str) {
-    check(judge::<Snapshots>(), &format!("{}\n{story}", three()));
+    check(oracle::<Snapshots>(), &format!("{}\n{story}", three()));
 }
 
 #[test]
@@ -289,5 +289,5 @@ const MUTATIONS: [Mutation; 5] = [
 
 #[test]
 fn long_histories_are_judged_right_and_each_broken_rule_is_found() {
-    check_generated(judge::<Snapshots>(), 200, generate, &MUTATIONS);
+    check_generated(oracle::<Snapshots>(), 200, generate, &MUTATIONS);
 }

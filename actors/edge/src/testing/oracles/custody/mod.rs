@@ -14,7 +14,7 @@
 
 mod places;
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use places::{Dropped, Inventory, Phase, PlaceKind};
@@ -203,7 +203,7 @@ impl Custody {
     }
 }
 
-impl Judge for Custody {
+impl Oracle for Custody {
     type Fact = Fact;
     const NAME: &'static str = "custody";
     const ABOUT: &'static str =

@@ -16,7 +16,7 @@
 
 mod ledger;
 
-use component::Judge;
+use component::Oracle;
 use component::facts::Field;
 use component::history::Operations;
 use component::oracle::Violation;
@@ -218,7 +218,7 @@ fn broken(shape: &str, facts: String) -> Violation {
     ExactlyOnce::broken("E2", shape, facts)
 }
 
-impl Judge for ExactlyOnce {
+impl Oracle for ExactlyOnce {
     type Fact = Fact;
     const NAME: &'static str = "exactly_once";
     const ABOUT: &'static str =

@@ -1,7 +1,7 @@
 //! What a restore may take back, and what it may not.
 
 use crate::testing::oracles::confirmed::Confirmed;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 fn after_a_restore(story: &str) {
@@ -15,7 +15,7 @@ fn after_a_restore(story: &str) {
         put put.confirmed id=3
         primary edge.ledger_applied id=3 lsn=1
     ";
-    check(judge::<Confirmed>(), &format!("{restored}{story}"));
+    check(oracle::<Confirmed>(), &format!("{restored}{story}"));
 }
 
 #[test]
@@ -40,5 +40,5 @@ fn a_reading_may_miss_only_records_that_were_accepted_after_it_began() {
         pending record 1
         reader put.reading
         reader put.read_back ids=[]   <- E2";
-    check(judge::<Confirmed>(), story);
+    check(oracle::<Confirmed>(), story);
 }

@@ -1,7 +1,7 @@
 //! The custody oracle (E1, E3): what it must reject and accept, and what it waits for.
 
 use crate::testing::oracles::custody::Custody;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// The start of most histories below: an edge has stored and accepted a record.
@@ -17,7 +17,7 @@ edge custody.accepted id=17 by=edge-0/
 ";
 
 fn after_accepted(story: &str) {
-    check(judge::<Custody>(), &format!("{ACCEPTED}{story}"));
+    check(oracle::<Custody>(), &format!("{ACCEPTED}{story}"));
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn an_applied_mark_alone_is_a_durable_copy() {
 #[test]
 fn a_ledger_that_never_named_its_place_counts_too() {
     check(
-        judge::<Custody>(),
+        oracle::<Custody>(),
         "
         edge custody.stored place=edge-0/staging ids=[1]
         edge custody.accepted id=1 by=edge-0/
@@ -410,7 +410,7 @@ fn an_acceptance_while_recovering_is_judged_when_recovered() {
 #[test]
 fn an_edge_and_its_neighbour_on_one_process_recover_apart() {
     check(
-        judge::<Custody>(),
+        oracle::<Custody>(),
         "
         edge custody.stored place=edge-0/active ids=[1]
         edge custody.stored place=edge-9/active ids=[2]
@@ -442,8 +442,8 @@ fn a_record_that_went_to_the_neighbour_is_looked_for_when_both_have_recovered() 
             edge#2 custody.recovered node=edge-9/   {verdict}"
         )
     };
-    check(judge::<Custody>(), &story("[1]", ""));
-    check(judge::<Custody>(), &story("[]", "<- E1"));
+    check(oracle::<Custody>(), &story("[1]", ""));
+    check(oracle::<Custody>(), &story("[]", "<- E1"));
 }
 
 #[test]
@@ -472,7 +472,7 @@ fn malformed_marks_are_reported_not_passed_over() {
         "custody.recovered",
         "edge.ledger_applied id=1",
     ] {
-        check(judge::<Custody>(), &format!("edge {mark}   <- MARKS"));
+        check(oracle::<Custody>(), &format!("edge {mark}   <- MARKS"));
     }
 }
 

@@ -1,7 +1,7 @@
 //! The exactly-once oracle (E2): what it must reject and accept, and what it waits for.
 
 use crate::testing::oracles::exactly_once::ExactlyOnce;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// The start of most histories below: two records are sent, applied and acknowledged.
@@ -16,7 +16,7 @@ client history.complete id=2 outcome=ok output=0
 ";
 
 fn after_applied(story: &str) {
-    check(judge::<ExactlyOnce>(), &format!("{APPLIED}{story}"));
+    check(oracle::<ExactlyOnce>(), &format!("{APPLIED}{story}"));
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn lsns_go_on_after_a_restart_that_found_a_record_whose_mark_was_cut() {
 #[test]
 fn lsns_may_start_at_one_and_recovery_may_find_a_ledger_that_nobody_saw_filled() {
     check(
-        judge::<ExactlyOnce>(),
+        oracle::<ExactlyOnce>(),
         "
         client history.invoke id=1 action=ingest input=1
         client history.invoke id=2 action=ingest input=2
@@ -158,7 +158,7 @@ fn lsns_may_start_at_one_and_recovery_may_find_a_ledger_that_nobody_saw_filled()
 #[test]
 fn an_lsn_lower_than_the_records_before_it() {
     check(
-        judge::<ExactlyOnce>(),
+        oracle::<ExactlyOnce>(),
         "
         client history.invoke id=1 action=ingest input=1
         client history.invoke id=2 action=ingest input=2
@@ -244,7 +244,7 @@ fn scan_is_out_of_order() {
 #[test]
 fn two_scans_disagree_on_records_whose_marks_were_cut() {
     check(
-        judge::<ExactlyOnce>(),
+        oracle::<ExactlyOnce>(),
         "
         client history.invoke id=1 action=ingest input=1
         client history.invoke id=2 action=ingest input=2
@@ -270,9 +270,9 @@ fn scans_agree_on_records_whose_marks_were_cut() {
             client history.complete id=4 outcome=ok output={last}"
         )
     };
-    check(judge::<ExactlyOnce>(), &story("[2 1]"));
-    check(judge::<ExactlyOnce>(), &story("[2 1 2]   <- E2"));
-    check(judge::<ExactlyOnce>(), &story("[2 2]   <- E2"));
+    check(oracle::<ExactlyOnce>(), &story("[2 1]"));
+    check(oracle::<ExactlyOnce>(), &story("[2 1 2]   <- E2"));
+    check(oracle::<ExactlyOnce>(), &story("[2 2]   <- E2"));
 }
 
 #[test]
@@ -359,6 +359,6 @@ fn malformed_histories_are_reported() {
         "client history.invoke id=1 action=ingest input=1
          client2 history.invoke id=1 action=ingest input=2   <- MARKS",
     ] {
-        check(judge::<ExactlyOnce>(), story);
+        check(oracle::<ExactlyOnce>(), story);
     }
 }

@@ -1,13 +1,13 @@
 //! Histories that the oracle `intakes` must accept and reject.
 
 use crate::testing::oracles::intakes::Intakes;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
 fn a_record_gets_into_the_graph_as_one_change() {
     check(
-        judge::<Intakes>(),
+        oracle::<Intakes>(),
         "
         ledger edge.ledger_applied id=7 lsn=1
         # Without an intake, nobody brings it anywhere.
@@ -21,9 +21,9 @@ fn a_record_gets_into_the_graph_as_one_change() {
         intake intake.sent record=7 subgraph=1 change=5 since=3
         intake intake.sent record=7 subgraph=1 change=5 since=4      <- N2",
     );
-    check(judge::<Intakes>(), "intake intake.taken record=7      <- N1");
+    check(oracle::<Intakes>(), "intake intake.taken record=7      <- N1");
     check(
-        judge::<Intakes>(),
+        oracle::<Intakes>(),
         "intake intake.sent record=7 subgraph=1 change=5 since=3\nintake intake.unknown record=7   <- N1",
     );
 }

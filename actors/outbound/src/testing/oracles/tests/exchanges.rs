@@ -1,7 +1,7 @@
 //! Histories that the oracle `exchanges` must accept and reject.
 
 use crate::testing::oracles::exchanges::Exchanges;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
@@ -15,8 +15,8 @@ fn wrong_charges_leaks_and_wrong_replies_are_rejected() {
         "tokens=10 money=21 exact=true <- O6",
         "tokens=3601 money=99 exact=false <- O6",
     ] {
-        check(judge::<Exchanges>(), &format!("{billed} {charge}"));
+        check(oracle::<Exchanges>(), &format!("{billed} {charge}"));
     }
-    check(judge::<Exchanges>(), "world outbound.inspected transmission=1 leaks=1 <- O7");
-    check(judge::<Exchanges>(), "world outbound.echoed transmission=1 sent=1 read=2 <- O7");
+    check(oracle::<Exchanges>(), "world outbound.inspected transmission=1 leaks=1 <- O7");
+    check(oracle::<Exchanges>(), "world outbound.echoed transmission=1 sent=1 read=2 <- O7");
 }

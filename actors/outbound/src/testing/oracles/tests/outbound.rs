@@ -1,7 +1,7 @@
 //! Histories that the oracle `outbound` must accept and reject.
 
 use crate::testing::oracles::outbound::Outbound;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
@@ -26,10 +26,10 @@ fn what_has_left_must_be_evident() {
         primary edge.ledger_applied id=9223372036854775810 lsn=1
         primary edge.ledger_applied id=9223372036854775810 lsn=2      <- O3",
     ] {
-        check(judge::<Outbound>(), &format!("{start}{wrong}"));
+        check(oracle::<Outbound>(), &format!("{start}{wrong}"));
     }
     check(
-        judge::<Outbound>(),
+        oracle::<Outbound>(),
         &format!(
             "{start}
             boundary outbound.told transmission=1 end=answered

@@ -2,7 +2,7 @@
 
 use crate::testing::oracles::growths::Growths;
 use crate::testing::oracles::policies::Policies;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// Checks what follows once both sides of a growth have taken their first step.
@@ -22,7 +22,7 @@ fn growths(story: &str) {
         let epoch = if line.contains("territory.step") && !line.contains("epoch") { " epoch=0" } else { "" };
         format!("{}{epoch}{synapses}{verdict}", line.trim_end())
     };
-    check(judge::<Growths>(), &story.lines().map(step).collect::<Vec<_>>().join("\n"));
+    check(oracle::<Growths>(), &story.lines().map(step).collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_decision_is_made_once_and_by_one_policy() {
 #[test]
 fn policies_go_forward_and_bad_ones_stop_nobody() {
     check(
-        judge::<Policies>(),
+        oracle::<Policies>(),
         "
         host0 territory.up territory=0 epoch=1 lsn=4
         manager0 territory.ordained epoch=1 rules={\"synapses\":1,\"weight\":1}

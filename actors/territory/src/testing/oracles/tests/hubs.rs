@@ -1,7 +1,7 @@
 //! Histories of proxies and of the stream.
 
 use crate::testing::oracles::hubs::Hubs;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// Checks what follows two changes of an edge, of which clients were told. Each line takes a millisecond.
@@ -16,7 +16,7 @@ fn hubs(story: &str) {
         ";
     let story = story.replace("FIRST", &edge(60)).replace("SECOND", &edge(120));
     let story = story.replace("tells", "territory.terminals subgraph=7 hub=1 age_ms=0 bound_ms=9");
-    check(judge::<Hubs>(), &format!("{begin}{}", story.trim_start()));
+    check(oracle::<Hubs>(), &format!("{begin}{}", story.trim_start()));
 }
 
 #[test]

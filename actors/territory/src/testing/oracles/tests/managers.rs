@@ -1,13 +1,13 @@
 //! Histories of managers.
 
 use crate::testing::oracles::managers::Managers;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
 fn a_former_manager_writes_nothing() {
     check(
-        judge::<Managers>(),
+        oracle::<Managers>(),
         "
         manager0 territory.managed token=5 revision=6
         manager1 territory.managed token=9 revision=10
@@ -18,7 +18,7 @@ fn a_former_manager_writes_nothing() {
 
 #[test]
 fn migrations_go_forward() {
-    let moves = |story: &str| check(judge::<Managers>(), story);
+    let moves = |story: &str| check(oracle::<Managers>(), story);
     moves(
         "
         manager0 territory.moving subgraph=7 epoch=1 state=Pending revision=5

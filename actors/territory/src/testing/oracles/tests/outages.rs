@@ -2,12 +2,12 @@
 
 use crate::fact::OutageFact;
 use crate::testing::oracles::outages::Outages;
+use component::Facts;
 use component::trial::check;
-use component::{Facts, judge};
 use contract::{Duration, Observed, ProcessId, Time};
 
 fn accepts(lasted: u64) -> bool {
-    let mut oracle = (judge::<Outages>().make)();
+    let mut oracle = (component::oracle::<Outages>().make)();
     let mut state = |second, fact: OutageFact| {
         let at = Time::default() + Duration::from_secs(second);
         oracle.observe(&Observed { at, process: ProcessId(0), incarnation: 1, event: 0, mark: fact.into_mark() })
@@ -31,5 +31,5 @@ fn only_a_length_near_the_truth_passes() {
 
 #[test]
 fn an_outage_cannot_be_longer_than_the_run() {
-    check(judge::<Outages>(), "host0 territory.recovered territory=0 epoch=2 lasted=60000 <- R5");
+    check(component::oracle::<Outages>(), "host0 territory.recovered territory=0 epoch=2 lasted=60000 <- R5");
 }

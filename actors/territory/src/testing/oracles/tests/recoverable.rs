@@ -1,7 +1,7 @@
 //! Histories of a snapshot store that restarts, with or without its disk.
 
 use crate::testing::oracles::recoverable::Recoverable;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// Checks what follows two snapshots, a restart of the store, and a third snapshot.
@@ -19,7 +19,7 @@ fn after_a_restart(story: &str) {
         host dss.checked snapshot=c lsn=30
         pending t has 1 of 2
         ";
-    check(judge::<Recoverable>(), &format!("{begin}{story}"));
+    check(oracle::<Recoverable>(), &format!("{begin}{story}"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Histories of shadows.
 
 use crate::testing::oracles::shadows::Shadows;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 fn shadows(story: &str) {
@@ -10,7 +10,7 @@ fn shadows(story: &str) {
         shadow0 territory.founded territory=0 lsn=1 subgraph=7 window=10
         shadow0 territory.changed territory=0 lsn=2 subgraph=7 id=5 since=0 edits=[[1 2 60 1]]
         ";
-    check(judge::<Shadows>(), &format!("{begin}{}", story.trim_start().replace("DIGEST", &digest)));
+    check(oracle::<Shadows>(), &format!("{begin}{}", story.trim_start().replace("DIGEST", &digest)));
 }
 
 #[test]

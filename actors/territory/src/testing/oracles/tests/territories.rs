@@ -1,7 +1,7 @@
 //! Histories of hosts.
 
 use crate::testing::oracles::territories::Territories;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// The digest of a graph whose only edge leads from 1 to 2.
@@ -19,7 +19,7 @@ fn territories(story: &str) {
         ";
     let (once, twice, half) = (one_edge(60).to_string(), one_edge(120).to_string(), one_edge(30).to_string());
     let story = story.replace("ONCE", &once).replace("TWICE", &twice).replace("HALF", &half);
-    check(judge::<Territories>(), &format!("{begin}{}", story.trim_start()));
+    check(oracle::<Territories>(), &format!("{begin}{}", story.trim_start()));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::graph::subgraph_of;
 use crate::testing::oracles::topology::Topology;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 /// Checks what follows two edges in two territories, from A to B and from C to D. Each line takes a millisecond.
@@ -22,7 +22,7 @@ fn topology(story: &str) {
             .replace(&format!("[{name} "), &format!("[{vertex} "))
             .replace(&format!(" {name} "), &format!(" {vertex} "));
     }
-    check(judge::<Topology>(), &story);
+    check(oracle::<Topology>(), &story);
 }
 
 #[test]

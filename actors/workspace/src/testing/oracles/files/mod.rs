@@ -13,7 +13,7 @@
 
 mod residue;
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::{Observed, ProcessId};
 use residue::Residue;
@@ -153,7 +153,7 @@ impl File {
     }
 }
 
-impl Judge for Files {
+impl Oracle for Files {
     type Fact = Fact;
     const NAME: &'static str = "files";
     const ABOUT: &'static str = "a saved file is whole, kept, never goes back, and leaves nothing else behind";

@@ -1,14 +1,14 @@
 //! The oracle for saved files (A1 to A4): what it must reject and accept.
 
 use crate::testing::oracles::files::Files;
-use component::judge;
+use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
 use contract::{Mark, Observed, mark};
 
 #[test]
 fn saves_reads_and_a_save_that_was_never_acknowledged_are_accepted() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.reading file=f boot=1
         edge file.read file=f version=0 digest=0
@@ -32,12 +32,12 @@ fn saves_reads_and_a_save_that_was_never_acknowledged_are_accepted() {
 #[test]
 fn a_read_shows_what_nobody_wrote_or_a_file_is_damaged() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "edge file.writing file=f version=1 digest=11 boot=1\nedge file.read file=f version=1 digest=10   <- A1",
     );
-    check(judge::<Files>(), "edge file.damaged file=f   <- A1");
+    check(oracle::<Files>(), "edge file.damaged file=f   <- A1");
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.writing file=f version=1 digest=10 boot=1
         edge system.exit reason=power
@@ -51,7 +51,7 @@ fn a_read_shows_what_nobody_wrote_or_a_file_is_damaged() {
 #[test]
 fn an_acknowledged_save_is_lost() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.writing file=f version=1 digest=11 boot=1
         edge file.saved file=f version=1 digest=11 weak=false
@@ -73,15 +73,15 @@ fn a_weak_save_is_lost_only_with_the_power() {
         edge system.exit reason=crash";
     const READ: &str = "
         edge#2 file.read file=f version=1 digest=11 weak=true";
-    check(judge::<Files>(), &format!("{SAVED}\nedge#2 file.reading file=f boot=1{READ}   <- A2"));
+    check(oracle::<Files>(), &format!("{SAVED}\nedge#2 file.reading file=f boot=1{READ}   <- A2"));
     let lost = format!("{SAVED}\nedge#2 file.reading file=f boot=2{READ}");
-    check(judge::<Files>(), &format!("{lost}\nedge#2 file.writing file=f version=2 digest=22 boot=2"));
+    check(oracle::<Files>(), &format!("{lost}\nedge#2 file.writing file=f version=2 digest=22 boot=2"));
 }
 
 #[test]
 fn versions_go_back() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.writing file=f version=1 digest=11 boot=1
         edge file.writing file=f version=2 digest=12 boot=1
@@ -91,19 +91,19 @@ fn versions_go_back() {
         edge file.read file=f version=1 digest=11   <- A3",
     );
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.writing file=f version=2 digest=11 boot=1
         edge file.saved file=f version=2 digest=11
         other file.writing file=f version=2 digest=12 boot=1   <- A3",
     );
-    check(judge::<Files>(), "edge file.saved file=f version=2 digest=11   <- A3");
+    check(oracle::<Files>(), "edge file.saved file=f version=2 digest=11   <- A3");
 }
 
 #[test]
 fn residue_is_what_the_host_sees_and_is_waited_for() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge lock.ticket token=a
         other lock.ticket token=b
@@ -132,14 +132,14 @@ fn a_client_is_told_what_was_never_written() {
         edge file.saved file=f version=1 digest=11
         client file.told file=f version=0 digest=0
         client file.told file=f version=1 digest=11";
-    check(judge::<Files>(), &format!("{SAVED}\nclient file.told file=f version=1 digest=12   <- A1"));
-    check(judge::<Files>(), &format!("{SAVED}\nclient file.told file=f version=2 digest=11   <- A1"));
+    check(oracle::<Files>(), &format!("{SAVED}\nclient file.told file=f version=1 digest=12   <- A1"));
+    check(oracle::<Files>(), &format!("{SAVED}\nclient file.told file=f version=2 digest=11   <- A1"));
 }
 
 #[test]
 fn a_client_is_promised_more_than_its_writer_knows() {
     check(
-        judge::<Files>(),
+        oracle::<Files>(),
         "
         edge file.writing file=f version=1 digest=11 boot=1
         edge file.saved file=f version=1 digest=11 weak=true
@@ -152,8 +152,8 @@ fn a_client_is_promised_more_than_its_writer_knows() {
 
 #[test]
 fn marks_without_their_facts_are_reported() {
-    check(judge::<Files>(), "edge file.read file=f version=1   <- MARKS");
-    check(judge::<Files>(), "edge system.files node=0   <- MARKS");
+    check(oracle::<Files>(), "edge file.read file=f version=1   <- MARKS");
+    check(oracle::<Files>(), "edge system.files node=0   <- MARKS");
 }
 
 /// Three processes save and read one file; some writes are never acknowledged and never become visible.
@@ -207,7 +207,7 @@ fn writes_again(facts: &mut Vec<Observed>, pick: usize) -> bool {
 #[test]
 fn generated_histories_are_accepted_and_broken_ones_rejected() {
     check_generated(
-        judge::<Files>(),
+        oracle::<Files>(),
         40,
         generate,
         &[

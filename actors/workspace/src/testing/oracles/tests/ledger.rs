@@ -1,14 +1,14 @@
 //! The ledger oracle (G1, G2, G3): what it must reject and accept.
 
 use crate::testing::oracles::ledger::Ledger;
-use component::judge;
+use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
 use contract::{Mark, Observed, Value};
 
 #[test]
 fn what_was_acknowledged_is_read_again() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10 11]
         other ledger.reading ledger=l
@@ -26,7 +26,7 @@ fn what_was_acknowledged_is_read_again() {
 #[test]
 fn a_page_need_not_reach_the_end() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10 11 12]
         other ledger.reading ledger=l
@@ -39,7 +39,7 @@ fn a_page_need_not_reach_the_end() {
 #[test]
 fn what_was_never_acknowledged_may_go_or_stay() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.cut ledger=l last=0
         other ledger.reading ledger=l
@@ -53,7 +53,7 @@ fn what_was_never_acknowledged_may_go_or_stay() {
 #[test]
 fn an_acknowledged_event_is_gone() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10]
         other ledger.reading ledger=l
@@ -64,7 +64,7 @@ fn an_acknowledged_event_is_gone() {
 #[test]
 fn an_event_that_was_read_is_gone() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         other ledger.reading ledger=l
         other ledger.read ledger=l from=1 digests=[10]
@@ -76,7 +76,7 @@ fn an_event_that_was_read_is_gone() {
 #[test]
 fn an_event_changed() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10]
         other ledger.reading ledger=l
@@ -87,7 +87,7 @@ fn an_event_changed() {
 #[test]
 fn two_writers_give_one_number() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10 11]
         other ledger.acked ledger=l first=2 digests=[20]   <- G2",
@@ -97,7 +97,7 @@ fn two_writers_give_one_number() {
 #[test]
 fn a_repair_cuts_off_an_acknowledged_event() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10 11]
         edge#2 ledger.cut ledger=l last=1   <- G3",
@@ -106,7 +106,7 @@ fn a_repair_cuts_off_an_acknowledged_event() {
 
 #[test]
 fn damage_is_reported() {
-    check(judge::<Ledger>(), "edge ledger.damaged ledger=l at=17   <- G1");
+    check(oracle::<Ledger>(), "edge ledger.damaged ledger=l at=17   <- G1");
 }
 
 /// The writer's own marks are consistent in each of these; only what clients were told is wrong.
@@ -115,24 +115,24 @@ fn clients_are_told_other_numbers_or_events_than_were_written() {
     const APPENDED: &str = "
         edge ledger.acked ledger=l first=1 digests=[10 11 12]
         client ledger.promised ledger=l first=1 digests=[70 71]";
-    check(judge::<Ledger>(), &format!("{APPENDED}\nclient2 ledger.promised ledger=l first=2 digests=[72]   <- G2"));
+    check(oracle::<Ledger>(), &format!("{APPENDED}\nclient2 ledger.promised ledger=l first=2 digests=[72]   <- G2"));
     let promised = format!(
         "{APPENDED}
         client2 ledger.promised ledger=l first=3 digests=[72]
         client ledger.shown ledger=l since=1000000 from=1 digests=[70 71]
         client ledger.shown ledger=l since=9000000 from=2 digests=[71 72]"
     );
-    check(judge::<Ledger>(), &promised);
+    check(oracle::<Ledger>(), &promised);
     for (shown, why) in [
         ("from=2 digests=[72]", "an event is skipped"),
         ("from=1 digests=[70 71]", "the last one is missing"),
         ("from=3 digests=[]", "it is not there"),
     ] {
         println!("{why}");
-        check(judge::<Ledger>(), &format!("{promised}\nclient ledger.shown ledger=l since=9000000 {shown}   <- G1"));
+        check(oracle::<Ledger>(), &format!("{promised}\nclient ledger.shown ledger=l since=9000000 {shown}   <- G1"));
     }
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         &format!("{promised}\nclient ledger.shown ledger=l since=9000000 from=1 digests=[70] more=true"),
     );
 }
@@ -140,7 +140,7 @@ fn clients_are_told_other_numbers_or_events_than_were_written() {
 #[test]
 fn ledgers_have_nothing_to_do_with_each_other() {
     check(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         "
         edge ledger.acked ledger=l first=1 digests=[10]
         edge ledger.acked ledger=m first=1 digests=[20]
@@ -158,7 +158,7 @@ fn marks_that_make_no_sense_are_reported() {
         "edge ledger.cut last=1   <- MARKS",
         "client ledger.shown ledger=l from=1 digests=[]   <- MARKS",
     ] {
-        check(judge::<Ledger>(), story);
+        check(oracle::<Ledger>(), story);
     }
 }
 
@@ -236,7 +236,7 @@ fn a_cut_goes_too_far(facts: &mut Vec<Observed>, pick: usize) -> bool {
 #[test]
 fn generated_histories() {
     check_generated(
-        judge::<Ledger>(),
+        oracle::<Ledger>(),
         60,
         generate,
         &[

@@ -1,14 +1,14 @@
 //! The lock oracle (L1, L2, L3): what it must reject and accept.
 
 use crate::testing::oracles::locks::Locks;
-use component::judge;
+use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
 use contract::{Mark, Observed, mark};
 
 #[test]
 fn a_lock_goes_from_hand_to_hand_and_a_dead_holder_is_replaced() {
     check(
-        judge::<Locks>(),
+        oracle::<Locks>(),
         "
         edge lock.ticket token=e
         other lock.ticket token=o
@@ -32,7 +32,7 @@ fn a_lock_goes_from_hand_to_hand_and_a_dead_holder_is_replaced() {
 #[test]
 fn two_hold_one_lock() {
     check(
-        judge::<Locks>(),
+        oracle::<Locks>(),
         "
         edge lock.ticket token=e
         other lock.ticket token=o
@@ -45,7 +45,7 @@ fn two_hold_one_lock() {
 #[test]
 fn a_live_holder_is_broken() {
     check(
-        judge::<Locks>(),
+        oracle::<Locks>(),
         "
         edge lock.ticket token=e
         other lock.ticket token=o
@@ -57,7 +57,7 @@ fn a_live_holder_is_broken() {
 #[test]
 fn who_gives_up_or_ends_or_is_excused_waits_no_more() {
     check(
-        judge::<Locks>(),
+        oracle::<Locks>(),
         "
         edge lock.ticket token=e
         other lock.ticket token=o
@@ -81,12 +81,12 @@ fn who_gives_up_or_ends_or_is_excused_waits_no_more() {
 
 #[test]
 fn marks_without_sense_are_reported() {
-    check(judge::<Locks>(), "edge lock.taken lock=l token=e   <- MARKS");
-    check(judge::<Locks>(), "edge lock.ticket token=e\nother lock.taken lock=l token=e   <- MARKS");
-    check(judge::<Locks>(), "edge lock.ticket token=e\nedge#2 lock.taken lock=l token=e   <- MARKS");
-    check(judge::<Locks>(), "edge lock.ticket token=e\nedge lock.left lock=l token=e   <- MARKS");
-    check(judge::<Locks>(), "edge lock.ticket token=e\nother lock.ticket token=e   <- MARKS");
-    check(judge::<Locks>(), "edge lock.ticket token=e\nedge lock.taken token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.taken lock=l token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.ticket token=e\nother lock.taken lock=l token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.ticket token=e\nedge#2 lock.taken lock=l token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.ticket token=e\nedge lock.left lock=l token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.ticket token=e\nother lock.ticket token=e   <- MARKS");
+    check(oracle::<Locks>(), "edge lock.ticket token=e\nedge lock.taken token=e   <- MARKS");
 }
 
 /// Four lockers that take, release and break locks by the rules, and die.
@@ -168,7 +168,7 @@ fn breaks_although_refused(facts: &mut Vec<Observed>, pick: usize) -> bool {
 #[test]
 fn generated_histories_are_accepted_and_broken_ones_rejected() {
     check_generated(
-        judge::<Locks>(),
+        oracle::<Locks>(),
         60,
         generate,
         &[

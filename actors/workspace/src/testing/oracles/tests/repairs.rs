@@ -2,18 +2,18 @@
 
 use crate::testing::oracles::repairs::Repairs;
 use crate::testing::oracles::rewind::Rewinding;
-use component::judge;
+use component::oracle;
 use component::trial::check;
 
 #[test]
 fn a_cut_spares_what_was_synced() {
     let synced = "one ledger.synced ledger=w last=3";
     check(
-        judge::<Repairs>(),
+        oracle::<Repairs>(),
         &format!("{synced}\ntwo ledger.rewriting ledger=w after=2\ntwo ledger.cut ledger=w last=2 <- G5"),
     );
-    check(judge::<Repairs>(), &format!("{synced}\ntwo ledger.cut ledger=w last=2      <- G5"));
-    check(judge::<Repairs>(), &format!("{synced}\ntwo ledger.cut ledger=w last=3\ntwo ledger.cut ledger=v last=0"));
+    check(oracle::<Repairs>(), &format!("{synced}\ntwo ledger.cut ledger=w last=2      <- G5"));
+    check(oracle::<Repairs>(), &format!("{synced}\ntwo ledger.cut ledger=w last=3\ntwo ledger.cut ledger=v last=0"));
 }
 
 #[test]
@@ -25,5 +25,5 @@ fn a_restore_discards_only_what_followed_the_backup() {
         one ledger.cut ledger=w last=3
         one operator.restored
         one ledger.cut ledger=w last=2      <- G5";
-    check(judge::<Rewinding<Repairs>>(), history);
+    check(oracle::<Rewinding<Repairs>>(), history);
 }
