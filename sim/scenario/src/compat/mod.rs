@@ -8,6 +8,8 @@ mod annex;
 mod fault;
 mod outcome;
 mod scenario;
+#[cfg(test)]
+mod tests;
 
 pub use annex::reserved;
 pub use fault::{Action, FaultAsk};
@@ -20,9 +22,8 @@ use crate::file::reader::Section;
 use crate::file::slot::Setting;
 use crate::file::value::Row;
 use crate::file::write::Comments;
-use crate::file::{Fork, HostSettings, Strategy, action, parse_fault};
+use crate::file::{FaultEntry, Fork, HostSettings, Model, Strategy, action, parse_fault};
 use crate::liveness::Check;
-use crate::model::{FaultEntry, Model};
 use crate::run::Keep;
 use crate::verdict::Verdict;
 use crate::{Judge, Registry};
@@ -246,7 +247,7 @@ impl Lessons {
 impl Verdict {
     /// Completes a measured verdict with how the run ended and what its oracles found.
     pub fn judged(self, scenario: &Scenario, seed: u64, end: &End, judge: &Judge) -> Verdict {
-        self.completed(&scenario.into(), seed, end, judge).into()
+        self.completed(&scenario.into(), seed, end, judge)
     }
 }
 

@@ -11,6 +11,7 @@ use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
 use contract::{DiskError, File, Open};
+use scenario::internal::Behaviour;
 use std::ops::Range;
 
 /// The simulated disk keeps a file in memory, with an entry for each page of a hole.
@@ -36,7 +37,7 @@ impl Os {
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
             DataCall::Sync => self.sync_file(descriptor),
             DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
-            DataCall::SyncDisk => self.descriptors.handle(descriptor).and_then(|_| self.sync_disk()),
+            DataCall::SyncDisk => self.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
         }
@@ -117,13 +118,15 @@ impl Os {
 
     /// Linux leaves the file's other dirty pages as they are.
     fn sync_written(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
-        if self.outside.conditions.has_quirks { self.outside.sync_range(file, bytes) } else { self.outside.sync(file) }
+        if self.outside.behaves_as(Behaviour::EXACT_CALLS) {
+            self.outside.sync_range(file, bytes)
+        } else {
+            self.outside.sync(file)
+        }
     }
 
     fn seek_file(&mut self, descriptor: i32, by: i64, whence: i32) -> Reply {
-        if let Object::Null | Object::Zero | Object::Random =
-            self.descriptors[self.descriptors.handle(descriptor)?].object
-        {
+        if let Object::Null | Object::Zero | Object::Random = self.descriptors[self.handle(descriptor)?].object {
             return Ok(0);
         }
         let id = self.file_at(descriptor, libc::ESPIPE)?.id;
