@@ -1,7 +1,15 @@
-//! Lists the system calls for the book's reference, from the table that dispatches them. This module may change in any release.
+//! What our two programs and the book's reference need from this crate. This module may change in any release.
 
 use crate::abi::table::{self, Level};
 use crate::backend::{executable, function};
+use runner::Registry;
+
+/// Adds executables to a registry, and makes `delivery` one of the oracles that run unless a scenario names some.
+pub fn with_executables(mut registry: Registry) -> Registry {
+    registry.roles.push(crate::executable());
+    registry.oracles.push(component::oracle::<oracles::delivery::Delivery>());
+    registry
+}
 
 /// What happens when a program makes a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

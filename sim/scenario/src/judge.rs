@@ -23,8 +23,6 @@ use std::sync::Arc;
 const DONE: &str = "workload.done";
 /// The mark that a host emits when a process starts.
 const BOOT: &str = "system.boot";
-/// The one optional oracle that checks executables even if their scenario names none.
-const DELIVERY: &str = "delivery";
 
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
@@ -66,13 +64,11 @@ impl Judge {
     /// Uses the oracles that the scenario names, or the registered ones if it names none.
     pub(crate) fn of(scenario: &Model, plan: &Plan, registry: &Registry) -> Judge {
         let named = !scenario.expect.oracles.is_empty();
-        let mut kinds = registry.oracles.clone();
-        if named {
-            kinds =
-                registry.known_oracles().filter(|kind| scenario.expect.oracles.contains(&kind.name)).copied().collect();
-        } else if scenario.has_executables() && kinds.iter().all(|kind| kind.name != DELIVERY) {
-            kinds.extend(registry.oracle(DELIVERY));
-        }
+        let mut kinds = if named {
+            registry.known_oracles().filter(|kind| scenario.expect.oracles.contains(&kind.name)).copied().collect()
+        } else {
+            registry.oracles.clone()
+        };
         // A program may have an oracle of its own by that name.
         let alarms = oracles::alarms::kind();
         kinds.retain(|kind| kind.name != alarms.name || kind.about != alarms.about);

@@ -66,7 +66,7 @@ impl Os {
                 )?;
             }
             SignalCall::Pending { into } => {
-                into.write(self.process().signals.pending.set() | self.own_signals().pending.set())?
+                into.write(self.process().signals.pending.set() | self.own_signals().pending.set())?;
             }
             SignalCall::Send { signal: ..0 | 65.., .. } => return errno(libc::EINVAL),
             SignalCall::Send { to, signal, info } => self.kill(to, signal, info.map(In::read).transpose()?)?,
