@@ -65,7 +65,7 @@ impl<Q: Question> Message for Asked<Q> {
 }
 
 /// A story shows the request without its envelope.
-impl<Q: Question> Debug for Asked<Q> {
+impl<Q: Question + Debug> Debug for Asked<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Asked { id, reply_to, question } = self;
         if is_story(f) {
@@ -90,7 +90,10 @@ impl<Q: Question> Message for Answered<Q> {
 }
 
 /// A story shows the reply without its envelope.
-impl<Q: Question> Debug for Answered<Q> {
+impl<Q: Question + Debug> Debug for Answered<Q>
+where
+    Q::Answer: Debug,
+{
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if is_story(f) {
             return self.answer.fmt(f);
@@ -124,7 +127,7 @@ pub struct Call<Q: Question> {
     reply_to: Addr<Answered<Q>>,
 }
 
-impl<Q: Question> Debug for Call<Q> {
+impl<Q: Question + Debug> Debug for Call<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Call { id, from, reply_to } = self;
         tag(f)?;
