@@ -59,6 +59,14 @@ impl Panel {
         readers
     }
 
+    /// Whether the mark has a visible effect on a copy of any oracle. Some oracles do not declare what they read.
+    pub(crate) fn reacts_to(&self, seen: &Observed) -> bool {
+        self.readers(&seen.mark.kind).into_iter().map(|place| &self.oracles[place]).any(|oracle| {
+            let mut copy = oracle.clone_box();
+            copy.observe(seen).is_err() || copy.judged() != oracle.judged() || copy.pending() != oracle.pending()
+        })
+    }
+
     /// Like [`Panel::observe`], given the [`Panel::readers`] of the mark's kind.
     #[doc(hidden)]
     #[inline]

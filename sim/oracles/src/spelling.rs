@@ -1,7 +1,7 @@
 //! Recognises a misspelt kind of fact, which would otherwise hide every promise from its oracle.
 //!
 //! Programs may report kinds of their own, also with an oracle's prefix. So a kind counts as misspelt only if no oracle
-//! declares it, it resembles a kind that an oracle of the run reads, and the fact has that kind's fields.
+//! reads it, it resembles a kind that an oracle of the run reads, and the fact has that kind's fields.
 
 use crate::{Panel, Violation};
 use contract::Observed;
@@ -37,6 +37,9 @@ const KINDS: &[(&str, &[&str])] = &[
 /// Other words for an event that are neither a typing error nor an abbreviation of it.
 const VARIANTS: &[(&str, &str)] =
     &[("acknowledged", "acked"), ("acknowledge", "acked"), ("acks", "acked"), ("recv", "received")];
+/// These words name events of their own: a refusal, or the attempt that a program reports before its success.
+const OTHER_EVENTS: &[&str] =
+    &["nacked", "acquire", "commit", "elect", "load", "publish", "release", "subscribe", "trim"];
 /// A shorter beginning of a word is not taken for its abbreviation.
 const STEM_MIN: usize = 3;
 
@@ -49,6 +52,7 @@ pub fn check_spelling(panel: &Panel, seen: &Observed) -> Result<(), Violation> {
             && resembles(&written.to_ascii_lowercase(), kind)
             && panel.declared_readers(written).is_empty()
             && let Some(&reader) = panel.declared_readers(kind).first()
+            && !panel.reacts_to(seen)
         {
             let why = format!("no oracle reads this kind; did you mean `{kind}`?");
             return Err(Violation::invalid_mark(panel.names()[reader], seen, &why));
@@ -62,8 +66,8 @@ fn resembles(written: &str, kind: &str) -> bool {
         && prefix == family
     {
         let is_abbreviation = word.len() >= STEM_MIN && event.starts_with(word);
-        // A negative acknowledgement is an event of its own, although only one letter differs.
-        return word != "nacked" && (is_abbreviation || VARIANTS.contains(&(word, event)) || is_typo(word, event));
+        return !OTHER_EVENTS.contains(&word)
+            && (is_abbreviation || VARIANTS.contains(&(word, event)) || is_typo(word, event));
     }
     is_typo(written, kind)
 }

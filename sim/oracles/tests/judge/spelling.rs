@@ -2,8 +2,9 @@
 
 use crate::kind;
 use component::trial::observed;
-use oracles::Panel;
+use contract::Observed;
 use oracles::internal::check_spelling;
+use oracles::{Oracle, OracleKind, Panel, Violation};
 
 fn complaint(oracle: &str, fact: &str) -> Option<String> {
     let seen = &observed(&format!("client {fact}"))[0];
@@ -27,7 +28,41 @@ fn a_program_may_have_similar_kinds_of_its_own() {
         ("durability", "delivery.ack message=1"),
         ("delivery", "delivery.nacked message=1"),
         ("delivery", "delivery.resent message=1"),
+        ("mutual_exclusion", "lock.acquire lock=a holder=1"),
+        ("durability", "log.trim log=a until=1"),
     ] {
         assert_eq!(complaint(oracle, fact), None);
     }
+}
+
+/// A user's oracle that reads `log.ack` without declaring it.
+#[derive(Clone)]
+struct Acks(u64);
+
+impl Oracle for Acks {
+    fn name(&self) -> &'static str {
+        "acks"
+    }
+
+    fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
+        self.0 += u64::from(seen.mark.kind == "log.ack");
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.0
+    }
+
+    fn clone_box(&self) -> Box<dyn Oracle> {
+        Box::new(self.clone())
+    }
+}
+
+#[test]
+fn an_oracle_may_read_a_similar_kind_without_declaring_it() {
+    let own = OracleKind { name: "acks", about: "", invariants: &[], make: || Box::new(Acks(0)) };
+    let panel = Panel::new(&[kind("durability"), own]);
+    let check = |kind| check_spelling(&panel, &observed(&format!("client {kind} log=a index=0 digest=1"))[0]);
+    assert!(check("log.ack").is_ok());
+    assert!(check("log.aked").is_err());
 }
