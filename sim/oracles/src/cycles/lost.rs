@@ -2,7 +2,8 @@
 //!
 //! Below strict serializability a read may be stale, so the graph explains even an empty database: it puts the read
 //! first. A key's *final read* is therefore held to more. It is the last committed transaction on the key, if that
-//! transaction only reads. What was committed before the last recovery that precedes it must be read after that recovery.
+//! transaction only reads and its client commits no append afterwards. What was committed before the last recovery that
+//! precedes it must be read after that recovery.
 
 use super::infer::reads;
 use super::transaction::{Micro, Status, Transaction};
@@ -42,9 +43,13 @@ pub(super) fn check(history: &Cycles) -> Result<(), Violation> {
 
 fn final_reads(history: &Cycles) -> BTreeMap<&Value, FinalRead<'_>> {
     let mut finals = BTreeMap::new();
-    for reader in history.transactions.iter().filter(|transaction| transaction.status == Status::Committed) {
+    let committed = history.transactions.iter().filter(|it| it.status == Status::Committed).enumerate();
+    let writers = committed.clone().filter(|(_, it)| it.appends().next().is_some());
+    let last_append: BTreeMap<_, _> = writers.map(|(at, it)| (it.client, at)).collect();
+    for (at, reader) in committed {
+        let is_after_work = last_append.get(&reader.client).is_none_or(|last| *last < at);
         // A client that stays broken never gets to its final read.
-        let may_be_final = reader.appends().next().is_none() && !history.excused.contains(&reader.client);
+        let may_be_final = is_after_work && !history.excused.contains(&reader.client);
         for Micro::Append { key, .. } | Micro::Read { key, .. } in &reader.micros {
             if may_be_final {
                 finals.insert(key, FinalRead { reader, survivors: &[] });

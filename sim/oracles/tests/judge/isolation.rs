@@ -47,6 +47,7 @@ fn a_commit_must_survive_a_crash_and_healing() {
         "[append x 1]; db system.exit; [r x []]; [r x [1]]",
         "[append x 1]; db system.exit; [r x [1]]; [r x []]",
         "[append x 1]; db system.exit; [r x []]; [append x 2]",
+        "[append x 1]; db system.exit; [r x []]; [append y 2]",
         "[append x 1]; db system.exit; [r x []]; excuse a",
         "[append x 1]; b workload.done; b system.exit; [r x []]",
         "db system.exit; [append x 1]; [r x []]",
