@@ -23,6 +23,8 @@ pub struct Checkout {
     /// The counterpart of the current folder in the clone.
     here: PathBuf,
     cargo: Vec<String>,
+    /// The scenario without its key `behaviour`, if it has one.
+    unversioned: Option<String>,
     /// Two commands in one clone would test each other's commits.
     _lock: File,
 }
@@ -100,16 +102,11 @@ pub fn divergence_at(
     cargo: &[String],
     transcript: &Transcript,
 ) -> Result<Option<Divergence>, String> {
-    // A token's strategy and forks are not in its file.
-    let is_changed = scenario.strategy != Strategy::Uniform || !scenario.forks.is_empty();
     let checkout = Checkout::for_scenario(scenario, cargo)?;
     checkout.switch(commit)?;
     let built = checkout.build()?;
     let file = built.scenario.with_file_name("transcript.json");
     let broken = |error| format!("cannot write beside {}: {error}", file.display());
-    if is_changed {
-        fs::write(&built.scenario, scenario.text()).map_err(broken)?;
-    }
     fs::write(&file, serde_json::json!(transcript).to_string()).map_err(broken)?;
     let mut explain = Command::new(&built.program);
     explain.arg("explain").arg(&built.scenario).arg(format!("--seed={seed}")).arg("--against").arg(&file);
@@ -170,6 +167,24 @@ fn complaint(output: &Output) -> String {
     line.map_or_else(|| output.status.to_string(), str::to_owned)
 }
 
+/// Older commits understand a file best as it is written. But a path in it would lead nowhere, and it lacks a token's
+/// strategy, aim and forks.
+fn text_of(scenario: &Model) -> Result<String, String> {
+    let is_changed = scenario.strategy != Strategy::Uniform || scenario.aim.is_some() || !scenario.forks.is_empty();
+    Ok(if is_changed || scenario.needs_other_files() { scenario.text() } else { input::source(&scenario.path)? })
+}
+
+fn without_behaviour(scenario: &Model) -> Option<String> {
+    let mut bare = scenario.clone();
+    bare.options.top.behaviour.take().map(|_| bare.text())
+}
+
+/// Whether the program's schema has the key `behaviour`. Earlier releases reject a file with that key.
+fn knows_behaviour(program: &Path) -> bool {
+    let printed = succeeds(Command::new(program).arg("schema")).unwrap_or_default();
+    serde_json::from_str::<Value>(&printed).is_ok_and(|schema| schema["properties"]["behaviour"].is_object())
+}
+
 impl Checkout {
     /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
     ///
@@ -183,16 +198,14 @@ impl Checkout {
         lock.try_lock().map_err(|_| {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
-        // Older commits understand the file best as it is written, but a path in it would lead nowhere.
-        let text = if scenario.needs_other_files() { scenario.text() } else { input::source(&scenario.path)? };
-        fs::write(folder.join("scenario.toml"), text).map_err(broken)?;
+        fs::write(folder.join("scenario.toml"), text_of(scenario)?).map_err(broken)?;
         let root = folder.join("clone");
         if !root.join(".git").exists() {
             let origin = git(&["rev-parse", "--show-toplevel"])?.concat();
             git(&["clone", "--quiet", "--shared", "--no-checkout", &origin, &root.to_string_lossy()])?;
         }
         let here = root.join(git(&["rev-parse", "--show-prefix"])?.concat());
-        Ok(Checkout { root, here, cargo: cargo.to_vec(), _lock: lock })
+        Ok(Checkout { root, here, cargo: cargo.to_vec(), unversioned: without_behaviour(scenario), _lock: lock })
     }
 
     /// Switches to a commit.
@@ -214,7 +227,12 @@ impl Checkout {
         let own = std::env::current_exe().unwrap_or_default();
         let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
         let program = program.ok_or("the build has several programs, or none: add `-- --bin NAME`")?.clone();
-        Ok(Built { program, scenario: self.root.with_file_name("scenario.toml") })
+        let mut scenario = self.root.with_file_name("scenario.toml");
+        if let Some(text) = self.unversioned.as_ref().filter(|_| !knows_behaviour(&program)) {
+            scenario.set_file_name("unversioned.toml");
+            fs::write(&scenario, text).map_err(|error| format!("cannot write {}: {error}", scenario.display()))?;
+        }
+        Ok(Built { program, scenario })
     }
 }
 
@@ -259,6 +277,16 @@ impl Inputs {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn another_build_gets_the_aim_of_a_token_and_no_key_that_it_lacks() {
+        let mut aimed = super::Model::default().aimed(0, "log.acked");
+        let plain = aimed.text();
+        assert_eq!(super::without_behaviour(&aimed), None);
+        aimed.pin_behaviour();
+        assert!(super::text_of(&aimed).unwrap().contains("behaviour"));
+        assert_eq!(super::without_behaviour(&aimed), Some(plain));
+    }
+
     #[test]
     fn a_diff_gives_the_new_lines_and_where_lines_were_removed() {
         let diff = "diff --git a b\n+++ b/a b.rs\t\n@@ -1 +1 @@\n+++ b/text\n@@ -7,2 +6,0 @@ fn a\n@@ -9,0 +8,3 @@\n\
