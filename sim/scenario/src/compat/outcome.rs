@@ -107,7 +107,7 @@ impl From<&Verdict> for RunResult {
 }
 
 impl Verdict {
-    forward! { RunResult:
+    forward! { RunResult::from =>
         /// The verdict as a JSON object, without details that only a sweep needs.
         fn object(&self) -> Value;
         /// The command that replays this run.

@@ -85,6 +85,17 @@ pub struct Switches {
 
 impl From<&Scenario> for Model {
     fn from(scenario: &Scenario) -> Model {
+        let mut model = Model::without_programs(scenario);
+        for (typed, group) in model.groups.iter_mut().zip(&scenario.groups) {
+            typed.program = annex::load_program(&group.set, &group.role);
+        }
+        model
+    }
+}
+
+impl Model {
+    /// The files of programs may have megabytes, which the accessors that do not need them must not decode.
+    fn without_programs(scenario: &Scenario) -> Model {
         let (options, requests_least, steps, names_files) =
             scenario.groups.first().map(|first| annex::load(&first.set, annex::SCENARIO)).unwrap_or_default();
         let mut model = Model {
@@ -102,7 +113,7 @@ impl From<&Scenario> for Model {
             strategy: scenario.strategy,
             aim: scenario.aim.clone(),
             like: scenario.like.clone(),
-            groups: scenario.groups.iter().map(Into::into).collect(),
+            groups: scenario.groups.iter().map(NodeGroup::without_program).collect(),
             faults: scenario.faults.iter().map(Into::into).collect(),
             options,
             requests_least,
@@ -145,12 +156,16 @@ impl From<Model> for Scenario {
     }
 }
 
-impl From<&Group> for NodeGroup {
-    fn from(&Group { role, count, ref set }: &Group) -> NodeGroup {
+impl NodeGroup {
+    fn without_program(&Group { role, count, ref set }: &Group) -> NodeGroup {
         let (count_least, is_command, ends_bootstrap) = annex::load(set, annex::GROUP);
-        let program = annex::load_program(set, &role);
-        let set = set.iter().filter(|(name, _)| reserved::is_knob(name)).map(|(name, value)| (*name, *value)).collect();
-        NodeGroup { role, count, set, count_least, is_command, ends_bootstrap, program }
+        // Reserved names begin with a colon, so they all sort between these two ranges.
+        let set = set
+            .range::<&str, _>(..":")
+            .chain(set.range::<&str, _>(";"..))
+            .map(|(name, value)| (*name, *value))
+            .collect();
+        NodeGroup { role, count, set, count_least, is_command, ends_bootstrap, program: None }
     }
 }
 
@@ -167,16 +182,16 @@ impl From<NodeGroup> for Group {
 
 /// Defines methods that call those of the same names on the typed form.
 macro_rules! forward {
-    ($typed:ty: $($(#[$meta:meta])* fn $name:ident(&self $(, $argument:ident: $type:ty)*) -> $result:ty;)*) => {
+    ($convert:path => $($(#[$meta:meta])* fn $name:ident(&self $(, $argument:ident: $type:ty)*) -> $result:ty;)*) => {
         $($(#[$meta])* pub fn $name(&self $(, $argument: $type)*) -> $result {
-            <$typed>::from(self).$name($($argument),*)
+            $convert(self).$name($($argument),*)
         })*
     };
 }
 pub(super) use forward;
 
 impl Group {
-    forward! { NodeGroup:
+    forward! { NodeGroup::without_program =>
         /// The role's knobs, with the file's settings. `draw` picks the value from the bounds of a setting.
         fn knobs(&self, draw: impl Fn(&Knob, Bounds) -> u64) -> Knobs;
         #[doc(hidden)] fn is_command(&self) -> bool;
@@ -195,9 +210,16 @@ impl Scenario {
         Model::parse(path, source, registry).map(Into::into)
     }
 
-    forward! { Model:
+    forward! { Model::from =>
         /// Builds the plan with these knobs, one set per group.
         fn build(&self, knobs: &[Knobs]) -> Result<Plan, PlanError>;
+        #[doc(hidden)] fn sweep_hash(&self) -> u64;
+        #[doc(hidden)] fn executable_files(&self) -> Vec<PathBuf>;
+        #[doc(hidden)] fn has_executables(&self) -> bool;
+        #[doc(hidden)] fn fallback_warnings(&self) -> Vec<String>;
+    }
+
+    forward! { Model::without_programs =>
         /// The seed of a file that reproduces one failure, as `shrink` writes it.
         fn saved_seed(&self) -> Option<u64>;
         /// Whether it must find a planted defect.
@@ -216,10 +238,6 @@ impl Scenario {
         #[doc(hidden)] fn commands(&self) -> Vec<NodeId>;
         /// The date at which its runs begin, if it sets one.
         fn date(&self) -> Option<Wall>;
-        #[doc(hidden)] fn sweep_hash(&self) -> u64;
-        #[doc(hidden)] fn executable_files(&self) -> Vec<PathBuf>;
-        #[doc(hidden)] fn has_executables(&self) -> bool;
-        #[doc(hidden)] fn fallback_warnings(&self) -> Vec<String>;
         #[doc(hidden)] fn needs_other_files(&self) -> bool;
         #[doc(hidden)] fn requests(&self) -> Bounds;
         #[doc(hidden)] fn draws_tempo(&self) -> bool;
