@@ -40,7 +40,7 @@ pub unsafe fn copy_out(from: *const u8, to: usize, len: usize) -> Result<(), Err
     // SAFETY: these are the two preconditions.
     unsafe {
         let Some(child) = Remote::caller() else { return copy(from as usize, to, len) };
-        child.write(to, std::slice::from_raw_parts(from, len))
+        child.write_output(to, std::slice::from_raw_parts(from, len))
     }
 }
 

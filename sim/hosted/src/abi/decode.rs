@@ -2,7 +2,7 @@
 
 use super::arguments::{path, text};
 use super::memory::{GuestMark, Sink};
-use super::remote::Remote;
+use super::remote::{Remote, Unprotect};
 use super::syscall::{EndCall, LibraryCall, NameCall, Start, StepCall, Syscall, ThreadCall, WakerCall};
 use super::{Registers, library, private, table};
 
@@ -17,9 +17,14 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
 }
 
 /// Passes the call of a child to `answer`. The call's pointers lead into the child, and cannot outlive `answer`.
-pub fn decode_remote<T>(child: Remote, registers: &Registers, answer: impl FnOnce(Syscall<'_>) -> T) -> T {
+pub fn decode_remote<T>(
+    child: Remote,
+    unprotect: Unprotect<'_>,
+    registers: &Registers,
+    answer: impl FnOnce(Syscall<'_>) -> T,
+) -> T {
     // SAFETY: the table turns each pointer into a permission, which now reaches only the child.
-    child.as_caller(|| answer(unsafe { table::decode(registers) }))
+    child.as_caller(unprotect, || answer(unsafe { table::decode(registers) }))
 }
 
 unsafe fn private_call(&[number, a, b, c, d, ..]: &Registers) -> Syscall<'_> {

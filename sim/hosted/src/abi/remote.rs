@@ -6,8 +6,13 @@ use std::cell::{Cell, RefCell};
 /// Each real read costs microseconds, and the arguments of a call tend to be neighbours. It divides a page.
 const BLOCK: usize = 512;
 
+/// Lifts the simulator's own write protection from an address and a length. Returns whether there was any.
+pub(crate) type Unprotect<'u> = &'u dyn Fn(usize, usize) -> bool;
+
 thread_local! {
     static CALLER: Cell<Option<Remote>> = const { Cell::new(None) };
+    /// This borrow is valid only while [`Remote::as_caller`] runs, whatever its type says.
+    static UNPROTECT: Cell<Option<Unprotect<'static>>> = const { Cell::new(None) };
     /// The last block that was read during the caller's attempt.
     static CACHE: RefCell<Block> = const { RefCell::new(Block { start: None, bytes: [0; BLOCK] }) };
 }
@@ -33,16 +38,19 @@ impl Remote {
         CALLER.get()
     }
 
-    /// Makes it the caller while `answer` runs.
-    pub(super) fn as_caller<T>(self, answer: impl FnOnce() -> T) -> T {
+    /// Makes this child the caller while `answer` runs.
+    pub(super) fn as_caller<T>(self, unprotect: Unprotect<'_>, answer: impl FnOnce() -> T) -> T {
         struct Reset;
         impl Drop for Reset {
             fn drop(&mut self) {
                 CALLER.set(None);
+                UNPROTECT.set(None);
             }
         }
         assert!(CALLER.replace(Some(self)).is_none(), "one call is answered at a time");
         let _reset = Reset;
+        // SAFETY: only the lifetime changes. The guard ends the borrow even after a panic, and no reader keeps it.
+        UNPROTECT.set(Some(unsafe { std::mem::transmute::<Unprotect<'_>, Unprotect<'static>>(unprotect) }));
         CACHE.with_borrow_mut(|block| block.start = None);
         answer()
     }
@@ -63,6 +71,14 @@ impl Remote {
         let remote = libc::iovec { iov_base: to as *mut _, ..local };
         // SAFETY: Linux only reads the slice, and writes to another process.
         whole(unsafe { libc::process_vm_writev(self.0, &raw const local, 1, &raw const remote, 1, 0) }, bytes.len())
+    }
+
+    /// Stores an output of the current call. Like the program's own store, it makes a clean page of a mapped file dirty.
+    pub(super) fn write_output(self, to: usize, bytes: &[u8]) -> Result<(), Errno> {
+        match self.write(to, bytes) {
+            Err(_) if UNPROTECT.get().is_some_and(|unprotect| unprotect(to, bytes.len())) => self.write(to, bytes),
+            result => result,
+        }
     }
 
     pub(super) fn read_cached(self, from: usize, into: &mut [u8]) -> Result<(), Errno> {

@@ -14,6 +14,7 @@ use crate::linux::Next;
 use crate::linux::call::{Call, Reply, Stop, Wait, errno, refuse};
 use crate::setup::Command;
 use libc::*;
+use std::cell::RefCell;
 use std::ffi::CString;
 
 /// The length of the instruction `syscall`.
@@ -61,16 +62,20 @@ impl Node {
     }
 
     fn pass_on(&mut self, thread: &Thread, call: &mut Call, registers: &Registers) -> Next {
-        decode_remote(self.space(thread).link.memory, registers, |mut syscall| {
+        let space = RefCell::new(self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads"));
+        let memory = space.borrow().link.memory;
+        let unprotect = |at, len| USABLE.contains(&at) && space.borrow_mut().allow_stores(at, len);
+        decode_remote(memory, &unprotect, registers, |mut syscall| {
             match &mut syscall {
                 Syscall::Thread(ThreadCall::Wait(FutexWait { address, .. }) | ThreadCall::Wake { address, .. }) => {
-                    *address = self.space(thread).futex_key(thread.space, *address);
+                    *address = space.borrow().futex_key(thread.space, *address);
                 }
                 Syscall::Descriptor { operation: DescriptorCall::Read { into: Ok(into) }, .. }
                 | Syscall::Data { operation: DataCall::ReadAt { into: Ok(into), .. }, .. }
                 | Syscall::Socket { operation: SocketCall::Receive(Incoming { into: Ok(into), .. }), .. } => {
+                    // Stored runs depend on the whole buffer becoming dirty, however little of it is filled.
                     for [start, len] in into.ranges() {
-                        self.space(thread).allow_stores(start, len);
+                        unprotect(start, len);
                     }
                 }
                 _ => {}

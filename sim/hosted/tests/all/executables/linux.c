@@ -211,6 +211,12 @@ static void sharing(void) {
     }
     assert(sem_wait(ready) == 0 && status_of(child) == 0 && pread(file, mapped, 1, 5000) == 1);
     assert(pread(file, &byte, 1, 0) == 1 && byte == 'x');
+    // Each call finds the page clean again. The first has an optional output, and the second a required one.
+    if ((child = fork()) == 0) _exit(7);
+    assert(waitpid(child, (int *)mapped, 0) == child && pread(file, &byte, 1, 1) == 1 && byte == 7);
+    assert(fstat(file, (struct stat *)mapped) == 0 && ((struct stat *)mapped)->st_size == 8192);
+    assert(mprotect(mapped, 8192, PROT_READ) == 0 && fstat(file, (struct stat *)mapped) == -1 && errno == EFAULT);
+    assert(fstat(file, (struct stat *)-4096L) == -1 && errno == EFAULT);
 }
 
 static void segments(void) {
