@@ -5,7 +5,7 @@
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
 use super::process::Exit;
 use super::threads::ThreadId;
-use super::{Next, Os};
+use super::{Next, Os, SPIN_LIMIT};
 use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::outside::HISTORY_MAX;
@@ -136,7 +136,7 @@ impl Os {
             EndCall::Crash { signal, is_overflow, is_null } => self.crash_by(signal, is_overflow, is_null),
             EndCall::Spin => self.fail_here(format!(
                 "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
-                 end the loop, or call `hint::spin_loop` in it"
+                 end the loop, or call `hint::spin_loop` in it\n{SPIN_LIMIT}"
             )),
         }
         Err(Stop::Wait { on: Wait::Time, until: None })

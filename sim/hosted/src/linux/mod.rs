@@ -45,6 +45,9 @@ pub use files::{mapped, mounted, robust};
 
 /// The remedy for something that is not simulated and has no substitute.
 pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
+/// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
+pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
+    a loop that counts while it waits for another thread cannot be interrupted at a repeatable point";
 /// Computing takes no virtual time, so a thread must sleep after this many consecutive calls that only poll or yield.
 const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);

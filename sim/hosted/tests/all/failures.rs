@@ -103,7 +103,10 @@ fn an_endless_loop_is_reported() {
     fn count() -> usize {
         (0..u64::MAX).filter(|number| black_box(*number) == 0).count()
     }
-    assert_says(&failure(&alone(|| say(count()))), &["computed for 5 s without a system call"]);
+    assert_says(
+        &failure(&alone(|| say(count()))),
+        &["computed for 5 s without a system call", "a limit of the simulator"],
+    );
 }
 
 #[test]

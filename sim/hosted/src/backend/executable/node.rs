@@ -14,7 +14,7 @@ use crate::backend::x86::TRAP;
 use crate::linux::call::{Call, Stop};
 use crate::linux::signals::Delivery;
 use crate::linux::threads::ThreadId;
-use crate::linux::{Next, Os};
+use crate::linux::{Next, Os, SPIN_LIMIT};
 use contract::Time;
 use contract::time::nanos;
 use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
@@ -206,7 +206,8 @@ impl Node {
                 self.os.attempt(&mut Call::new(private::CYCLE), &Syscall::Other);
             }
             Event::Silent => self.os.fail_in_program(format!(
-                "a thread computed for {SPIN_SECONDS} s without a system call: end the loop, or call `sched_yield` in it"
+                "a thread computed for {SPIN_SECONDS} s without a system call: \
+                 end the loop, or call `sched_yield` in it\n{SPIN_LIMIT}"
             )),
             Event::Tick => self.os.fail_in_program(format!(
                 "a node uses more than {} GiB of memory: configure smaller caches, or look for a leak",
