@@ -6,6 +6,7 @@
 use crate::file::Program;
 use crate::file::executable::{Executable, intern};
 use crate::file::knob::Set;
+use crate::file::settings::ProgramOptions;
 use crate::units::Bounds;
 use contract::plan::Role;
 use contract::program::{Contents, ProgramSpec};
@@ -63,6 +64,7 @@ struct StoredProgram {
     templates: BTreeMap<String, String>,
     binaries: BTreeMap<String, Vec<u8>>,
     missing: Vec<String>,
+    options: ProgramOptions,
     path: Option<OsString>,
     other_path: Option<OsString>,
     mounts: BTreeMap<String, OsString>,
@@ -70,9 +72,9 @@ struct StoredProgram {
     draws: BTreeMap<String, u64>,
 }
 
-pub(super) fn store_program(set: &mut Set, Program { spec, missing }: Program) {
+pub(super) fn store_program(set: &mut Set, Program { spec, missing, options }: Program) {
     let ProgramSpec { args, env, files, executable, .. } = Arc::unwrap_or_clone(spec);
-    let mut stored = StoredProgram { args, env, missing, ..StoredProgram::default() };
+    let mut stored = StoredProgram { args, env, missing, options, ..StoredProgram::default() };
     for (path, contents) in files {
         match contents {
             Contents::Template(text) => _ = stored.templates.insert(path, text),
@@ -108,7 +110,7 @@ pub(super) fn load_program(set: &Set, role: &Role) -> Option<Program> {
         executable.draws = stored.draws;
         spec.executable = Some(Arc::new(executable));
     }
-    Some(Program { spec: Arc::new(spec), missing: stored.missing })
+    Some(Program { spec: Arc::new(spec), missing: stored.missing, options: stored.options })
 }
 
 fn converted<A: Into<B>, B>(paths: BTreeMap<String, A>) -> BTreeMap<String, B> {

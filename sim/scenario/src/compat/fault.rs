@@ -2,10 +2,12 @@
 //!
 //! A variant or a pace is text in `after`, as in the kernel's [`FaultSpec`]. An action has the kind `ProcessCrash` and its
 //! checks in `peers`. Its `after` is `operator:NAME`, a word `GROUP,KNOB,LEAST,MOST` for each setting, and the options as
-//! JSON unless they are the defaults.
+//! JSON unless they are the defaults. A fault's options other than its pace end its `after` in the same way.
 
 use crate::file::procedure::Procedure;
+use crate::file::settings::FaultOptions;
 use crate::file::slot::{ActionOptions, ActionSpec, Setting, Slot};
+use crate::file::value::Count;
 use crate::file::{EntryKind, FaultEntry};
 use crate::units::Bounds;
 use contract::NodeId;
@@ -13,6 +15,9 @@ use kernel::internal::slots_of;
 use kernel::{FaultKind, FaultSpec, FaultVariant, Scope, Span};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Precedes the options in the `after` of a fault. No kind of mark has a space.
+const OPTIONS: &str = " options:";
 
 /// A fault as the file specifies it. If a field is `None`, the kind's default applies or each seed draws a value.
 #[derive(Clone, Debug, PartialEq)]
@@ -57,7 +62,8 @@ impl FaultAsk {
     /// The same fault with the values that a seed drew for it.
     pub fn drawn(&self, spec: &FaultSpec) -> FaultAsk {
         let drawn = FaultEntry::from(self).drawn(&slots_of(std::slice::from_ref(spec))[0]);
-        FaultAsk { after: spec.after.as_deref().map(str::to_owned), peers: spec.peers.clone(), ..drawn.into() }
+        let after = with_options(spec.after.as_deref().map(str::to_owned), drawn.options.clone());
+        FaultAsk { after, peers: spec.peers.clone(), ..drawn.into() }
     }
 
     /// Whether this is a fault or an action. Prefer it to `kind`, `after` and `peers`, which hold only for a fault.
@@ -71,8 +77,21 @@ impl FaultAsk {
 
     /// The same fault or action for the kernel, with its usual schedule and strength.
     fn usual_spec(&self) -> FaultSpec {
-        let after = self.after.as_deref().map(Arc::from);
+        let after = self.kernel_after().map(Arc::from);
         FaultSpec { after, peers: self.peers.clone(), ..self.kind.usual(self.targets.clone()) }
+    }
+
+    /// The part of `after` that the kernel understands.
+    fn kernel_after(&self) -> Option<&str> {
+        let after = self.after.as_deref()?;
+        after.split_once(OPTIONS).map_or(Some(after), |(rest, _)| (!rest.is_empty()).then_some(rest))
+    }
+
+    fn fault_options(&self) -> FaultOptions {
+        let stored = self.after.as_deref().and_then(|after| serde_json::from_str(after.split_once(OPTIONS)?.1).ok());
+        let mut options: FaultOptions = stored.unwrap_or_default();
+        options.operations = self.operations().map(Count);
+        options
     }
 
     fn decode(&self) -> Option<ActionSpec> {
@@ -99,7 +118,7 @@ impl FaultAsk {
     /// The kind of mark that it waits for.
     #[doc(hidden)]
     pub fn awaited(&self) -> Option<&str> {
-        FaultSpec::mark_in(self.after.as_deref()).filter(|_| self.procedure().is_none())
+        FaultSpec::mark_in(self.kernel_after()).filter(|_| self.procedure().is_none())
     }
 
     /// After how many operations of the clients an occurrence comes early, if it does.
@@ -110,7 +129,8 @@ impl FaultAsk {
 
     #[doc(hidden)]
     pub fn set_operations(&mut self, operations: Option<Bounds>) {
-        self.after = FaultSpec::with_operations(self.after.as_deref(), operations.map(|it| it.least..=it.most));
+        let after = FaultSpec::with_operations(self.kernel_after(), operations.map(|it| it.least..=it.most));
+        self.after = with_options(after, self.fault_options());
     }
 
     /// The variant of its kind, if it is one.
@@ -178,7 +198,7 @@ impl From<&FaultAsk> for FaultEntry {
         };
         FaultEntry {
             kind,
-            operations: ask.operations(),
+            options: ask.fault_options(),
             targets,
             scope,
             every,
@@ -218,7 +238,8 @@ impl From<FaultEntry> for FaultAsk {
                 (FaultKind::ProcessCrash, Some(encode(it.procedure, &it.settings, &it.options)), it.checks)
             }
         };
-        let after = FaultSpec::with_operations(after.as_deref(), entry.operations.map(|it| it.least..=it.most));
+        let pace = entry.options.operations.map(|Count(it)| it.least..=it.most);
+        let after = with_options(FaultSpec::with_operations(after.as_deref(), pace), entry.options);
         FaultAsk {
             kind,
             after,
@@ -236,6 +257,15 @@ impl From<FaultEntry> for FaultAsk {
             messages,
         }
     }
+}
+
+/// Appends the options of a fault, except its pace, which has a released encoding.
+fn with_options(after: Option<String>, mut options: FaultOptions) -> Option<String> {
+    options.operations = None;
+    if options == FaultOptions::default() {
+        return after;
+    }
+    Some(format!("{}{OPTIONS}{}", after.unwrap_or_default(), serde_json::json!(options)))
 }
 
 fn encode(procedure: Procedure, settings: &[Setting], options: &ActionOptions) -> String {

@@ -147,17 +147,17 @@ impl From<Model> for Scenario {
 
 impl From<&Group> for NodeGroup {
     fn from(&Group { role, count, ref set }: &Group) -> NodeGroup {
-        let (count_least, is_command, ends_bootstrap) = annex::load(set, annex::GROUP);
+        let (count_least, options) = annex::load(set, annex::GROUP);
         let program = annex::load_program(set, &role);
         let set = set.iter().filter(|(name, _)| reserved::is_knob(name)).map(|(name, value)| (*name, *value)).collect();
-        NodeGroup { role, count, set, count_least, is_command, ends_bootstrap, program }
+        NodeGroup { role, count, set, count_least, options, program }
     }
 }
 
 impl From<NodeGroup> for Group {
     fn from(group: NodeGroup) -> Group {
-        let NodeGroup { role, count, mut set, count_least, is_command, ends_bootstrap, program } = group;
-        annex::store(&mut set, annex::GROUP, &(count_least, is_command, ends_bootstrap));
+        let NodeGroup { role, count, mut set, count_least, options, program } = group;
+        annex::store(&mut set, annex::GROUP, &(count_least, options));
         if let Some(program) = program {
             annex::store_program(&mut set, program);
         }

@@ -3,7 +3,8 @@
 #![allow(clippy::disallowed_methods, reason = "one test reads the size of its process")]
 
 use crate::file::executable::ROLE;
-use crate::file::keys::{Form, Key, TOP};
+use crate::file::keys::{FAULT, Form, Key, OPERATOR, PROGRAM, TOP, WORKLOAD};
+use crate::file::settings::{FaultOptions, OperatorOptions, ProgramOptions, WorkloadOptions};
 use crate::internal::{Model, RunResult};
 use crate::verdict::Verdict;
 use crate::{Registry, Scenario, schema};
@@ -51,6 +52,35 @@ fn a_declared_key_is_read_written_converted_and_in_the_schema() {
             let [one, other] = values.map(|value| written(&format!("{}.{name} = {value}", table.name)));
             assert_ne!(one, other, "{name}");
         }
+    }
+}
+
+const CLIENT: &str = "program.client.path = './Cargo.toml'\n[[workload]]\nname = 'client'\n";
+
+#[test]
+fn a_declared_key_of_a_repeated_table_is_read_written_and_converted() {
+    for (table, keys, rows) in [
+        ("[[fault]]\nkind = 'process_crash'\n", FAULT, FaultOptions::default().rows()),
+        ("[[fault]]\nkind = 'process_crash'\nafter = 'log.synced'\n", FAULT, FaultOptions::default().rows()),
+        ("[[operator]]\naction = 'stop'\n", OPERATOR, OperatorOptions::default().rows()),
+        (CLIENT, WORKLOAD, WorkloadOptions::default().rows()),
+        ("program.server.", PROGRAM, ProgramOptions::default().rows()),
+    ] {
+        for key in keys.iter().filter(|key| rows.iter().any(|(name, _)| *name == key.name)) {
+            let text = written(&format!("{table}{} = {}", key.name, key.expected().1));
+            assert!(text.contains(&format!("\n{} = ", key.name)), "no `{}` in\n{text}", key.name);
+        }
+    }
+}
+
+#[test]
+fn declared_keys_are_written_as_the_releases_wrote_them() {
+    assert_eq!(written(&format!("{CLIENT}on_demand = false\nends_bootstrap = false")), written(CLIENT));
+    for table in [
+        "[[fault]]\nkind = \"process_crash\"\nevery = \"1s\"\noperations = 5\nlasts = \"2s\"\n",
+        "[[operator]]\naction = \"stop\"\nlimit = 2\ngrace = \"3s\"\n",
+    ] {
+        assert!(written(table).contains(table), "{}", written(table));
     }
 }
 

@@ -6,6 +6,7 @@ pub use crate::compat::{Action, read_action as read};
 use super::parse_fault::{check_alternatives, read_nodes, read_schedule};
 use super::procedure::Procedure;
 use super::reader::Section;
+use super::settings::OperatorOptions;
 use super::slot::{ActionOptions, ActionSpec};
 use super::{keys, knob};
 use crate::diagnostic::unknown;
@@ -51,7 +52,7 @@ fn read_options(section: &Section<'_>) -> ActionOptions {
         is_permanent: section.read("permanent") == Some(true),
         is_from_peer: source == "peer",
         skips_admission: section.read("admission") == Some(false),
-        grace: section.read("grace"),
+        declared: OperatorOptions::read(section, &[]),
     }
 }
 
@@ -88,7 +89,7 @@ fn read_commands(section: &Section<'_>, scenario: &mut Model, key: &str) -> Vec<
             let place = section.key_place(key).unwrap_or_default();
             section.push(format!("`{}` cannot be run as a command", group.role.name), place, "a system role", help);
         }
-        group.is_command = true;
+        group.options.on_demand = Some(true);
     }
     nodes
 }

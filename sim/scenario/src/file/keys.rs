@@ -1,7 +1,10 @@
 //! Declares the keys of a scenario file. The reader, the writer, error messages, the JSON Schema and the book's
 //! reference all use these tables, and those of `settings.rs`.
 
-pub use super::settings::{BUDGET, DISK, EXPECT, HOST, LIMITS, MACHINES, NETWORK, SWARM, TOP};
+pub(crate) use super::settings::PROGRAM;
+pub use super::settings::{
+    BUDGET, DISK, EXPECT, FAULT, HOST, LIMITS, MACHINES, NETWORK, OPERATOR, SWARM, TOP, WORKLOAD,
+};
 pub use super::{Limits, Swarm};
 
 use crate::file::Scenario;
@@ -98,79 +101,6 @@ pub const NODES_MAX: u64 = 4096;
 /// The keys of [`TOP`] that a file with `like` may have; everything else comes from the sound scenario.
 pub const BESIDE_LIKE: [&str; 5] = ["title", "like", "expect", "seed", "seeds"];
 
-/// `[[fault]]`
-pub const FAULT: &[Key] = keys! {
-    kind: Form::Name(Vocabulary::Fault), "The kind of fault; `stormproof list faults` explains each. Required.";
-    variant: Form::Text, "A variant of the kind; `stormproof list faults` shows them.";
-    target: Form::Names(Vocabulary::Target),
-        "The roles or nodes that the fault affects; every system node if left out.";
-    peers: Form::Names(Vocabulary::Target),
-        "Limits a network fault to the links with these roles or nodes. If left out, it affects all links, or in some \
-         seeds those to one role.";
-    scope: Form::Name(Vocabulary::Scope),
-        "Whether an occurrence affects one target (the default), the targets in one zone, or all of them.";
-    after: Form::Name(Vocabulary::Mark),
-        "Delays each occurrence until just after a target reports a fact of this kind.";
-    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
-    operations: Form::Numbers(1, MANY),
-        "Starts an occurrence early, once the clients have begun this many operations since the last one ended.";
-    at: Form::Span,
-        "When a single occurrence is due, in every seed. A crash or power loss may then wait for the node's next \
-         sends or writes, and so miss an idle node, unless `scope` is `zone` or `all`.";
-    lasts: Form::Span, "How long an occurrence lasts.";
-    relief: Form::Span, "Another word for `lasts`.";
-    chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
-    amount: Form::Span, "The length of a delay, or the size of a clock error.";
-    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the fault off.";
-    key: Form::Integer(0, u32::MAX as u64),
-        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
-         if left out.";
-    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
-    messages: Form::Identities, "Written by `shrink`: only the messages with these ids are affected.";
-};
-
-/// `[[operator]]`
-pub const OPERATOR: &[Key] = keys! {
-    action: Form::Name(Vocabulary::Action),
-        "What the operator does; `stormproof list actions` explains each action. Required.";
-    target: Form::Names(Vocabulary::Target), "Roles or nodes; every system node if left out. For `run`, workloads.";
-    check: Form::Names(Vocabulary::Target), "Workloads that run as commands before and after each step.";
-    scope: Form::Name(Vocabulary::Scope),
-        "Whether an occurrence affects one target, the targets in one zone, or all of them.";
-    set: Form::Settings, "The knobs that `reconfigure` may change, with their new values; all open ones if left out.";
-    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
-    at: Form::Span, "When a single occurrence is due, in every seed.";
-    lasts: Form::Span, "How long nodes stay stopped, full or on the wrong volume.";
-    grace: Form::Time, "How long a hosted program may run on after SIGTERM before it is killed; 10s if left out.";
-    free: Form::Sizes, "The bytes that `fill_disk` leaves free; none if left out.";
-    permanent: Form::Switch, "Whether `fill_disk` lasts for the rest of the run, even after healing.";
-    from: Form::Text,
-        "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";
-    admission: Form::Switch,
-        "If false, a node starts on a wrong volume or backup without the identity check of real nodes.";
-    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the action off.";
-    key: Form::Integer(0, u32::MAX as u64),
-        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
-         if left out.";
-    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
-};
-
-/// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
-pub(crate) const PROGRAM: &[Key] = keys! {
-    path: Form::Text,
-        "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";
-    other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
-    mounts: Form::Settings,
-        "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";
-    draws: Form::Settings, "Adds random numbers to each line of /dev/steps, as name = exclusive upper bound.";
-    core: Form::Text,
-        "How many nodes of an executable's role must work for the system to make progress: `all` (the default), \
-         `majority` or `one`.";
-    args: Form::Settings, "The list of arguments after the program's name.";
-    env: Form::Settings, "Environment variables, as name = text. Nothing is inherited from your shell.";
-    files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
-};
-
 /// An entry of `files` that is a table.
 pub(crate) const PROGRAM_FILE: &[Key] = keys! {
     from: Form::Text, "The file to copy, as a path from the scenario's folder.";
@@ -188,17 +118,6 @@ pub const STEP: &[Key] = keys! {
     // The released `Form` has no other list of numbers. This one may hold any.
     draws: Form::Occurrences,
         "Its random numbers, in order. A missing one is 0, and one that is too large counts as the largest.";
-};
-
-/// The keys of `[[workload]]` apart from the knobs.
-pub const WORKLOAD: &[Key] = keys! {
-    name: Form::Name(Vocabulary::Workload),
-        "A workload of `stormproof list workloads`, or a role whose `program` table has a `path`. Required.";
-    count: Form::Integer(1, NODES_MAX), "How many client nodes.";
-    on_demand: Form::Switch,
-        "The workload starts only when the operator runs it; implied if an `[[operator]]` names it.";
-    ends_bootstrap: Form::Switch,
-        "Implies `budget.after_bootstrap`, and makes it wait for a successful operation of this workload.";
 };
 
 impl Key {

@@ -4,6 +4,7 @@ use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
+use crate::file::settings::WorkloadOptions;
 use crate::file::{Budget, Expect, FaultEntry, Limits, Model, NodeGroup, action, knob, like, parse_fault};
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
@@ -209,9 +210,7 @@ fn read_workloads(top: &Section<'_>, groups: &mut Vec<NodeGroup>) {
             }
         }
         let mut group = NodeGroup::new(*role, section.read("count").unwrap_or(1), set);
-        let is_on = |key| !knobs.contains(&key) && section.read(key) == Some(true);
-        group.is_command = is_on("on_demand");
-        group.ends_bootstrap = is_on("ends_bootstrap");
+        group.options = WorkloadOptions::read(&section, &knobs);
         groups.push(group);
     }
 }

@@ -4,6 +4,7 @@ pub use crate::compat::read_fault as read;
 
 use crate::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
+use crate::file::settings::FaultOptions;
 use crate::file::{EntryKind, FaultEntry, Model};
 use contract::NodeId;
 use contract::time::nanos;
@@ -28,7 +29,7 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Model) -> Option<Faul
     check_damage(section, scenario, kind, &targets);
     let fault = FaultEntry {
         scope: section.read("scope").unwrap_or_default(),
-        operations: section.read("operations"),
+        options: FaultOptions::read(section, &[]),
         chance_ppm: section.read("chance"),
         amount: section.read("amount"),
         messages: section.read("messages"),

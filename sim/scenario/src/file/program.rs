@@ -2,6 +2,7 @@
 
 use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
+use super::settings::ProgramOptions;
 use super::value::{NAME_MAX, key, path_on_disk, quoted};
 use super::{executable, keys};
 use crate::diagnostic::unknown;
@@ -40,7 +41,8 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
         }
         program.executable = executable.map(Into::into);
         let missing = std::mem::take(&mut reader.missing);
-        reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing });
+        let options = ProgramOptions::read(&section, &[]);
+        reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing, options });
     }
 }
 

@@ -1,18 +1,20 @@
-//! Declares the keys of the tables that a scenario has once. One declaration gives a key its field, its parser, its
+//! Declares the keys of a scenario's tables. One declaration gives a key its field, its parser, its
 //! writer, its schema and its entry in the book.
 //!
 //! | declaration | meaning |
 //! |---|---|
-//! | `name as Type: form, "about";` | The key is `model.options.TABLE.name`, an `Option<Type>`. New keys take this form. |
+//! | `name as Type: form, "about";` | The key is an `Option<Type>` in its table's options. New keys take this form. |
+//! | `name as Type = default: form, "about";` | In a repeated table: the default is read as `None`, and not written. |
 //! | `name: form => field, "about";` | The key sets a field that the released structs have too. |
 //! | `name: form, "about";` | Code of its own reads and writes the key. |
 
 use super::date::Date;
-use super::keys::{FAULT, Form, Key, MANY, NODES_MAX, OPERATOR, STEP, Vocabulary};
+use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
-use super::value::{Preemptions, Row, Version, shown};
+use super::value::{Count, Preemptions, Row, Version, shown};
 use crate::file::Model;
 use crate::units::Bounds;
+use contract::Duration;
 use kernel::internal::Behaviour;
 use serde::{Deserialize, Serialize};
 
@@ -203,4 +205,127 @@ settings! {
     panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
     signature: Form::Text, "The failure that this file reproduces; `replay` says whether it is still the same.";
     origin: Form::Text, "The scenario that this one was shrunk from, for `explain --guess` and `sweep --changed`.";
+}
+
+/// Declares a table that a scenario may have many times. Each entry has options of its own.
+macro_rules! repeated {
+    ($(#[$doc:meta])* [$options:ident, $keys:ident]
+     $($name:ident $(as $type:ty $(= $default:literal)?)?: $form:expr, $about:literal;)*) => {
+        $(#[$doc])*
+        pub const $keys: &[Key] = &[$(Key { name: stringify!($name), about: $about, form: $form, field: None }),*];
+
+        /// The keys of one table that are declared with a type.
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub struct $options {
+            $($(#[doc = $about] pub $name: Option<$type>,)?)*
+        }
+
+        #[allow(unused_variables, clippy::unused_self, reason = "a table need not have a key with a type")]
+        impl $options {
+            /// Reads the keys, except those that have the name of one of the table's `knobs`.
+            pub(super) fn read(section: &Section<'_>, knobs: &[&str]) -> Self {
+                Self {$($(
+                    $name: Some(stringify!($name))
+                        .filter(|name| !knobs.contains(name))
+                        .and_then(|name| section.read::<$type>(name))
+                        $(.filter(|value| *value != $default))?,
+                )?)*}
+            }
+
+            /// The keys with their values.
+            pub(crate) fn rows(&self) -> Vec<Row> {
+                vec![$($(shown::<$type>($keys, stringify!($name), self.$name.as_ref()),)?)*]
+            }
+        }
+    };
+}
+
+repeated! {
+    /// `[[fault]]`
+    [FaultOptions, FAULT]
+    kind: Form::Name(Vocabulary::Fault), "The kind of fault; `stormproof list faults` explains each. Required.";
+    variant: Form::Text, "A variant of the kind; `stormproof list faults` shows them.";
+    target: Form::Names(Vocabulary::Target),
+        "The roles or nodes that the fault affects; every system node if left out.";
+    peers: Form::Names(Vocabulary::Target),
+        "Limits a network fault to the links with these roles or nodes. If left out, it affects all links, or in some \
+         seeds those to one role.";
+    scope: Form::Name(Vocabulary::Scope),
+        "Whether an occurrence affects one target (the default), the targets in one zone, or all of them.";
+    after: Form::Name(Vocabulary::Mark),
+        "Delays each occurrence until just after a target reports a fact of this kind.";
+    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
+    operations as Count: Form::Numbers(1, MANY),
+        "Starts an occurrence early, once the clients have begun this many operations since the last one ended.";
+    at: Form::Span,
+        "When a single occurrence is due, in every seed. A crash or power loss may then wait for the node's next \
+         sends or writes, and so miss an idle node, unless `scope` is `zone` or `all`.";
+    lasts: Form::Span, "How long an occurrence lasts.";
+    relief: Form::Span, "Another word for `lasts`.";
+    chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
+    amount: Form::Span, "The length of a delay, or the size of a clock error.";
+    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the fault off.";
+    key: Form::Integer(0, u32::MAX as u64),
+        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
+         if left out.";
+    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
+    messages: Form::Identities, "Written by `shrink`: only the messages with these ids are affected.";
+}
+
+repeated! {
+    /// `[[operator]]`
+    [OperatorOptions, OPERATOR]
+    action: Form::Name(Vocabulary::Action),
+        "What the operator does; `stormproof list actions` explains each action. Required.";
+    target: Form::Names(Vocabulary::Target), "Roles or nodes; every system node if left out. For `run`, workloads.";
+    check: Form::Names(Vocabulary::Target), "Workloads that run as commands before and after each step.";
+    scope: Form::Name(Vocabulary::Scope),
+        "Whether an occurrence affects one target, the targets in one zone, or all of them.";
+    set: Form::Settings, "The knobs that `reconfigure` may change, with their new values; all open ones if left out.";
+    every: Form::Span, "The time from the end of one occurrence to the start of the next.";
+    at: Form::Span, "When a single occurrence is due, in every seed.";
+    lasts: Form::Span, "How long nodes stay stopped, full or on the wrong volume.";
+    grace as Duration: Form::Time,
+        "How long a hosted program may run on after SIGTERM before it is killed; 10s if left out.";
+    free: Form::Sizes, "The bytes that `fill_disk` leaves free; none if left out.";
+    permanent: Form::Switch, "Whether `fill_disk` lasts for the rest of the run, even after healing.";
+    from: Form::Text,
+        "Where a `foreign_volume` comes from: another `cluster` (the default), or a `peer` of the same role.";
+    admission: Form::Switch,
+        "If false, a node starts on a wrong volume or backup without the identity check of real nodes.";
+    limit: Form::Integer(0, u32::MAX as u64), "At most this many occurrences; 0 switches the action off.";
+    key: Form::Integer(0, u32::MAX as u64),
+        "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
+         if left out.";
+    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
+}
+
+repeated! {
+    /// The keys of `[[workload]]` apart from the knobs.
+    [WorkloadOptions, WORKLOAD]
+    name: Form::Name(Vocabulary::Workload),
+        "A workload of `stormproof list workloads`, or a role whose `program` table has a `path`. Required.";
+    count: Form::Integer(1, NODES_MAX), "How many client nodes.";
+    on_demand as bool = false: Form::Switch,
+        "The workload starts only when the operator runs it; implied if an `[[operator]]` names it.";
+    ends_bootstrap as bool = false: Form::Switch,
+        "Implies `budget.after_bootstrap`, and makes it wait for a successful operation of this workload.";
+}
+
+repeated! {
+    /// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
+    [ProgramOptions, PROGRAM]
+    path: Form::Text,
+        "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";
+    other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
+    mounts: Form::Settings,
+        "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";
+    draws: Form::Settings, "Adds random numbers to each line of /dev/steps, as name = exclusive upper bound.";
+    core: Form::Text,
+        "How many nodes of an executable's role must work for the system to make progress: `all` (the default), \
+         `majority` or `one`.";
+    args: Form::Settings, "The list of arguments after the program's name.";
+    env: Form::Settings, "Environment variables, as name = text. Nothing is inherited from your shell.";
+    files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
 }

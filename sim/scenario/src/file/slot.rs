@@ -1,10 +1,11 @@
 //! An operator's action with its options, and the released view of a fault or an action.
 
 use super::procedure::Procedure;
+use super::settings::OperatorOptions;
 use crate::file::Model;
 use crate::units::Bounds;
+use contract::NodeId;
 use contract::knobs::Knob;
-use contract::{Duration, NodeId};
 use kernel::FaultKind;
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +28,7 @@ pub struct ActionSpec {
     pub options: ActionOptions,
 }
 
-/// The keys that only some procedures take. A new key is a new field here.
+/// The keys that only some procedures take.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActionOptions {
     /// The bytes that `fill_disk` leaves.
@@ -38,8 +39,9 @@ pub struct ActionOptions {
     pub(crate) is_from_peer: bool,
     /// Whether nodes start on wrong disks without the identity check.
     pub(crate) skips_admission: bool,
-    /// How long a program may run on after it was asked to stop, if the file says so.
-    pub(crate) grace: Option<Duration>,
+    /// The keys that are declared with a type, as new ones are.
+    #[serde(flatten)]
+    pub(crate) declared: OperatorOptions,
 }
 
 /// A knob that `reconfigure` may change.

@@ -132,6 +132,24 @@ impl Value for Bounds {
     }
 }
 
+/// A whole number or a span of them. Unlike [`Bounds`], a single number is written without quotes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Count(pub(crate) Bounds);
+
+impl Value for Count {
+    fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        Bounds::read(key, value).map(Count)
+    }
+    fn write(&self, _: &Key) -> String {
+        numbers(self.0)
+    }
+}
+
+/// A whole number, or a span of them.
+pub(super) fn numbers(Bounds { least, most }: Bounds) -> String {
+    if least == most { most.to_string() } else { quoted(&format!("{least}..{most}")) }
+}
+
 /// The value of `behaviour`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Version(pub(crate) u32);

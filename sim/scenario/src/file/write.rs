@@ -11,7 +11,7 @@ use crate::file::settings::{
     SwarmOptions, TopOptions,
 };
 use crate::file::slot::{ActionOptions, ActionSpec, Setting};
-use crate::file::value::{Row, Value, names, quoted, shown};
+use crate::file::value::{Row, Value, names, numbers, quoted, shown};
 use crate::file::{EntryKind, FaultEntry, Model, NodeGroup, Swarm, fork, knob, program, steps};
 use crate::units::Bounds;
 use contract::NodeId;
@@ -64,7 +64,7 @@ impl Model {
             table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
         }
         for group in workloads {
-            table(&mut text, "[[workload]]", workload_rows(group).into_iter().chain(knobs(group)));
+            table(&mut text, "[[workload]]", workload_rows(group).chain(knobs(group)));
         }
         for (index, fault) in self.faults.iter().enumerate() {
             text.push('\n');
@@ -86,9 +86,11 @@ impl Model {
         ];
         table(&mut text, "[expect]", rows.into_iter().chain(ExpectOptions::rows(self)));
         // These come last, because their files may be long.
-        text.extend(
-            self.groups.iter().filter_map(|group| Some(program::write(group.role.name, &group.program.as_ref()?.spec))),
-        );
+        for group in &self.groups {
+            let Some(program) = &group.program else { continue };
+            text += &program::write(group.role.name, &program.spec);
+            table(&mut text, "", program.options.rows());
+        }
         text
     }
 
@@ -120,7 +122,7 @@ impl Model {
                 [name, ("check", others), ("set", settings(self, &action.settings)), first, second]
             }
         };
-        vec![
+        let mut rows = vec![
             name,
             ("variant", fault.variant().map(|variant| quoted(variant.name()))),
             ("target", (fault.targets != self.usual_targets(fault.variant())).then(|| nodes(&fault.targets))),
@@ -129,7 +131,9 @@ impl Model {
             detail,
             row("at", at.as_ref()),
             row("every", every.as_ref()),
-            ("operations", fault.operations.map(numbers)),
+        ];
+        rows.extend(fault.options.rows());
+        rows.extend([
             row("lasts", fault.lasts.as_ref()),
             first_option,
             second_option,
@@ -137,8 +141,9 @@ impl Model {
             row("key", fault.key.as_ref()),
             row("occurrences", fault.occurrences.as_ref()),
             row("messages", fault.messages.as_ref()),
-            shown(keys::OPERATOR, "grace", fault.action().and_then(|action| action.options.grace.as_ref())),
-        ]
+        ]);
+        rows.extend(fault.action().into_iter().flat_map(|action| action.options.declared.rows()));
+        rows
     }
 
     /// The names of nodes. A role's name stands for all of its nodes.
@@ -169,13 +174,10 @@ fn step_list(text: &mut String, scenario: &Model, comments: &[Vec<String>]) {
     text.push_str("]\n");
 }
 
-fn workload_rows(group: &NodeGroup) -> [Row; 4] {
-    [
-        ("name", Some(quoted(group.role.name))),
-        ("count", (group.count != 1).then(|| group.count.to_string())),
-        ("on_demand", group.is_command().then(|| true.to_string())),
-        ("ends_bootstrap", group.ends_bootstrap.then(|| true.to_string())),
-    ]
+fn workload_rows(group: &NodeGroup) -> impl Iterator<Item = Row> {
+    [("name", Some(quoted(group.role.name))), ("count", (group.count != 1).then(|| group.count.to_string()))]
+        .into_iter()
+        .chain(group.options.rows())
 }
 
 fn budget_rows(scenario: &Model) -> Vec<Row> {
@@ -216,11 +218,6 @@ fn settings(scenario: &Model, settings: &[Setting]) -> Option<String> {
 fn counts(roles: impl Iterator<Item = (&'static str, Bounds)>) -> Option<String> {
     let counts: Vec<String> = roles.map(|(role, count)| format!("{role} = {}", numbers(count))).collect();
     (!counts.is_empty()).then(|| format!("{{ {} }}", counts.join(", ")))
-}
-
-/// A whole number, or a span of them.
-fn numbers(Bounds { least, most }: Bounds) -> String {
-    if least == most { most.to_string() } else { quoted(&format!("{least}..{most}")) }
 }
 
 fn comment(text: &mut String, lines: &[String]) {

@@ -121,7 +121,7 @@ impl kernel::operator::Operator for Operator {
         let ask = &self.scenario.faults[task.slot];
         let Some(action) = ask.action().cloned() else { unreachable!("the kernel assigns only actions") };
         let procedure = action.procedure;
-        task.grace = action.options.grace.map_or(task.grace, nanos);
+        task.grace = action.options.declared.grace.map_or(task.grace, nanos);
         let steps = step::procedure(procedure, &task.nodes, &action.checks);
         let mut job = Job {
             task,

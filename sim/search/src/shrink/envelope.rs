@@ -170,7 +170,7 @@ impl Envelope<'_> {
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
         // A fault that keeps pace with the operations may follow its last occurrence at once.
         let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();
-        let keeps_pace = has_tempo || source.operations.is_some();
+        let keeps_pace = has_tempo || source.options.operations.is_some();
         let earliest = source.every.filter(|_| !keeps_pace).map_or(Duration::ZERO, |every| every.least);
         Timing {
             first: source.every.filter(|_| source.scripted).unwrap_or(Span { least: earliest, most: Duration::MAX }),

@@ -50,7 +50,7 @@ fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32) -> Mod
     moved.scripted = true;
     moved.key = Some(key);
     moved.occurrences = None;
-    moved.operations = None;
+    moved.options.operations = None;
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
     }

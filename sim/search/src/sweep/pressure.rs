@@ -45,7 +45,7 @@ impl Obstacle {
     pub fn of(scenario: &Model) -> Obstacle {
         let faults: Vec<_> = scenario.faults.iter().filter(|fault| !fault.is_disabled()).collect();
         let limited = faults.iter().filter(|fault| fault.limit.is_some()).count();
-        let timed = faults.iter().filter(|fault| fault.every.is_some() && fault.operations.is_none()).count();
+        let timed = faults.iter().filter(|fault| fault.every.is_some() && fault.options.operations.is_none()).count();
         if 2 * limited > faults.len() {
             Obstacle::FewOccurrences
         } else if 2 * timed > faults.len() {

@@ -2,7 +2,9 @@
 
 use crate::file::parse_fault::strengths;
 use crate::file::procedure::Procedure;
+use crate::file::settings::FaultOptions;
 use crate::file::slot::{ActionSpec, Setting};
+use crate::file::value::Count;
 use crate::units::Bounds;
 use contract::NodeId;
 use kernel::internal::{Slot, SlotKind};
@@ -17,8 +19,8 @@ pub struct FaultEntry {
     pub targets: Vec<NodeId>,
     /// How many targets one occurrence affects.
     pub scope: Scope,
-    /// An occurrence comes early once the clients have begun this many operations.
-    pub operations: Option<Bounds>,
+    /// The optional keys of a `[[fault]]`. An action has its own.
+    pub options: FaultOptions,
     /// Time from one occurrence to the next.
     pub every: Option<Span>,
     /// How long an occurrence lasts.
@@ -62,7 +64,7 @@ impl FaultEntry {
             kind,
             targets,
             scope: Scope::Node,
-            operations: None,
+            options: FaultOptions::default(),
             every: None,
             lasts: None,
             chance_ppm: None,
@@ -161,7 +163,7 @@ impl FaultEntry {
     pub fn disabled(&self) -> FaultEntry {
         let mut bare = FaultEntry::of(self.kind.clone(), self.targets.clone());
         bare.set_awaited(None);
-        FaultEntry { limit: Some(0), scope: self.scope, operations: self.operations, ..bare }
+        FaultEntry { limit: Some(0), scope: self.scope, options: self.options.clone(), ..bare }
     }
 
     /// The kernel's slot with this index, with the usual schedule and strength. An action has the schedule of a crash.
@@ -172,7 +174,7 @@ impl FaultEntry {
             (EntryKind::Fault { variant, after, peers, .. }, Some(fault)) => {
                 fault.variant = *variant;
                 fault.after = after.as_deref().map(Into::into);
-                fault.operations = self.operations.map(|it| it.least..=it.most);
+                fault.operations = self.options.operations.map(|Count(it)| it.least..=it.most);
                 fault.peers.clone_from(peers);
             }
             _ => slot.kind = SlotKind::Action { name: self.name().into() },
@@ -182,7 +184,7 @@ impl FaultEntry {
 
     /// The same entry with the values that a seed drew for it.
     pub fn drawn(&self, slot: &Slot) -> FaultEntry {
-        let scheduled = FaultEntry {
+        let mut scheduled = FaultEntry {
             targets: slot.targets.clone(),
             every: Some(slot.every),
             lasts: Some(slot.lasts),
@@ -191,11 +193,12 @@ impl FaultEntry {
             ..self.clone()
         };
         let Some(fault) = slot.fault() else { return scheduled };
+        scheduled.options.operations =
+            fault.operations.as_ref().map(|range| Count(Bounds { least: *range.start(), most: *range.end() }));
         let takes = strengths(fault.kind);
         let after = fault.after.as_deref().map(str::to_owned);
         FaultEntry {
             kind: EntryKind::Fault { kind: fault.kind, variant: fault.variant, after, peers: fault.peers.clone() },
-            operations: fault.operations.as_ref().map(|range| Bounds { least: *range.start(), most: *range.end() }),
             chance_ppm: takes.contains(&"chance").then_some(fault.chance_ppm),
             amount: takes.contains(&"amount").then_some(fault.amount),
             messages: fault.messages.as_deref().cloned(),

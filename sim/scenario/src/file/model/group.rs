@@ -2,6 +2,7 @@
 
 use crate::file::executable::Executable;
 use crate::file::knob;
+use crate::file::settings::{ProgramOptions, WorkloadOptions};
 use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs};
 use contract::plan::Role;
@@ -19,9 +20,8 @@ pub struct NodeGroup {
     pub set: knob::Set,
     /// The fewest nodes, if the file gives a range.
     pub(crate) count_least: Option<u64>,
-    pub(crate) is_command: bool,
-    /// Whether the bootstrap waits for a success of this workload.
-    pub(crate) ends_bootstrap: bool,
+    /// The optional keys of its `[[workload]]`.
+    pub options: WorkloadOptions,
     pub(crate) program: Option<Program>,
 }
 
@@ -31,11 +31,12 @@ pub(crate) struct Program {
     pub spec: Arc<ProgramSpec>,
     /// The `from` of each file whose `fallback` is used.
     pub missing: Vec<String>,
+    pub options: ProgramOptions,
 }
 
 impl NodeGroup {
     pub(crate) fn new(role: Role, count: usize, set: knob::Set) -> NodeGroup {
-        NodeGroup { role, count, set, count_least: None, is_command: false, ends_bootstrap: false, program: None }
+        NodeGroup { role, count, set, count_least: None, options: WorkloadOptions::default(), program: None }
     }
 
     /// The role's default knobs, with the file's settings applied. `draw` picks the value from the bounds of a setting.
@@ -51,7 +52,7 @@ impl NodeGroup {
 
     /// Whether its nodes start only when the operator runs them.
     pub fn is_command(&self) -> bool {
-        self.is_command
+        self.options.on_demand == Some(true)
     }
 
     /// The executable that its nodes run, if they run one.

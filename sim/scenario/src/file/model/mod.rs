@@ -189,7 +189,7 @@ impl Model {
 
     /// The nodes of the workloads that have `ends_bootstrap`.
     pub(crate) fn bootstrap_clients(&self) -> Vec<NodeId> {
-        self.nodes_where(|group, _| group.ends_bootstrap)
+        self.nodes_where(|group, _| group.options.ends_bootstrap == Some(true))
     }
 
     fn executables(&self) -> impl Iterator<Item = &Executable> {
@@ -198,7 +198,8 @@ impl Model {
 
     /// `budget.after_bootstrap`, which `ends_bootstrap` implies.
     pub(crate) fn protects_bootstrap(&self) -> bool {
-        self.options.budget.after_bootstrap == Some(true) || self.groups.iter().any(|group| group.ends_bootstrap)
+        self.options.budget.after_bootstrap == Some(true)
+            || self.groups.iter().any(|group| group.options.ends_bootstrap == Some(true))
     }
 
     /// A warning for each file that was not found, so that its `fallback` is used.
