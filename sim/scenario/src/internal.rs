@@ -4,4 +4,5 @@ pub use crate::draw::setup::RunSetup;
 pub use crate::file::model::{FaultEntry, Model, NodeGroup};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};
+pub use crate::undecided::how_to_decide;
 pub use kernel::internal::Behaviour;

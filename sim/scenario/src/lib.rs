@@ -52,6 +52,7 @@ pub mod stalls;
 pub mod template;
 #[doc(hidden)]
 pub mod token;
+mod undecided;
 pub mod units;
 pub mod verdict;
 #[doc(hidden)]

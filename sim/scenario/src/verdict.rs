@@ -7,6 +7,7 @@ use crate::judge::Judge;
 use crate::legible;
 use crate::panics::without_numbers;
 use crate::token::Token;
+use crate::undecided::how_to_decide;
 use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
@@ -214,8 +215,8 @@ impl Verdict {
         self.facts = pending.into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")).collect();
     }
 
-    /// Marks a run that passed as vacuous if a requested fault never took effect, an oracle judged nothing, or no
-    /// operation succeeded although nothing was in its way.
+    /// Marks a run that passed as vacuous if a requested fault never took effect, an oracle judged nothing or left
+    /// something undecided, or no operation succeeded although nothing was in its way.
     fn vacuous(&mut self, judge: &Judge) {
         let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
         let unmet = unmet.map(|(kind, count)| {
@@ -223,6 +224,13 @@ impl Verdict {
         });
         let idle = judge.idle_oracles();
         self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        for (oracle, count) in &self.undecided {
+            self.facts.push(format!(
+                "oracle {oracle} left {} undecided: {}",
+                counted(count, "fact"),
+                how_to_decide(oracle)
+            ));
+        }
         if self.is_undisturbed() {
             self.facts.extend(judge.work().never_done());
         }

@@ -244,6 +244,18 @@ fn what_an_oracle_could_not_decide_is_said() {
     assert!(printed.out.contains("undecided: oracle unsure could not decide 3 facts"), "{}", printed.out);
     let object: Value = serde_json::from_str(&run(&["run", &file, "--json"]).out).unwrap();
     assert_eq!(object["undecided"]["unsure"], 3);
+    assert!(printed.exit == Exit::Vacuous && printed.out.contains("3 facts undecided: make"), "{}", printed.out);
+}
+
+#[test]
+fn an_undecided_run_makes_a_sweep_inconclusive_also_for_a_regression() {
+    let folder = Folder::new("undecided-sweep");
+    for expect in ["[expect]", "[expect]\nsignature = 'gone'"] {
+        let text = QUORUM.replace("\"promise\"", "\"unsure\"").replace("[expect]", expect);
+        let Printed { exit, out, .. } =
+            run(&["sweep", &folder.write("a.toml", &format!("seed = 1\n{text}")), "--seeds=1..3"]);
+        assert!(exit == Exit::Vacuous && out.contains("undecided in 2 runs, the first with seed 1: make"), "{out}");
+    }
 }
 
 /// A teller keeps numbers, and its machine comes back with an empty disk.

@@ -2,7 +2,6 @@
 
 use super::Options;
 use contract::mark::Name;
-use scenario::Exit;
 use scenario::internal::Model;
 use scenario::units::counted;
 use std::collections::BTreeMap;
@@ -34,10 +33,4 @@ pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name,
         lines.push(format!("this regression may no longer test its bug: {remedy}"));
     }
     lines
-}
-
-/// The result of a saved regression in which nothing failed.
-pub(super) fn outcome(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> (Exit, Vec<String>) {
-    let why = missed_by_regression(demanded, reached, runs);
-    (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
 }

@@ -15,7 +15,7 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::RunResult;
+use scenario::internal::{RunResult, how_to_decide};
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,7 @@ pub struct Tally {
     pub counts: Counts,
     /// Runs that passed, vacuous ones included.
     pub passed: u64,
-    /// Runs in which a requested fault never took effect, or an oracle judged nothing.
+    /// Runs in which a requested fault never took effect, or an oracle judged nothing or left facts undecided.
     pub vacuous: u64,
     /// Runs that passed with a warning.
     pub warned: u64,
@@ -81,6 +81,7 @@ pub struct Tally {
     pub(super) amounts: Amounts,
     /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
+    undecided: BTreeMap<Name, Undecided>,
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
     obstacle: Obstacle,
@@ -126,6 +127,13 @@ impl Group {
         let count = format!("{}, first seed {}", counted(self.count, "run"), self.first.seed);
         std::iter::once(count).chain(self.first.facts.iter().cloned())
     }
+}
+
+/// The passed runs in which one oracle left facts undecided. Any of them may hide a failure.
+#[derive(Clone, Debug)]
+struct Undecided {
+    runs: u64,
+    first_seed: u64,
 }
 
 /// The planted defect that a negative scenario looks for.
@@ -239,6 +247,10 @@ impl Tally {
             if let Some(warning) = verdict.warnings.first() {
                 self.warned += 1;
                 self.warning.get_or_insert_with(|| (verdict.seed, warning.clone()));
+            }
+            for oracle in verdict.undecided.keys() {
+                self.undecided.entry(oracle.clone()).or_insert(Undecided { runs: 0, first_seed: verdict.seed }).runs +=
+                    1;
             }
             for oracle in &verdict.idle {
                 *self.idle.entry(oracle.clone()).or_default() += 1;
@@ -419,10 +431,20 @@ impl Tally {
         if self.cut_short {
             return (Exit::Vacuous, vec![self.interruption()]);
         }
-        if self.is_regression {
-            return demanded::outcome(&self.demanded, &self.reached, self.counts.runs);
+        let mut why = self.gaps();
+        for (oracle, Undecided { runs, first_seed }) in &self.undecided {
+            let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
+            why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
+        (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
+    }
+
+    /// Names what the runs should have exercised, and did not.
+    fn gaps(&self) -> Vec<String> {
         let missed = || demanded::missed_by_regression(&self.demanded, &self.reached, self.counts.runs);
+        if self.is_regression {
+            return missed();
+        }
         let mut why = if self.is_brief { missed() } else { self.unmet_requests() };
         let runs = self.counts.runs;
         for (mark, share) in &self.usual {
@@ -432,7 +454,7 @@ impl Tally {
             }
         }
         why.extend(self.amounts.complaints());
-        (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
+        why
     }
 }
 
