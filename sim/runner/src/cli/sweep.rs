@@ -24,6 +24,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The headline of a negative scenario that passes. `PASSED` would suggest that there is no bug.
 const FOUND: &str = "FOUND";
+/// The headline of a scenario that had no run and needed none.
+const SKIPPED: &str = "SKIPPED";
 
 #[derive(Args)]
 pub struct SweepArgs {
@@ -271,7 +273,17 @@ fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {
 }
 
 fn has_found_its_defect(tally: &Tally) -> bool {
-    tally.is_negative() && tally.outcome().0 == Exit::Passed
+    tally.is_negative() && !tally.is_skipped() && tally.outcome().0 == Exit::Passed
+}
+
+fn headline(tallies: &[Tally], exit: Exit) -> String {
+    if tallies.iter().all(Tally::is_skipped) {
+        SKIPPED.to_owned()
+    } else if tallies.iter().all(has_found_its_defect) {
+        FOUND.to_owned()
+    } else {
+        exit.headline()
+    }
 }
 
 /// Prints which oracle caught a planted defect, and what it saw.
@@ -298,8 +310,7 @@ fn show_totals(console: &mut Console<'_>, tallies: &[Tally], wall: Duration, exi
     if tallies.len() > 1 && pressure.runs > 0 {
         console.say(format!("in all, {}", pressure.summary()));
     }
-    let has_found_all = !tallies.is_empty() && tallies.iter().all(has_found_its_defect);
-    let word = console.paint(show::tone(exit), if has_found_all { FOUND.to_owned() } else { exit.headline() });
+    let word = console.paint(show::tone(exit), headline(tallies, exit));
     let seconds = wall.as_secs_f64();
     let per_second = runs as f64 / seconds.max(1e-9);
     let runs = counted(runs, "run");
@@ -312,7 +323,7 @@ fn show_totals(console: &mut Console<'_>, tallies: &[Tally], wall: Duration, exi
 
 fn show_tally(console: &mut Console<'_>, tally: &Tally) {
     let (exit, _) = tally.outcome();
-    let headline = if has_found_its_defect(tally) { FOUND.to_owned() } else { exit.headline() };
+    let headline = headline(std::slice::from_ref(tally), exit);
     let word = console.paint(show::tone(exit), format!("{headline:<17}"));
     console.say(format!("{word} {}  {}", tally.path, tally.summary()));
     show_remarks(console, tally);

@@ -33,6 +33,28 @@ fn a_regression_whose_seed_belongs_to_another_shard_passes() {
 }
 
 #[test]
+fn a_scenario_without_runs_is_never_shown_as_passed() {
+    let folder = Folder::new("not-run");
+    let old = folder.write("old.toml", &format!("seed = 4\n{PASSING}signature = 'gone'"));
+    let older = folder.write("older.toml", &format!("seed = 5\n{PASSING}signature = 'gone'"));
+    let [first, second] = ["a.toml", "b.toml"].map(|name| folder.write(name, PASSING));
+    folder.write("reach.txt", "a.toml fixture.kept 9/9\nb.toml fixture.kept 9/9\n");
+    let changed = format!("--changed={}", folder.write("lib.rs", ""));
+    for (args, word, expected) in [
+        (vec![&*old, "--shard=2/2"], "SKIPPED", Exit::Passed),
+        (vec![&old, "--time=1ns"], "VACUOUS", Exit::Vacuous),
+        (vec![&old, &older, "--events=1"], "VACUOUS", Exit::Vacuous),
+        (vec![&old, &first, "--time=60s", "--events=1", &changed], "VACUOUS", Exit::Vacuous),
+        (vec![&first, &second, "--time=60s", "--events=1", &changed], "SKIPPED", Exit::Passed),
+    ] {
+        let Printed { exit, out, err } = command(&registry(), &[&["sweep"], &args[..]].concat());
+        let empty = Vec::from_iter(out.lines().filter(|line| line.contains(" 0 runs")));
+        assert!(!empty.is_empty() && empty.iter().all(|line| line.starts_with(word)), "{args:?}\n{out}{err}");
+        assert_eq!(exit, expected, "{args:?}\n{out}");
+    }
+}
+
+#[test]
 fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty_one() {
     let (folder, registry) = (Folder::new("demanded"), registry());
     // T01 loses a number, which shows in `fixture.found`. T02 panics with every seed, so only its first mark is safe. T04 stalls.

@@ -24,10 +24,9 @@ pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u
     lines
 }
 
-/// Like [`missed`], with a remedy. A regression may get no run at all, because its seed belongs to another shard or the
-/// time is up first.
+/// Like [`missed`], with a remedy.
 pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
-    let mut lines = if runs == 0 { Vec::new() } else { missed(demanded, reached, runs) };
+    let mut lines = missed(demanded, reached, runs);
     if !lines.is_empty() {
         let remedy = "give it a seed that reaches its marks, or correct `expect.reached`";
         lines.push(format!("this regression may no longer test its bug: {remedy}"));

@@ -159,8 +159,7 @@ pub fn run_all(
         None => Position::default(),
     };
     if totals.is_complete {
-        extra_runs::look_for_growth(&sweep.recipes, &mut totals.tallies, options);
-        return Ok(totals.tallies);
+        return Ok(totals.finish());
     }
     let watcher = RefCell::new(watcher);
     let mut outcome = Ok(());
@@ -190,8 +189,7 @@ pub fn run_all(
     for tally in &mut totals.tallies {
         tally.cut_short = cut_short;
     }
-    extra_runs::look_for_growth(&sweep.recipes, &mut totals.tallies, options);
-    Ok(totals.tallies)
+    Ok(totals.finish())
 }
 
 /// The totals so far.
@@ -207,6 +205,25 @@ struct Totals<'a> {
 }
 
 impl Totals<'_> {
+    /// Completes the tallies after the last run.
+    fn finish(self) -> Vec<Tally> {
+        let Totals { sweep, options, mut tallies, .. } = self;
+        let is_regression = |index: usize| {
+            let scenario = &sweep.recipes[index].scenario;
+            scenario.saved_seed().is_some() || options.runs_once(scenario)
+        };
+        let has_searched = tallies.iter().enumerate().any(|(index, it)| !is_regression(index) && it.counts.runs > 0);
+        for (index, tally) in tallies.iter_mut().enumerate() {
+            tally.excuse = if is_regression(index) {
+                (!sweep.schedule.has_seeds(index)).then_some("its seed belongs to another shard")
+            } else {
+                (options.changed.is_some() && has_searched).then_some("the time went to other scenarios of the change")
+            };
+        }
+        extra_runs::look_for_growth(&sweep.recipes, &mut tallies, options);
+        tallies
+    }
+
     /// Adds the runs of the next chunk, as far as they are needed.
     fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Listener) -> Result<(), Error> {
         let ChunkResult { index, verdicts, wall } = result;

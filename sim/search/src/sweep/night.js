@@ -34,7 +34,8 @@ function scenario(it, index) {
   const faults = Object.entries(it.faults).map(([kind, count]) => [kind, number(count.asked), number(count.fired)]);
   return [
     element("details", {}, element("summary", {}, it.scenario), table(["fault", "asked", "fired"], faults), table(["mark, rarest first", "runs"], marks)),
-    element("span", { className: tone(it.verdict) }, it.verdict.replace("_", " ")), number(it.runs), number(marks.length),
+    element("span", { className: tone(it.verdict) }, it.runs ? it.verdict.replace("_", " ") : "not run"),
+    number(it.runs), number(marks.length),
     number(sum(Object.values(it.faults).map((count) => count.fired))), speeds[index] ? number(speeds[index]) : "–",
   ];
 }

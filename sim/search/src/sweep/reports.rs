@@ -73,7 +73,9 @@ fn test_case(tally: &Tally) -> String {
     let name = xml(file.trim_end_matches(".toml"));
     let wall = tally.wall.as_secs_f64();
     let mut case = format!("    <testcase classname=\"{class}\" name=\"{name}\" time=\"{wall:.3}\">\n");
-    if exit != Exit::Passed {
+    if tally.is_skipped() {
+        case += "      <skipped/>\n";
+    } else if exit != Exit::Passed {
         let headline =
             tally.failures().first().map_or_else(|| why.join("; "), |(signature, _)| (*signature).to_owned());
         let mut details = why;
@@ -127,7 +129,8 @@ pub fn github_summary(tallies: &[Tally]) -> String {
     for tally in tallies {
         let Counts { runs, events, .. } = &tally.counts;
         let path = code(&tally.path).replace('|', "\\|");
-        lines.push(format!("| {path} | {} | {runs} | {} | {events} |", tally.outcome().0.word(), tally.vacuous));
+        let result = if tally.is_skipped() { "skipped" } else { tally.outcome().0.word() };
+        lines.push(format!("| {path} | {result} | {runs} | {} | {events} |", tally.vacuous));
     }
     for tally in tallies {
         for warning in tally.warnings() {

@@ -104,6 +104,11 @@ impl Schedule {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
+    /// Whether this shard has any seed of the scenario with this index.
+    pub fn has_seeds(&self, index: usize) -> bool {
+        self.shard.of(self.ranges[index].clone()).next().is_some()
+    }
+
     /// How many runs there will be, where that is known.
     pub fn planned(&self) -> Option<u64> {
         let count = |range: &Range<u64>| self.shard.of(range.clone()).size_hint().0 as u64;

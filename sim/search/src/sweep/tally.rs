@@ -23,6 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
 const GROUPS_MAX: usize = 1_000;
 
+const NOT_RUN: &str = "no seed was run: let the sweep go on for longer, or give it more seeds than shards";
+
 /// Counts over several runs.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
@@ -89,6 +91,8 @@ pub struct Tally {
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
     is_brief: bool,
+    /// Why the sweep may pass without running it.
+    pub(super) excuse: Option<&'static str>,
     /// The runs whose faults were aimed at a mark. They reach other marks than usual.
     aimed: u64,
     quiet_below: Option<f64>,
@@ -320,11 +324,22 @@ impl Tally {
 
     /// The scenario's result, and the reasons for it.
     pub fn outcome(&self) -> (Exit, Vec<String>) {
+        if self.counts.runs == 0 && !self.cut_short {
+            return match self.excuse {
+                Some(excuse) => (Exit::Passed, vec![format!("skipped: {excuse}")]),
+                None => (Exit::Vacuous, vec![NOT_RUN.to_owned()]),
+            };
+        }
         match &self.negative {
             Some(negative) if negative.found.is_some() || !self.cut_short => negative.outcome(self.counts.runs),
             Some(_) => (Exit::Vacuous, vec![self.interruption()]),
             None => self.positive_outcome(),
         }
+    }
+
+    /// Whether it had no run, and the sweep may pass all the same.
+    pub fn is_skipped(&self) -> bool {
+        self.counts.runs == 0 && !self.cut_short && self.excuse.is_some()
     }
 
     /// Sentences on what the result does not prove.
