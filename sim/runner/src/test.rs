@@ -126,7 +126,8 @@ impl<'r> Test<'r> {
             ..Options::default()
         };
         let scenarios = [scenario];
-        let tallies = sweep::run_all(&scenarios, registry, &options, None, &mut Silent)?;
+        let tallies =
+            sweep::run_all(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
         // In one run, not every fault that was asked for needs to occur.

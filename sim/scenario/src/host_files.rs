@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The kind of the mark that reports such a file.
 pub const MARK: &str = "system.host_file";
 /// The letters for each file. Python reads some dozens, and its token should still fit on a few lines.
-const WIDTH: usize = 3;
+pub(crate) const WIDTH: usize = 3;
 const LETTERS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
 
 /// `path` is that on the node, and `contents` a hash.

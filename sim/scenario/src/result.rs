@@ -53,6 +53,11 @@ impl RunResult {
         RunResult { verdict: self.verdict.not_deterministic(difference), ..self }
     }
 
+    /// A digest of the path and the contents of each file of this machine that the run has read.
+    pub fn host_files(&self) -> impl Iterator<Item = &[u8]> {
+        self.host_files.iter().flat_map(|digests| digests.as_bytes().chunks(host_files::WIDTH))
+    }
+
     /// The token that replays this run.
     pub fn token(&self) -> ReplayToken {
         ReplayToken { run: self.verdict.token(), host_files: self.host_files.clone() }

@@ -99,7 +99,10 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     progress.json = args.json;
     progress.show_bar();
     let tallies =
-        sweep::run_all(&scenarios, session.registry, &options, past, &mut progress).map_err(Error::infrastructure)?;
+        sweep::run_all(&scenarios, session.registry, &options, past, &mut progress).map_err(|error| match error {
+            sweep::Stopped::Outdated(why) => Error::Usage(why),
+            _ => Error::infrastructure(error),
+        })?;
     let wall = progress.end().map_err(|error| Error::infrastructure(format!("cannot write results: {error}")))?;
     let mut exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
     let swept = Swept { findings: findings::first_failures(&scenarios, &tallies), tallies: &tallies, wall, exit };

@@ -111,6 +111,7 @@ pub fn sweep(
     watcher: &mut dyn Watcher,
 ) -> Result<Vec<Tally>, String> {
     crate::sweep::run_all(&models(scenarios), registry, options, past, &mut Released { watcher, scenarios })
+        .map_err(|error| error.to_string())
 }
 
 impl Past {

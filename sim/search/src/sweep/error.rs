@@ -29,6 +29,11 @@ pub(crate) enum Error {
     OtherVersion { path: PathBuf, difference: String },
     #[error("{path}: the sweep in this folder had {difference}: use the same options, {START_OVER}")]
     OtherOptions { path: PathBuf, difference: String },
+    #[error(
+        "{path}: seed {seed} no longer runs as it did, probably because a file that it reads has changed: \
+         {START_OVER}; `{replay}` names the changed files"
+    )]
+    OtherInputs { path: String, seed: u64, replay: String },
     #[error("{path}:{line}: expected {expected}; correct the line, or delete the file and run `cover --learn`")]
     MalformedRan { path: PathBuf, line: u64, expected: &'static str },
     /// The queue and its workers report only text.
@@ -40,5 +45,29 @@ pub(crate) enum Error {
 impl From<Error> for String {
     fn from(error: Error) -> String {
         error.to_string()
+    }
+}
+
+/// Why a sweep has no result, by what the user must do next.
+///
+/// Internal.
+#[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum Stopped {
+    /// The stored results belong to other inputs, so the sweep must start over.
+    #[error("{0}")]
+    Outdated(String),
+    /// A plan, a file or the queue has failed.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<Error> for Stopped {
+    fn from(error: Error) -> Stopped {
+        match error {
+            Error::OtherInputs { .. } => Stopped::Outdated(error.into()),
+            _ => Stopped::Failed(error.into()),
+        }
     }
 }

@@ -18,6 +18,7 @@ mod extra_runs;
 pub mod findings;
 #[doc(hidden)]
 pub mod folder;
+mod inputs;
 pub mod interrupt;
 pub mod journal;
 pub mod night;
@@ -35,6 +36,8 @@ mod schedule;
 pub mod tally;
 mod watchdog;
 
+#[doc(hidden)]
+pub use error::Stopped;
 pub use options::Options;
 pub use pressure::Pressure;
 pub use schedule::{CHUNK, Shard};
@@ -143,11 +146,11 @@ pub fn run_all(
     options: &Options,
     past: Option<Past>,
     watcher: &mut dyn Listener,
-) -> Result<Vec<Tally>, String> {
+) -> Result<Vec<Tally>, Stopped> {
     let watchdog = Watchdog::start(options.run_limit);
     let recipe = |scenario: &Model| SeedRunner::watched(scenario.clone(), registry, options, watchdog.clone());
     let sweep = Sweep {
-        recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>()?,
+        recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>().map_err(Stopped::Failed)?,
         schedule: Schedule::new(scenarios, options),
         interrupted: &options.interrupted,
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
@@ -257,6 +260,7 @@ impl Totals<'_> {
 
     /// Adds the runs from before the sweep was resumed, skipping the same seeds as `add_chunk`. Returns where to continue.
     fn add_past(&mut self, mut past: Past) -> Result<Position, Error> {
+        let mut unchanged = vec![inputs::Unchanged::default(); self.tallies.len()];
         let mut chunk = 0;
         while !self.is_complete
             && let Some((index, seeds)) = self.sweep.schedule.chunk(chunk)
@@ -265,10 +269,10 @@ impl Totals<'_> {
                 if self.is_complete || self.tallies[index].is_over() {
                     break;
                 }
-                match past.read(&self.sweep.recipes[index].scenario, seed)? {
-                    Some(verdict) => self.add(index, &verdict),
-                    None => return Ok(Position { chunk, seed }),
-                }
+                let recipe = &self.sweep.recipes[index];
+                let Some(verdict) = past.read(&recipe.scenario, seed)? else { return Ok(Position { chunk, seed }) };
+                unchanged[index].check(recipe, &verdict)?;
+                self.add(index, &verdict);
             }
             chunk += 1;
         }

@@ -137,6 +137,26 @@ fn a_sweep_is_not_resumed_with_another_executable() {
     project.expect(Exit::Usage, &format!("{sweep} --resume"));
 }
 
+#[test]
+fn a_sweep_is_not_resumed_after_a_change_of_a_mounted_file_that_any_seed_has_read() {
+    let project = script("read step </dev/steps; case $step in *3*) . /app/rare.sh;; esac");
+    let write = |name: &str, text: &str| fs::write(project.0.path().join(name), text).unwrap();
+    let scenario = "title = 'mounted'
+        nodes = { server = 1 }
+        workload = [{ name = 'client' }]
+        program.server = { path = '/bin/sleep', args = ['999'] }
+        program.client = { path = '/bin/sh', args = ['/app/main.sh'], mounts.'/app' = '.', draws.n = 4 }";
+    write("test.toml", scenario);
+    write("rare.sh", "true");
+    let sweep = "sweep @/test.toml --seeds 0..8 --recheck 0 --out @/results --resume";
+    project.expect(Exit::Passed, sweep);
+    write("unread.sh", "true");
+    project.expect(Exit::Passed, sweep);
+    write("rare.sh", "exit");
+    let said = project.expect(Exit::Usage, sweep);
+    assert!(said.contains("no longer runs as it did") && !said.contains("seed 0 "), "{said}");
+}
+
 /// A server in the shell, and a client that only waits.
 fn script(text: &str) -> Project {
     let project = Project(tempfile::tempdir().unwrap());

@@ -30,7 +30,8 @@ pub fn sweep(
     let alone = Options { jobs: Some(1), ..options.clone() };
     let registry = session.registry;
     let count = |scenario: &Model| {
-        let tallies = sweep::run_all(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)?;
+        let tallies = sweep::run_all(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)
+            .map_err(|error| error.to_string())?;
         Ok::<_, String>(Counted { tallies, counts: take_counts() })
     };
     let mut all = Vec::new();
