@@ -9,6 +9,7 @@
 //! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
 mod causes;
+mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;

@@ -57,7 +57,7 @@ pub struct Options {
           value_parser = chance, help_heading = "When to stop")]
     pub until_quiet: Option<f64>,
     /// A run that takes more processor time is aborted and counts as a failure (exit 3); 0 for no limit. The time
-    /// that executables spend in their own processes is not counted.
+    /// that executables spend in their own processes counts too.
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = time_or_zero)]
     #[arg(help_heading = "When to stop")]
     pub run_limit: Duration,

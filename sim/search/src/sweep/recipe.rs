@@ -6,7 +6,7 @@ pub use crate::compat::Recipe;
 
 use super::changed;
 use super::error::Error;
-use super::watchdog::{self, Guard, Watchdog};
+use super::watchdog::{Guard, Watchdog};
 use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
@@ -150,13 +150,13 @@ impl<'a> SeedRunner<'a> {
     pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
         let limit = self.limit?;
         let start = Instant::now();
-        let processor_time = || watchdog::processor_time(watchdog::THIS_THREAD.as_ref());
-        let worked = processor_time();
-        let is_waiting =
-            move || processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit);
         let thread = Arc::clone(&guard.thread);
+        let worked = thread.processor_time();
         Some(Arc::new(move || {
             thread.note_progress();
+            let is_waiting = || {
+                thread.processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit)
+            };
             start.elapsed() > limit && !is_waiting()
         }))
     }

@@ -5,7 +5,7 @@
 
 use super::changed;
 use contract::time::Duration;
-use scenario::internal::{Model, RunResult};
+use scenario::internal::{ChildTime, Model, RunResult};
 use scenario::{Exit, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// The folder in which Linux describes the calling thread.
-pub(super) const THIS_THREAD: &str = "/proc/thread-self";
+const THIS_THREAD: &str = "/proc/thread-self";
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
 /// Even with a tiny limit, a slow slice may end, and a hosted program in an endless loop gets its own verdict.
 const ALLOWED_MIN: Duration = Duration::from_secs(15);
@@ -23,6 +23,7 @@ const FAILURES_MAX: usize = 100;
 /// The thread of a job.
 pub(super) struct Thread {
     folder: Option<PathBuf>,
+    children: ChildTime,
     /// How often it was found blocked in its current slice.
     blocked_samples: AtomicU32,
 }
@@ -30,7 +31,13 @@ pub(super) struct Thread {
 impl Thread {
     fn current() -> Arc<Thread> {
         let folder = std::fs::read_link(THIS_THREAD).ok().map(|own| Path::new("/proc").join(own));
-        Arc::new(Thread { folder, blocked_samples: AtomicU32::new(0) })
+        Arc::new(Thread { folder, children: ChildTime::of_this_thread(), blocked_samples: AtomicU32::new(0) })
+    }
+
+    /// How long it and its executables have run on a processor, if the system says so. Linux does.
+    pub(super) fn processor_time(&self) -> Option<Duration> {
+        let text = std::fs::read_to_string(self.folder.as_ref()?.join("schedstat")).ok()?;
+        Some(Duration::from_nanos(text.split(' ').next()?.parse().ok()?) + self.children.get())
     }
 
     /// Records that it begins a slice.
@@ -120,8 +127,8 @@ impl Drop for Guard<'_> {
 impl Job {
     /// Returns whether its time is up. Waiting for a processor does not count, and neither does a suspension.
     fn sample(&mut self) -> bool {
-        let Thread { folder, blocked_samples } = &*self.thread;
-        let now = folder.as_deref().and_then(processor_time);
+        let Thread { folder, blocked_samples, .. } = &*self.thread;
+        let now = self.thread.processor_time();
         let worked = now.map(|now| now.saturating_sub(*self.first_sample.get_or_insert(now)));
         // If the system reports no processor time, all of the slice's time counts.
         if worked.is_none() || !self.may_block && folder.as_deref().is_some_and(is_blocked) {
@@ -140,7 +147,8 @@ impl State {
             lines.push(format!("failed so far: {failure}\nreplay: {replay}"));
         }
         let seconds = job.allowed.as_secs();
-        lines.push(format!("error: time limit: a handler or an oracle does not return; given up after {seconds} s"));
+        let culprit = if job.may_block { "a program, a handler" } else { "a handler" };
+        lines.push(format!("error: time limit: {culprit} or an oracle does not return; given up after {seconds} s"));
         lines.push(format!("stuck: {}", job.description));
         lines.push("help: a debugger shows where it is stuck; if it is only slow, raise --run-limit".to_owned());
         Some(lines.join("\n"))
@@ -162,12 +170,6 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How long a thread has run on a processor, if the system says so. Linux does.
-pub(super) fn processor_time(thread: &Path) -> Option<Duration> {
-    let text = std::fs::read_to_string(thread.join("schedstat")).ok()?;
-    text.split(' ').next()?.parse().ok().map(Duration::from_nanos)
-}
-
 fn is_blocked(thread: &Path) -> bool {
     let text = std::fs::read_to_string(thread.join("stat")).unwrap_or_default();
     text.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('S'))
@@ -177,6 +179,14 @@ fn is_blocked(thread: &Path) -> bool {
 mod tests {
     use super::*;
     use std::time::Instant;
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_time_of_a_thread_includes_that_of_its_executables() {
+        let day = Duration::from_secs(86_400);
+        ChildTime::of_this_thread().add(day);
+        assert!(Thread::current().processor_time().is_none_or(|time| time >= day));
+    }
 
     #[test]
     fn a_thread_that_computes_uses_up_its_time() {

@@ -11,6 +11,7 @@ use crate::abi::remote::Remote;
 use crate::abi::{Errno, PAGE, Registers};
 use crate::backend::region::{self, Content, WRITABLE};
 use libc::*;
+use scenario::internal::ChildTime;
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::mem::offset_of;
@@ -20,6 +21,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 /// The program has all addresses below this.
 pub const STUB: usize = 0x6000_0000_0000;
@@ -105,6 +107,8 @@ pub(super) struct Link {
     shared: Arc<Shared>,
     /// The words of `Control::data` that the next calls use.
     data_used: usize,
+    /// How much of the child's processor time has been counted, in nanoseconds.
+    counted: u64,
 }
 
 /// The registers of a real system call.
@@ -169,8 +173,16 @@ impl Link {
         command.arg0("stormproof-node").env_clear().process_group(0).stdin(its_orders).stdout(its_answers).stderr(file);
         let id = command.spawn()?.id();
         drop(command);
-        let mut link =
-            Link { id, memory: Remote::of_child(id), traps_cpuid: false, orders, answers, shared, data_used: 0 };
+        let mut link = Link {
+            id,
+            memory: Remote::of_child(id),
+            traps_cpuid: false,
+            orders,
+            answers,
+            shared,
+            data_used: 0,
+            counted: 0,
+        };
         link.install_handler()?;
         Ok(link)
     }
@@ -222,6 +234,7 @@ impl Link {
             answers,
             shared,
             data_used: 0,
+            counted: 0,
         };
         copy.trap_calls()?;
         Ok(copy)
@@ -286,6 +299,15 @@ impl Link {
         self.save(context);
     }
 
+    /// Counts the processor time that the child has used since the last call toward the limit of its run.
+    pub fn count_time(&mut self) {
+        let text = std::fs::read_to_string(format!("/proc/{}/schedstat", self.id)).unwrap_or_default();
+        if let Some(Ok(total)) = text.split(' ').next().map(str::parse::<u64>) {
+            ChildTime::of_this_thread().add(Duration::from_nanos(total.saturating_sub(self.counted)));
+            self.counted = total;
+        }
+    }
+
     /// Copies the registers of the last signal.
     pub fn save(&self, context: &mut Context) {
         context.address = self.control().frame.load(Relaxed);
@@ -309,6 +331,8 @@ fn store(slots: &[AtomicUsize], words: &[usize]) {
 
 impl Drop for Link {
     fn drop(&mut self) {
+        // A short-lived child ends before its first tick.
+        self.count_time();
         // SAFETY: both take numbers. The id is that of our child until we have waited for it.
         unsafe {
             kill(self.id as pid_t, SIGKILL);

@@ -85,7 +85,10 @@ impl TimeSlice {
             context[REG_EFL] &= !SINGLE_STEP;
             let cause = context.cause();
             match (cause.signal, cause.code, self.mode) {
-                (libc::SIGPROF, ..) => return self.tick(context),
+                (libc::SIGPROF, ..) => {
+                    link.count_time();
+                    return self.tick(context);
+                }
                 // Someone on the real machine has sent it.
                 (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}
                 (libc::SIGSYS, ..) => {
