@@ -158,21 +158,21 @@ impl From<Model> for Scenario {
 
 impl NodeGroup {
     fn without_program(&Group { role, count, ref set }: &Group) -> NodeGroup {
-        let (count_least, is_command, ends_bootstrap) = annex::load(set, annex::GROUP);
+        let (count_least, options) = annex::load(set, annex::GROUP);
         // Reserved names begin with a colon, so they all sort between these two ranges.
         let set = set
             .range::<&str, _>(..":")
             .chain(set.range::<&str, _>(";"..))
             .map(|(name, value)| (*name, *value))
             .collect();
-        NodeGroup { role, count, set, count_least, is_command, ends_bootstrap, program: None }
+        NodeGroup { role, count, set, count_least, options, program: None }
     }
 }
 
 impl From<NodeGroup> for Group {
     fn from(group: NodeGroup) -> Group {
-        let NodeGroup { role, count, mut set, count_least, is_command, ends_bootstrap, program } = group;
-        annex::store(&mut set, annex::GROUP, &(count_least, is_command, ends_bootstrap));
+        let NodeGroup { role, count, mut set, count_least, options, program } = group;
+        annex::store(&mut set, annex::GROUP, &(count_least, options));
         if let Some(program) = program {
             annex::store_program(&mut set, program);
         }

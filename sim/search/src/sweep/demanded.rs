@@ -2,7 +2,6 @@
 
 use super::Options;
 use contract::mark::Name;
-use scenario::Exit;
 use scenario::internal::Model;
 use scenario::units::counted;
 use std::collections::BTreeMap;
@@ -25,19 +24,12 @@ pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u
     lines
 }
 
-/// Like [`missed`], with a remedy. A regression may get no run at all, because its seed belongs to another shard or the
-/// time is up first.
+/// Like [`missed`], with a remedy.
 pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
-    let mut lines = if runs == 0 { Vec::new() } else { missed(demanded, reached, runs) };
+    let mut lines = missed(demanded, reached, runs);
     if !lines.is_empty() {
         let remedy = "give it a seed that reaches its marks, or correct `expect.reached`";
         lines.push(format!("this regression may no longer test its bug: {remedy}"));
     }
     lines
-}
-
-/// The result of a saved regression in which nothing failed.
-pub(super) fn outcome(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> (Exit, Vec<String>) {
-    let why = missed_by_regression(demanded, reached, runs);
-    (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
 }
