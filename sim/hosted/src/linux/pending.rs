@@ -16,7 +16,7 @@ pub const fn bit(signal: i32) -> u64 {
 
 /// The signal state that the threads of a process share.
 #[derive(Default)]
-pub struct Signals {
+pub(crate) struct Signals {
     pub actions: BTreeMap<i32, Action>,
     /// The signals that every thread blocked when they were sent.
     pub pending: Pending,
@@ -52,7 +52,7 @@ impl Signals {
 
 /// The signal state of one thread.
 #[derive(Default)]
-pub struct ThreadSignals {
+pub(crate) struct ThreadSignals {
     pub blocked: u64,
     pub pending: Pending,
     /// The mask to restore after a call such as `sigsuspend`.

@@ -55,7 +55,7 @@ pub struct Thread {
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
     pub repeats_atomic: bool,
-    pub signals: ThreadSignals,
+    pub(crate) signals: ThreadSignals,
     /// The program sets and reads these two, but the seed alone schedules threads.
     pub niceness: i32,
     pub policy: i32,
