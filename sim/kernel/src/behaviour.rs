@@ -16,8 +16,10 @@ impl Behaviour {
     pub const TIME_ZONE: Behaviour = Behaviour(2);
     /// `statfs` shows a full disk, `O_DSYNC` covers only its own write, and a server that awaits SIGTERM is no deadlock.
     pub const EXACT_CALLS: Behaviour = Behaviour(3);
+    /// Requested faults happen and compose, executables get the disks of real file systems, and a run waits for its clients.
+    pub const FAITHFUL_RUNS: Behaviour = Behaviour(4);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::EXACT_CALLS;
+    pub const LATEST: Behaviour = Behaviour::FAITHFUL_RUNS;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {

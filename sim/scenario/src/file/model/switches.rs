@@ -6,9 +6,14 @@ use contract::machine::Conditions;
 use kernel::internal::Behaviour;
 
 impl Model {
+    /// The version of the simulator's behaviour that runs of this scenario have.
+    pub fn behaviour(&self) -> Behaviour {
+        Behaviour::of(self.conditions())
+    }
+
     /// Writes out the behaviour version, so that it stays the same when other keys change.
     pub fn pin_behaviour(&mut self) {
-        self.options.top.behaviour = Some(Version(Behaviour::of(self.conditions()).number()));
+        self.options.top.behaviour = Some(Version(self.behaviour().number()));
     }
 
     /// `behaviour`, `swarm.preempt`, `swarm.quirks`, `swarm.overlap` and the guarantees of `[disk]`, without a seed.
@@ -19,7 +24,11 @@ impl Model {
         conditions.preemptions = if swarm.threads == Some(false) { 0 } else { listed };
         conditions.has_quirks = swarm.quirks.unwrap_or(conditions.has_quirks);
         conditions.overlaps_disk_calls = swarm.overlap.unwrap_or(conditions.overlaps_disk_calls);
-        conditions.behaviour = self.options.top.behaviour.map(|Version(number)| number);
+        conditions.behaviour = match self.options.top.behaviour {
+            Some(Version(stated)) => Some(stated),
+            None if self.expect.signature.is_some() => None,
+            None => Some(Behaviour::LATEST.number()),
+        };
         conditions.disk.syncs_new_names = self.options.disk.sync_new_names == Some(true);
         conditions.disk.has_atomic_sectors = self.options.disk.atomic_sectors == Some(true);
         conditions
