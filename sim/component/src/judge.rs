@@ -1,7 +1,7 @@
 //! Oracles that read typed facts. The interface exports [`Judge`] as `Oracle`, and [`judge`] as `oracle`.
 
 use crate::facts::{Facts, read};
-use crate::oracle::{Oracle, OracleKind, Violation};
+use crate::oracle::{Oracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -25,6 +25,19 @@ pub trait Judge: Clone + Default + Send + 'static {
     fn counts(&self, fact: &Self::Fact) -> bool {
         let _ = fact;
         true
+    }
+
+    /// Counts what was promised, and how much of that was tested. Without this count, each judged fact is taken for a test.
+    fn promises(&self) -> Option<Promises> {
+        None
+    }
+
+    /// An observation that may still come, as a sentence. A healed run waits for it, but only warns if it never comes.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    fn outstanding(&self) -> Option<String> {
+        None
     }
 
     /// Called when a process has ended, as its host reports or its next start implies. May be called twice for one end.
@@ -150,6 +163,14 @@ impl<J: Judge> Oracle for Judging<J> {
 
     fn judged(&self) -> u64 {
         self.judged
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.judge.promises()
+    }
+
+    fn outstanding(&self) -> Option<String> {
+        self.judge.outstanding()
     }
 
     fn clone_box(&self) -> Box<dyn Oracle> {

@@ -34,6 +34,8 @@ pub mod facts;
 pub mod family;
 mod forward;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod judge;
 #[doc(hidden)]
 pub mod meaning;
@@ -41,6 +43,7 @@ pub mod memo;
 pub mod metrics;
 pub mod operator;
 pub mod oracle;
+mod promises;
 pub mod roles;
 pub mod service;
 pub mod trial;

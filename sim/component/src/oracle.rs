@@ -1,5 +1,7 @@
 //! The interface of oracles, and the violations that they report.
 
+pub use crate::promises::{Promise, Promises};
+
 use contract::{Observed, ProcessId};
 use std::fmt;
 
@@ -46,6 +48,17 @@ pub trait Oracle: Send {
     /// of [`Oracle::judged`].
     fn undecided(&self) -> u64 {
         0
+    }
+    /// Counts what was promised, and how much of that was tested. Without this count, each judged fact is taken for a test.
+    fn promises(&self) -> Option<Promises> {
+        None
+    }
+    /// An observation that may still come, as a sentence. A healed run waits for it, but only warns if it never comes.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    fn outstanding(&self) -> Option<String> {
+        None
     }
     /// Clones the oracle, for copies of a run.
     fn clone_box(&self) -> Box<dyn Oracle>;

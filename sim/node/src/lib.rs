@@ -52,7 +52,7 @@ pub mod oracle {
     #[doc(inline)]
     pub use component::Judge as Oracle;
     #[doc(inline)]
-    pub use component::oracle::{OracleKind, Violation};
+    pub use component::oracle::{OracleKind, Promise, Promises, Violation};
     #[doc(inline)]
     pub use component::trial::check;
     #[doc(inline)]

@@ -6,7 +6,7 @@
 //! "Raft", 2014, figure 3, State Machine Safety). Checking a fact takes time logarithmic in the number of entries.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
@@ -32,6 +32,8 @@ struct Committed {
     name: String,
     replica: ProcessId,
     event: u64,
+    /// Whether the index was reported again.
+    is_compared: bool,
 }
 
 impl Judge for Agreement {
@@ -44,8 +46,20 @@ impl Judge for Agreement {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let Fact::Committed { log, index, digest, entry } = fact;
         let name = entry.unwrap_or_else(|| digest.to_string());
-        let new = Committed { digest: digest.clone(), name: name.clone(), replica: seen.process, event: seen.event };
-        let first = self.logs.entry(log.clone()).or_default().entry(index).or_insert(new);
+        let new = Committed {
+            digest: digest.clone(),
+            name: name.clone(),
+            replica: seen.process,
+            event: seen.event,
+            is_compared: false,
+        };
+        let first = self
+            .logs
+            .entry(log.clone())
+            .or_default()
+            .entry(index)
+            .and_modify(|first| first.is_compared = true)
+            .or_insert(new);
         if first.digest == digest {
             return Ok(());
         }
@@ -56,5 +70,12 @@ impl Judge for Agreement {
             first.name, first.replica.0, seen.process.0, seen.at
         );
         Err(Self::broken("Q1", shape, facts).seen_in(&[first.event]))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let entries = || self.logs.values().flat_map(BTreeMap::values);
+        let compared = entries().filter(|entry| entry.is_compared).count();
+        let promises = Promises::new(entries().count(), "committed", compared, "compared");
+        Some(promises.with_advice("let every replica report `log.committed`, under the same `log`"))
     }
 }

@@ -10,7 +10,7 @@
 //! gauge; the end of a process, linear in the number of gauges.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -110,5 +110,11 @@ impl Judge for BoundedGrowth {
 
     fn waits_for(&self) -> Option<String> {
         self.excess_at_rest().map(|excess| format!("{} and has to go down to {}", excess.description, excess.bound))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let measured = self.limits.keys().filter(|name| self.gauges.contains_key(*name)).count();
+        let promises = Promises::new(self.limits.len(), "limited", measured, "measured").expecting_all();
+        Some(promises.with_advice("report `gauge.limit` and `gauge` under the same `name`"))
     }
 }

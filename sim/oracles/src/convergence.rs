@@ -7,7 +7,7 @@ mod announced;
 
 use component::Judge;
 use component::history::{History, Operations};
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,8 @@ pub struct Convergence {
     /// Processes that stay broken for good, so nothing waits for them.
     excused: BTreeSet<ProcessId>,
     operations: Operations<(String, Value)>,
+    invoked: usize,
+    completed: usize,
 }
 
 impl Convergence {
@@ -69,9 +71,13 @@ impl Judge for Convergence {
         match fact {
             History::Invoke { id, action, input } => {
                 self.clients.entry(seen.process).or_insert(false);
+                self.invoked += 1;
                 self.operations.invoke(Self::NAME, id, (action, input), seen)?;
             }
-            History::Complete { id, .. } => _ = self.operations.complete(Self::NAME, id, seen)?,
+            History::Complete { id, .. } => {
+                self.operations.complete(Self::NAME, id, seen)?;
+                self.completed += 1;
+            }
             History::Done {} => _ = self.clients.insert(seen.process, true),
         }
         Ok(())
@@ -105,5 +111,13 @@ impl Judge for Convergence {
 
     fn excuse(&mut self, process: ProcessId) {
         self.excused.insert(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        if self.invoked > 0 {
+            return Some(Promises::new(self.invoked, "invoked", self.completed, "completed"));
+        }
+        let done = self.clients.values().filter(|done| **done).count();
+        Some(Promises::new(self.clients.len(), "started", done, "finished"))
     }
 }

@@ -11,9 +11,10 @@
 //! include any of the others. Only the resulting bounds are checked (`LOW`, `HIGH`), for each read by itself.
 
 use crate::keyed::pair;
+use crate::readback::Additions;
 use component::Judge;
 use component::history::{History, Operations};
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -28,7 +29,7 @@ pub struct Counter {
 #[derive(Clone, Debug)]
 enum Request {
     Add { amount: i128, earlier_reads: usize },
-    Sum { acked: Totals },
+    Sum { acked: Totals, additions: usize },
 }
 
 #[derive(Clone, Debug, Default)]
@@ -38,6 +39,7 @@ struct Tally {
     attempted: Totals,
     /// Reads are kept because an addition that fails later narrows their bounds.
     reads: Vec<Read>,
+    additions: Additions,
 }
 
 /// The sums of the positive and of the negative amounts.
@@ -69,7 +71,8 @@ impl Counter {
             }
             "sum" => {
                 let acked = self.keys.get(&input).map(|tally| tally.acked).unwrap_or_default();
-                Some((input, Request::Sum { acked }))
+                let additions = self.keys.get(&input).map_or(0, |tally| tally.additions.count());
+                Some((input, Request::Sum { acked, additions }))
             }
             _ => None,
         })
@@ -80,7 +83,10 @@ impl Counter {
         let Some((key, request)) = operation.note else { return Ok(()) };
         let tally = self.keys.entry(key.clone()).or_default();
         match (request, outcome) {
-            (Request::Add { amount, .. }, Outcome::Ok) => *tally.acked.side_of(amount) += amount,
+            (Request::Add { amount, .. }, Outcome::Ok) if amount != 0 => {
+                *tally.acked.side_of(amount) += amount;
+                tally.additions.acknowledge(seen.at);
+            }
             (Request::Add { amount, earlier_reads }, Outcome::Failed) => {
                 *tally.attempted.side_of(amount) -= amount;
                 for read in &mut tally.reads[earlier_reads..] {
@@ -88,10 +94,11 @@ impl Counter {
                     read.check(&key)?;
                 }
             }
-            (Request::Sum { acked }, Outcome::Ok) => {
+            (Request::Sum { acked, additions }, Outcome::Ok) => {
                 let value = if *output == Value::List(Vec::new()) { Some(0) } else { integer(output) };
                 let value = value.ok_or_else(|| Self::invalid_mark(seen, "the output of a sum is an integer"))?;
                 let read = Read { value, acked, attempted: tally.attempted, events: [operation.event, seen.event] };
+                tally.additions.read(additions, seen.at);
                 read.check(&key)?;
                 tally.reads.push(read);
             }
@@ -155,5 +162,11 @@ impl Judge for Counter {
 
     fn ended(&mut self, process: ProcessId) {
         self.operations.abandon(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let each = self.keys.values().flat_map(|tally| tally.additions.promises());
+        let advice = "report each acknowledged `add` as `ok`, and end with a `sum` of every key";
+        Some(Promises::of(each, "added", "read back").expecting_all().with_advice(advice))
     }
 }

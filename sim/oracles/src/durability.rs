@@ -7,7 +7,7 @@
 //! read takes time linear in its length and in the number of acknowledged entries in its range.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promise, Promises, Violation};
 use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -31,6 +31,8 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Durability {
     logs: BTreeMap<String, Log>,
+    /// The promises of the entries that were trimmed.
+    withdrawn: Vec<Promise>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -44,6 +46,7 @@ struct Acked {
     digest: Value,
     at: Time,
     event: u64,
+    promise: Promise,
 }
 
 impl Log {
@@ -53,7 +56,7 @@ impl Log {
                 format!("index {index} of {name} was acknowledged, and the log was trimmed to {}", self.trimmed);
             return Err(broken("entry acknowledged after it was trimmed", facts));
         }
-        let new = Acked { digest: digest.clone(), at: seen.at, event: seen.event };
+        let new = Acked { digest: digest.clone(), at: seen.at, event: seen.event, promise: Promise::new(seen.at) };
         let first = self.acked.entry(index).or_insert(new);
         if first.digest == *digest {
             return Ok(());
@@ -64,7 +67,7 @@ impl Log {
 
     /// Compares the entries that a read returned with the acknowledged ones in the range that it `asked` for.
     fn read(
-        &self,
+        &mut self,
         name: &str,
         asked: Range<u64>,
         since: Option<Time>,
@@ -72,8 +75,12 @@ impl Log {
         seen: &Observed,
     ) -> Result<(), Violation> {
         let Range { start: from, end: until } = asked;
-        for (&index, acked) in self.acked.range(from.max(self.trimmed)..until.max(self.trimmed)) {
+        for (&index, acked) in self.acked.range_mut(from.max(self.trimmed)..until.max(self.trimmed)) {
             let got = usize::try_from(index - from).ok().and_then(|at| digests.get(at));
+            let is_due = since.is_none_or(|since| acked.at < since);
+            if is_due || got.is_some() {
+                acked.promise.test(seen.at);
+            }
             let violation = match got {
                 Some(digest) if *digest == acked.digest => continue,
                 Some(digest) => broken(
@@ -83,7 +90,7 @@ impl Log {
                         acked.digest, seen.at
                     ),
                 ),
-                None if since.is_some_and(|since| acked.at >= since) => continue,
+                None if !is_due => continue,
                 None => broken(
                     "acknowledged entry not readable",
                     format!(
@@ -121,12 +128,16 @@ impl Judge for Durability {
             }
             Fact::Read { log, from, until, since, digests } => {
                 let asked = from..until.unwrap_or(u64::MAX);
-                self.logs.get(&log).map_or(Ok(()), |known| known.read(&log, asked, since, &digests, seen))
+                self.logs.get_mut(&log).map_or(Ok(()), |known| known.read(&log, asked, since, &digests, seen))
             }
             Fact::Trimmed { log, until } => {
                 let log = self.logs.entry(log).or_default();
                 log.trimmed = log.trimmed.max(until);
-                log.acked = log.acked.split_off(&log.trimmed);
+                let kept = log.acked.split_off(&log.trimmed);
+                for Acked { mut promise, .. } in std::mem::replace(&mut log.acked, kept).into_values() {
+                    promise.withdraw(seen.at);
+                    self.withdrawn.push(promise);
+                }
                 Ok(())
             }
         }
@@ -134,5 +145,16 @@ impl Judge for Durability {
 
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Read { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let kept = self.logs.values().flat_map(|log| log.acked.values()).map(|acked| acked.promise);
+        let each = Vec::from_iter(kept.chain(self.withdrawn.iter().copied()));
+        let advice = if each.is_empty() {
+            "report `log.acked` for each write, and flush it at once, because a crash loses buffered facts"
+        } else {
+            "after the faults, report a `log.read` of each whole log, under the name that `log.acked` uses"
+        };
+        Some(Promises::of(each, "acknowledged", "read back").expecting_all().with_advice(advice))
     }
 }

@@ -13,7 +13,9 @@
 //!   expects. A read with an unknown result has `nil`.
 //! - For other actions, the invocation has the input and the completion has the output.
 //! - An operation that never completed gets an `:info` when its client ends, or at the end of the history.
+//! - A history with transactions records healing as an operation `:system.healed` of `:nemesis`.
 
+use crate::panel::HEALED;
 use component::facts::read;
 use component::history::{History, Operation, Operations};
 use component::oracle::Violation;
@@ -34,7 +36,14 @@ pub enum EdnError {
 
 /// Writes the client operations in `facts`; skips everything else.
 pub fn write_edn(out: &mut dyn Write, facts: &[Observed]) -> Result<(), EdnError> {
-    let mut export = Export { out, index: 0, operations: Operations::default(), free: BTreeSet::new(), processes: 0 };
+    let mut export = Export {
+        out,
+        index: 0,
+        operations: Operations::default(),
+        free: BTreeSet::new(),
+        processes: 0,
+        has_transactions: false,
+    };
     for seen in facts {
         export.take(seen)?;
     }
@@ -57,6 +66,7 @@ struct Export<'w> {
     /// Process numbers that have no open operation.
     free: BTreeSet<u64>,
     processes: u64,
+    has_transactions: bool,
 }
 
 impl Export<'_> {
@@ -65,8 +75,14 @@ impl Export<'_> {
             self.leave_open(seen.at, |operation| operation.client == seen.process)?;
             self.operations.abandon(seen.process);
         }
+        if seen.mark.kind == HEALED && self.has_transactions {
+            let fields = format!(":type :info, :process :nemesis, :f :{HEALED}, :value nil");
+            writeln!(self.out, "{{:index {}, {fields}, :time {}}}", self.index, seen.at.0)?;
+            self.index += 1;
+        }
         match read("edn", seen)? {
             Some(History::Invoke { id, action, input }) => {
+                self.has_transactions |= action == "txn";
                 let process = self.free.pop_first().unwrap_or(self.processes);
                 self.processes = self.processes.max(process + 1);
                 let asked = Asked { process, action, input };

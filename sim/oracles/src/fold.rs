@@ -9,7 +9,7 @@
 //! storage checker of TigerBeetle's simulator. Checking a fact takes time logarithmic in the number of facts.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
@@ -44,6 +44,8 @@ struct State {
     by: ProcessId,
     incarnation: u32,
     event: u64,
+    /// Whether the state was reported again.
+    is_compared: bool,
 }
 
 impl Judge for Fold {
@@ -66,8 +68,15 @@ impl Judge for Fold {
             );
             return Err(Self::broken("R1", "state went back", facts).seen_in(&[event]));
         }
-        let new = State { digest: digest.clone(), by: seen.process, incarnation: seen.incarnation, event: seen.event };
-        let first = self.states.entry((machine.clone(), lsn)).or_insert(new);
+        let new = State {
+            digest: digest.clone(),
+            by: seen.process,
+            incarnation: seen.incarnation,
+            event: seen.event,
+            is_compared: false,
+        };
+        let first =
+            self.states.entry((machine.clone(), lsn)).and_modify(|first| first.is_compared = true).or_insert(new);
         if first.digest == digest {
             return Ok(());
         }
@@ -85,5 +94,11 @@ impl Judge for Fold {
 
     fn ended(&mut self, process: ProcessId) {
         self.replicas.retain(|(_, replica), _| *replica != process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let compared = self.states.values().filter(|state| state.is_compared).count();
+        let promises = Promises::new(self.states.len(), "reported", compared, "compared");
+        Some(promises.with_advice("let replicas or restarts report the same `machine` at the same `lsn`"))
     }
 }

@@ -3,5 +3,6 @@
 pub use crate::import::jepsen::read_edn;
 pub use crate::import::json::{fuzz_fact, parse_fact};
 pub use crate::import::{ImportError, fuzz_history, read_facts};
-pub use crate::panel::announce_healing;
+pub use crate::panel::{announce_healing, healing, outstanding, reports};
 pub use crate::spelling::check_spelling;
+pub use component::internal::Report;

@@ -7,7 +7,7 @@
 //! and controller epochs promise the same. Checking a fact takes time logarithmic in the number of epochs.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -39,5 +39,12 @@ impl Judge for Leadership {
             first.0, seen.process.0, seen.at
         );
         Err(Self::broken("Q2", shape, facts).seen_in(&[event]))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let groups = Vec::from_iter(self.0.keys().map(|(group, _)| group));
+        let compared = groups.chunk_by(|one, other| one == other).map(<[_]>::len).filter(|count| *count > 1).sum();
+        let promises = Promises::new(groups.len(), "elected", compared, "compared");
+        Some(promises.with_advice("let all replicas name the same `group`, and add faults that depose a leader"))
     }
 }

@@ -40,6 +40,7 @@ pub mod log;
 pub mod mutual_exclusion;
 mod panel;
 pub mod prefix;
+mod readback;
 mod registry;
 pub mod sessions;
 pub mod set;
@@ -53,7 +54,7 @@ pub use component::family::Outline;
 pub use component::memo::memoizing;
 #[doc(hidden)]
 pub use component::operator::{RESTORED, restore_record};
-pub use component::oracle::{Oracle, OracleKind, Violation};
+pub use component::oracle::{Oracle, OracleKind, Promise, Promises, Violation};
 pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};
 pub use panel::{Panel, UnknownOracle};

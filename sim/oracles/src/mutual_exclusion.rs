@@ -10,9 +10,9 @@
 //! `jepsen.io/analyses/etcd-3.4.3`. Checking a fact takes time logarithmic in the number of grants.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
     /// Facts about locks with fencing tokens.
@@ -32,6 +32,8 @@ pub struct MutualExclusion {
     locks: BTreeMap<String, Lock>,
     /// The last write that each resource accepted.
     resources: BTreeMap<String, Write>,
+    /// The tokens that resources have accepted.
+    fenced: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -40,6 +42,7 @@ struct Lock {
     grants: BTreeMap<u64, Grant>,
     /// The grants whose holders believe that they still hold the lock, by token.
     held: BTreeMap<u64, Holding>,
+    is_hard: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,6 +65,12 @@ struct Write {
 }
 
 impl Lock {
+    /// Whether the lock had to keep different holders apart.
+    fn is_contested(&self) -> bool {
+        let mut holders = self.grants.values().map(|grant| &grant.holder);
+        self.is_hard && holders.next().is_some_and(|first| holders.any(|other| other != first))
+    }
+
     fn acquired(&mut self, name: &str, holder: String, new: Holding, token: u64) -> Result<(), Violation> {
         let held = self.held.get(&token).filter(|held| held.process == new.process);
         if let Some(Grant { holder: known, event }) = self.grants.get(&token) {
@@ -81,12 +90,14 @@ impl Lock {
         }
         self.grants.insert(token, Grant { holder, event: new.event });
         self.held.insert(token, new);
+        self.is_hard |= new.hard;
         Ok(())
     }
 }
 
 impl MutualExclusion {
     fn written(&mut self, name: &str, lock: Option<&String>, token: u64, seen: &Observed) -> Result<(), Violation> {
+        self.fenced.insert(token);
         let granted = |lock: &String| self.locks.get(lock).is_some_and(|lock| lock.grants.contains_key(&token));
         if let Some(lock) = lock.filter(|lock| !granted(lock)) {
             let facts = format!("{name} took a write with token {token} of {lock}, which nobody acquired");
@@ -129,5 +140,22 @@ impl Judge for MutualExclusion {
         for lock in self.locks.values_mut() {
             lock.held.retain(|_, held| held.process != process);
         }
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let mut granted = 0;
+        let mut tested = 0;
+        for lock in self.locks.values() {
+            let is_contested = lock.is_contested();
+            granted += lock.grants.len();
+            tested += lock.grants.keys().filter(|token| is_contested || self.fenced.contains(token)).count();
+        }
+        // If only resources report, their tokens stand for the grants.
+        if granted == 0 {
+            granted = self.fenced.len();
+            tested = granted;
+        }
+        let promises = Promises::new(granted, "granted", tested, "contested or fenced");
+        Some(promises.with_advice("let several holders take one `hard` lock, or report `resource.write`"))
     }
 }

@@ -1,5 +1,6 @@
 //! A set of oracles that check one run together.
 
+use component::internal::Report;
 use component::oracle::{Oracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time};
 use std::fmt;
@@ -132,8 +133,22 @@ impl Panel {
 
 /// Tells the oracles that ask for it that all faults have ended. No process reports this, so it is not part of the run.
 pub fn announce_healing(panel: &mut Panel, at: Time) -> Result<(), Violation> {
-    let seen = Observed { at, process: ProcessId(u32::MAX), incarnation: 0, event: 0, mark: Mark::new(HEALED) };
-    panel.observe_with(&panel.declared_readers(HEALED), &seen)
+    panel.observe_with(&panel.declared_readers(HEALED), &healing(at))
+}
+
+/// The fact that all faults have ended.
+pub fn healing(at: Time) -> Observed {
+    Observed { at, process: ProcessId(u32::MAX), incarnation: 0, event: 0, mark: Mark::new(HEALED) }
+}
+
+/// Each oracle's count of promises, in the order of [`Panel::names`].
+pub fn reports(panel: &Panel) -> impl Iterator<Item = Option<Report>> {
+    panel.oracles.iter().map(|oracle| oracle.promises().map(Report::of))
+}
+
+/// The first observation that an oracle still expects: see [`Oracle::outstanding`].
+pub fn outstanding(panel: &Panel) -> Option<String> {
+    panel.oracles.iter().find_map(|oracle| Some(format!("{}: {}", oracle.name(), oracle.outstanding()?)))
 }
 
 impl fmt::Debug for Panel {

@@ -8,9 +8,9 @@
 //! time logarithmic in the number of entries.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
     /// Facts about a stream.
@@ -36,6 +36,7 @@ struct Stream {
     /// The event that first reported each LSN.
     published: BTreeMap<u64, u64>,
     digests: BTreeMap<u64, (Value, u64)>,
+    delivered: BTreeSet<u64>,
 }
 
 /// The next entry that a consumer has to get.
@@ -64,6 +65,7 @@ impl Stream {
             let facts = format!("LSN {lsn} of {name} was delivered to {consumer}, and nobody published it");
             return Err(broken("delivered before it was published", facts));
         }
+        self.delivered.insert(lsn);
         let next = Cursor { next: lsn.saturating_add(1), event: seen.event };
         let expected = self.consumers.insert(consumer.to_owned(), next).unwrap_or_default();
         if lsn == expected.next {
@@ -117,5 +119,15 @@ impl Judge for Prefix {
 
     fn counts(&self, fact: &Fact) -> bool {
         !matches!(fact, Fact::Published { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        // If no source reports what it publishes, only deliveries show the entries.
+        let has_source = self.streams.values().any(|stream| !stream.published.is_empty());
+        let streams = || self.streams.values().filter(|stream| !has_source || !stream.published.is_empty());
+        let published = streams().map(|stream| stream.published.len().max(stream.delivered.len())).sum();
+        let delivered = streams().map(|stream| stream.delivered.len()).sum();
+        let promises = Promises::new(published, "published", delivered, "delivered").expecting_some();
+        Some(promises.with_advice("let consumers report `stream.delivered`, under the name that the source uses"))
     }
 }

@@ -13,7 +13,7 @@
 //! Checking a fact takes time logarithmic in the number of operations of its session on its key.
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
 
@@ -36,6 +36,10 @@ pub struct Sessions(BTreeMap<(String, Value), Past>);
 struct Past {
     wrote: Peaks,
     read: Peaks,
+    /// The number of operations that wrote or found a version.
+    operations: usize,
+    /// The number of operations that a later read was compared with.
+    tested: usize,
 }
 
 /// The highest versions so far, by when they were reached.
@@ -78,6 +82,10 @@ impl Judge for Sessions {
         let past = self.0.entry((session.clone(), key.clone())).or_default();
         let written = past.wrote.before(since);
         let read = past.read.before(since);
+        if !wrote && [written, read].iter().flatten().any(|peak| peak.version > 0) {
+            past.tested = past.operations;
+        }
+        past.operations += usize::from(version > 0);
         let new = Peak { at: seen.at, version, event: seen.event };
         let behind =
             |peak: Option<Peak>| peak.filter(|peak| version < peak.version || (wrote && version == peak.version));
@@ -98,5 +106,12 @@ impl Judge for Sessions {
             seen.at, peak.version
         );
         Err(Self::broken(invariant, shape, facts).seen_in(&[peak.event]))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let seen = self.0.values().map(|past| past.operations).sum();
+        let tested = self.0.values().map(|past| past.tested).sum();
+        let promises = Promises::new(seen, "written or read", tested, "read again");
+        Some(promises.with_advice("let a client keep its `session`, and read the keys that it has used"))
     }
 }

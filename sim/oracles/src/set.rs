@@ -10,9 +10,10 @@
 //! system may serve stale reads, report only a final one.
 
 use crate::keyed::pair;
+use crate::readback::Additions;
 use component::Judge;
 use component::history::{History, Operations};
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +29,8 @@ pub struct Set {
 enum Request {
     /// An insert cannot explain a read that had returned its element before it began.
     Insert { element: Value, was_read: bool },
-    /// A read must return the first `due` promised elements.
-    Members { due: usize },
+    /// A read must return the first `due` promised elements. It tests the first `inserts` acknowledged inserts.
+    Members { due: usize, inserts: usize },
 }
 
 #[derive(Clone, Debug, Default)]
@@ -37,6 +38,7 @@ struct Contents {
     elements: BTreeMap<Value, Element>,
     /// The elements that must stay, each with the event that first acknowledged or showed it.
     promised: Vec<(Value, u64)>,
+    inserts: Additions,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -59,7 +61,8 @@ impl Set {
             }
             "members" => {
                 let due = self.keys.get(&input).map_or(0, |contents| contents.promised.len());
-                Some((input, Request::Members { due }))
+                let inserts = self.keys.get(&input).map_or(0, |contents| contents.inserts.count());
+                Some((input, Request::Members { due, inserts }))
             }
             _ => None,
         })
@@ -69,7 +72,10 @@ impl Set {
         let Some((key, request)) = self.operations.complete(Self::NAME, id, seen)?.note else { return Ok(()) };
         let contents = self.keys.entry(key.clone()).or_default();
         match (request, outcome) {
-            (Request::Insert { element, .. }, Outcome::Ok) => contents.promise(&element, seen.event),
+            (Request::Insert { element, .. }, Outcome::Ok) => {
+                contents.promise(&element, seen.event);
+                contents.inserts.acknowledge(seen.at);
+            }
             (Request::Insert { element, was_read: false }, Outcome::Failed) => {
                 let known = contents.elements.entry(element.clone()).or_default();
                 known.attempts -= 1;
@@ -77,10 +83,11 @@ impl Set {
                     return Err(phantom(&key, &element).seen_in(&[read]));
                 }
             }
-            (Request::Members { due }, Outcome::Ok) => {
+            (Request::Members { due, inserts }, Outcome::Ok) => {
                 let Value::List(members) = output else {
                     return Err(Self::invalid_mark(seen, "the output of `members` is a list"));
                 };
+                contents.inserts.read(inserts, seen.at);
                 contents.check_read(&key, members, due, seen.event)?;
             }
             _ => {}
@@ -147,5 +154,11 @@ impl Judge for Set {
 
     fn ended(&mut self, process: ProcessId) {
         self.operations.abandon(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let each = self.keys.values().flat_map(|contents| contents.inserts.promises());
+        let advice = "report each acknowledged `insert` as `ok`, and end with `members` of every key";
+        Some(Promises::of(each, "inserted", "read back").expecting_all().with_advice(advice))
     }
 }

@@ -2,7 +2,7 @@
 
 use component::Judge;
 use component::family::{Fact, parent_of};
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Supervision {
     families: BTreeMap<ProcessId, Family>,
     excused: BTreeSet<ProcessId>,
+    /// The number of starts in all processes. Each is checked at once against the actors that run.
+    starts: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -95,6 +97,7 @@ impl Judge for Supervision {
     const INVARIANTS: &'static [&'static str] = &["F1", "F2", "F3", "F4", "F5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
+        self.starts += usize::from(matches!(fact, Fact::Started { .. }));
         let family = self.families.entry(seen.process).or_default();
         match fact {
             Fact::Started { path } => return family.started(&path, seen.event),
@@ -148,5 +151,9 @@ impl Judge for Supervision {
             }
         }
         None
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.starts, "started", self.starts, "checked"))
     }
 }

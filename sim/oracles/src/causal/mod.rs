@@ -19,10 +19,11 @@
 mod clock;
 
 use crate::linearizability::register::{Action, Request, nothing};
+use crate::readback::Overwrites;
 use clock::{Clock, Lanes};
-use component::facts::read;
+use component::facts::{Facts, read};
 use component::history::{History, Operations};
-use component::oracle::{Oracle, Violation};
+use component::oracle::{Oracle, Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -37,6 +38,7 @@ pub struct Causal {
     operations: Operations<Option<Asked>>,
     judged: u64,
     undecided: u64,
+    acknowledged: Overwrites,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -119,9 +121,11 @@ impl Causal {
         let operation = self.operations.complete(Self::NAME, op, seen)?;
         match (operation.note, outcome) {
             (Some(Asked::Read { key, causes, incarnation }), Outcome::Ok) => {
+                self.acknowledged.read(&key, *output != nothing(), seen.at);
                 self.was_read(&key, &causes, incarnation, output, operation.event, seen)
             }
-            (Some(Asked::Write { write, incarnation, .. }), Outcome::Ok) => {
+            (Some(Asked::Write { key, write, incarnation }), Outcome::Ok) => {
+                self.acknowledged.acknowledge(&key, seen.at);
                 let Write { lane, number, .. } = self.writes[write];
                 self.lanes.give_back(seen.process, lane);
                 let client = self.client(seen);
@@ -242,6 +246,10 @@ impl Oracle for Causal {
         }
     }
 
+    fn reads_kind(&self, kind: &str) -> bool {
+        History::may_have_kind(kind) || kind == "system.exit"
+    }
+
     fn judged(&self) -> u64 {
         self.judged
     }
@@ -252,5 +260,9 @@ impl Oracle for Causal {
 
     fn clone_box(&self) -> Box<dyn Oracle> {
         Box::new(self.clone())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(self.acknowledged.promises())
     }
 }

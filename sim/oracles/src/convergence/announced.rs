@@ -4,7 +4,7 @@ use super::{BEGAN, Convergence};
 use component::Judge;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Mark, Observed, ProcessId};
 
 /// [`Convergence`], which also waits for clients that only announce themselves.
@@ -66,5 +66,9 @@ impl Judge for Announced {
 
     fn excuse(&mut self, process: ProcessId) {
         self.0.excuse(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.0.promises()
     }
 }

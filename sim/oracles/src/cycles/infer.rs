@@ -174,7 +174,7 @@ impl<'t> Versions<'t> {
 }
 
 /// The reads of all committed transactions, with their keys.
-pub(super) fn reads(transactions: &[Transaction]) -> impl Iterator<Item = (&Value, Read<'_>)> {
+fn reads(transactions: &[Transaction]) -> impl Iterator<Item = (&Value, Read<'_>)> {
     let committed = transactions.iter().enumerate().filter(|(_, transaction)| transaction.status == Status::Committed);
     committed.flat_map(|(by, transaction)| {
         transaction.micros.iter().filter_map(move |micro| match micro {

@@ -1,10 +1,12 @@
 //! The isolation levels, each as an oracle with a name of its own.
 
 use super::Cycles;
+use super::lost::Recovery;
+use crate::convergence::BEGAN;
 use crate::panel::HEALED;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
-use component::oracle::{OracleKind, Violation};
+use component::oracle::{OracleKind, Promises, Violation};
 use component::{Judge, judge};
 use contract::{Mark, Observed, ProcessId};
 
@@ -72,11 +74,15 @@ pub(crate) fn by_level() -> [OracleKind; 4] {
     [judge::<Isolation<1>>(), judge::<Isolation<2>>(), judge::<Isolation<3>>(), judge::<Isolation<4>>()]
 }
 
-/// [`Cycles`] as one row of [`ORACLES`] describes it. It also hears of healing, for which [`History`] has no variant.
+/// [`Cycles`] as one row of [`ORACLES`] describes it. It also hears of healing and starts, for which [`History`] has no variant.
 #[derive(Clone)]
 struct Isolation<const ROW: usize>(Cycles);
 
+const BOOT: &str = "system.boot";
+
 enum Fact {
+    Booted,
+    Began,
     Healed,
     History(History),
 }
@@ -84,17 +90,24 @@ enum Fact {
 impl Facts for Fact {
     fn into_mark(self) -> Mark {
         match self {
+            Fact::Booted => Mark::new(BOOT),
+            Fact::Began => Mark::new(BEGAN),
             Fact::Healed => Mark::new(HEALED),
             Fact::History(fact) => fact.into_mark(),
         }
     }
 
     fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
-        if mark.kind == HEALED { Some(Ok(Fact::Healed)) } else { Some(History::read(mark)?.map(Fact::History)) }
+        match &*mark.kind {
+            BOOT => Some(Ok(Fact::Booted)),
+            BEGAN => Some(Ok(Fact::Began)),
+            HEALED => Some(Ok(Fact::Healed)),
+            _ => Some(History::read(mark)?.map(Fact::History)),
+        }
     }
 
     fn may_have_kind(kind: &str) -> bool {
-        History::may_have_kind(kind) || kind == HEALED
+        History::may_have_kind(kind) || matches!(kind, BOOT | BEGAN | HEALED)
     }
 }
 
@@ -111,11 +124,15 @@ impl<const ROW: usize> Judge for Isolation<ROW> {
     const INVARIANTS: &'static [&'static str] = ORACLES[ROW].invariants;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        let Fact::History(fact) = fact else {
-            self.0.note_recovery();
-            return Ok(());
-        };
-        self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })
+        match fact {
+            Fact::Booted => _ = self.0.processes.insert(seen.process),
+            Fact::Began => _ = self.0.workloads.insert(seen.process),
+            Fact::Healed => self.0.recoveries.push(Recovery::Healing),
+            Fact::History(fact) => {
+                self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })?
+            }
+        }
+        Ok(())
     }
 
     fn counts(&self, fact: &Fact) -> bool {
@@ -132,5 +149,9 @@ impl<const ROW: usize> Judge for Isolation<ROW> {
 
     fn at_rest(&mut self) -> Result<(), Violation> {
         self.0.at_rest().map_err(|violation| Violation { oracle: Self::NAME, ..violation })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.0.promises()
     }
 }

@@ -11,7 +11,7 @@
 //! | `DUPLICATE` | a read of one value twice |
 //! | `INTERNAL` | a transaction that does not see its own earlier reads and appends, or sees its later ones |
 //! | `ORDER` | two reads of a key, neither a prefix of the other, or appends out of their transaction's order |
-//! | `LOST` | a commit that a key's final read lacks, after a crash or after healing |
+//! | `LOST` | a commit that a key's final read lacks, after healing or a crash of the only server |
 //! | `G1a` | a read of what an aborted transaction appended |
 //! | `G1b` | a read of what a transaction appended before its last append to that key |
 //! | `G0` | a cycle of overwrites (ww) |
@@ -37,15 +37,17 @@ mod graph;
 mod infer;
 pub(crate) mod levels;
 mod lost;
+mod promises;
 mod report;
 mod transaction;
 
 use component::Judge;
 use component::history::{History, Operations};
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use levels::Level;
+use lost::Recovery;
 use std::collections::{BTreeMap, BTreeSet};
 use transaction::{Commit, Micro, Status, Transaction};
 
@@ -59,15 +61,24 @@ pub struct Cycles {
     writers: BTreeMap<Value, BTreeMap<u64, usize>>,
     /// Each open operation's transaction, if it is one.
     operations: Operations<Option<usize>>,
-    /// The number of recoveries so far. The end of a process that is not done counts as one, and so does healing.
-    recoveries: u64,
+    recoveries: Vec<Recovery>,
+    /// The processes that have started or ended, and those of them that are known to be workloads.
+    processes: BTreeSet<ProcessId>,
+    workloads: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
     excused: BTreeSet<ProcessId>,
 }
 
 impl Cycles {
-    fn note_recovery(&mut self) {
-        self.recoveries += 1;
+    /// The key, the transaction and the result of every committed read.
+    fn reads(&self) -> impl Iterator<Item = (&Value, usize, &[u64])> {
+        let committed = self.transactions.iter().enumerate().filter(|(_, it)| it.status == Status::Committed);
+        committed.flat_map(|(by, transaction)| {
+            transaction.micros.iter().filter_map(move |micro| match micro {
+                Micro::Read { key, values } => Some((key, by, &values[..])),
+                Micro::Append { .. } => None,
+            })
+        })
     }
 
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
@@ -91,7 +102,7 @@ impl Cycles {
             micros,
             invoked: seen.event,
             ended: 0,
-            recoveries: self.recoveries,
+            recoveries: self.recoveries.len(),
             commit: None,
         });
         Ok(())
@@ -99,7 +110,7 @@ impl Cycles {
 
     fn completed(&mut self, op: u64, outcome: Outcome, output: &Value, seen: &Observed) -> Result<(), Violation> {
         let Some(index) = self.operations.complete(Self::NAME, op, seen)?.note else { return Ok(()) };
-        let commit = Commit { precedes: self.transactions.len(), recoveries: self.recoveries };
+        let commit = Commit { precedes: self.transactions.len(), recoveries: self.recoveries.len(), at: seen.at };
         let transaction = &mut self.transactions[index];
         transaction.ended = seen.event;
         match outcome {
@@ -170,7 +181,8 @@ impl Judge for Cycles {
     fn ended(&mut self, process: ProcessId) {
         self.operations.abandon(process);
         if !self.done.contains(&process) {
-            self.note_recovery();
+            self.processes.insert(process);
+            self.recoveries.push(Recovery::Crash(process));
         }
     }
 
@@ -182,5 +194,9 @@ impl Judge for Cycles {
         let versions = infer::Versions::of(&self.transactions, &self.writers)?;
         lost::check(self)?;
         versions.worst_cycle(self.level).map_or(Ok(()), |cycle| Err(report::cycle(&cycle, &self.transactions)))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(promises::count(self))
     }
 }

@@ -1,7 +1,7 @@
 //! A transaction: its steps, what its reads returned, and whether it contradicts itself.
 
 use super::levels::Level;
-use contract::{ProcessId, Value};
+use contract::{ProcessId, Time, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A transaction of the history.
@@ -16,7 +16,7 @@ pub(super) struct Transaction {
     /// The event of its completion; 0 for none.
     pub(super) ended: u64,
     /// The number of recoveries before its invocation.
-    pub(super) recoveries: u64,
+    pub(super) recoveries: usize,
     pub(super) commit: Option<Commit>,
 }
 
@@ -26,7 +26,8 @@ pub(super) struct Commit {
     /// The index of the first transaction that began afterwards.
     pub(super) precedes: usize,
     /// The number of recoveries until then.
-    pub(super) recoveries: u64,
+    pub(super) recoveries: usize,
+    pub(super) at: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use super::{Delivery, Fact};
 use component::Judge;
-use component::oracle::Violation;
-use contract::Observed;
+use component::oracle::{Promises, Violation};
+use contract::{Observed, ProcessId};
 
 /// The oracle `at_least_once`: like [`Delivery`], but a consumer may get a message again.
 #[derive(Clone, Debug, Default)]
@@ -26,5 +26,21 @@ impl Judge for AtLeastOnce {
 
     fn counts(&self, fact: &Fact) -> bool {
         self.0.counts(fact)
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        self.0.waits_for()
+    }
+
+    fn outstanding(&self) -> Option<String> {
+        self.0.outstanding()
+    }
+
+    fn excuse(&mut self, process: ProcessId) {
+        self.0.excuse(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.0.promises()
     }
 }

@@ -6,8 +6,8 @@ pub mod order;
 pub use at_least_once::AtLeastOnce;
 
 use component::Judge;
-use component::oracle::Violation;
-use contract::{Observed, Value};
+use component::oracle::{Promises, Violation};
+use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
@@ -24,11 +24,14 @@ component::facts! {
         Draining { consumer: Value } = "delivery.draining",
         /// It has been told that there are no more.
         Drained { consumer: Value } = "delivery.drained",
+        /// The simulator reports that all faults have ended.
+        Healed {} = "system.healed",
     }
 }
 
 /// The oracle `delivery`: no consumer gets a message twice (E1) or one that nobody sent (E2), and each gets all that
-/// were acknowledged before it began to drain the queue (E3).
+/// were acknowledged before it began to drain the queue (E3). If consumers never drain it, a healed run does not
+/// converge until each acknowledged message has reached one of them.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Delivery {
@@ -36,6 +39,11 @@ pub struct Delivery {
     /// The acknowledged messages in order, each with its event.
     acked: Vec<(Value, u64)>,
     consumers: BTreeMap<Value, Consumer>,
+    /// The acknowledged messages that no consumer has received.
+    undelivered: BTreeSet<Value>,
+    is_healed: bool,
+    /// A process that stays broken may be the consumer, or hold the only copy of a message.
+    is_excused: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,11 +63,18 @@ impl Judge for Delivery {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Sent { message } => _ = self.sent.insert(message),
-            Fact::Acked { message } => self.acked.push((message, seen.event)),
+            Fact::Acked { message } => {
+                if !self.consumers.values().any(|consumer| consumer.received.contains_key(&message)) {
+                    self.undelivered.insert(message.clone());
+                }
+                self.acked.push((message, seen.event));
+            }
+            Fact::Healed {} => self.is_healed = true,
             Fact::Received { consumer, message } => {
                 if !self.sent.contains(&message) {
                     return Err(never_sent(Self::NAME, &consumer, &message));
                 }
+                self.undelivered.remove(&message);
                 let received = &mut self.consumers.entry(consumer.clone()).or_default().received;
                 if let Some(first) = received.insert(message.clone(), seen.event) {
                     let facts = format!("consumer {consumer} got message {message} twice");
@@ -82,6 +97,43 @@ impl Judge for Delivery {
 
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Received { .. } | Fact::Drained { .. })
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        // A consumer that drains the queue says itself which messages are due.
+        let is_due = self.is_healed
+            && !self.is_excused
+            && !self.consumers.is_empty()
+            && self.consumers.values().all(|consumer| consumer.due.is_none());
+        let first = self.undelivered.first().filter(|_| is_due)?;
+        Some(format!(
+            "an acknowledged message has reached no consumer; {first} is missing, {} in all",
+            self.undelivered.len()
+        ))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let acked = BTreeSet::from_iter(self.acked.iter().map(|(message, _)| message)).len();
+        let promises = Promises::new(acked, "acknowledged", acked - self.undelivered.len(), "received").expecting_all();
+        Some(promises.with_advice("report `delivery.acked` at once, and let a consumer drain the queue at the end"))
+    }
+
+    fn outstanding(&self) -> Option<String> {
+        if self.is_excused {
+            return None;
+        }
+        if let Some(message) = self.undelivered.first() {
+            return Some(format!("nobody received message {message}; drain the queue after the last acknowledgement"));
+        }
+        self.consumers.iter().filter(|(_, consumer)| consumer.due.is_none()).find_map(|(name, consumer)| {
+            let (message, _) = self.acked.iter().find(|(message, _)| !consumer.received.contains_key(message))?;
+            let advice = "let it drain the queue, or give one name to consumers that share the work";
+            Some(format!("consumer {name} never got message {message}; {advice}"))
+        })
+    }
+
+    fn excuse(&mut self, _: ProcessId) {
+        self.is_excused = true;
     }
 }
 

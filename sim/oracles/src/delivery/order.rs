@@ -5,7 +5,7 @@
 //! [`Delivery`](super::Delivery) or [`AtLeastOnce`](super::AtLeastOnce).
 
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,5 +101,18 @@ impl Judge for DeliveryOrder {
     fn counts(&self, fact: &Fact) -> bool {
         // Without acknowledgements no order is known, so a delivery tests nothing.
         matches!(fact, Fact::Received { .. }) && self.has_acknowledgement
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let acked: BTreeMap<_, _> =
+            self.messages.values().filter_map(|sent| Some((sent.number, sent.precedes?))).collect();
+        let mut compared = BTreeSet::<usize>::new();
+        for Stream { received, .. } in self.streams.values() {
+            let has_successor = |number: &&usize| acked.get(number).is_some_and(|first| Some(first) <= received.last());
+            compared.extend(received.iter().filter(has_successor));
+        }
+        let promises =
+            Promises::new(acked.len(), "acknowledged", compared.len(), "received before a later one").expecting_some();
+        Some(promises.with_advice("send several messages with one `key`, each after the last was acknowledged"))
     }
 }

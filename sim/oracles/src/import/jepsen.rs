@@ -4,6 +4,7 @@ use super::ImportError;
 use super::syntax::{Content, Form, Parser};
 use crate::keyed::pair;
 use crate::linearizability::register::nothing;
+use crate::panel::{HEALED, healing};
 use component::Facts;
 use component::history::History;
 use contract::history::Outcome;
@@ -44,6 +45,11 @@ pub fn read_edn(text: &str, oracles: &[&str]) -> Result<Vec<Observed>, ImportErr
     let mut at = Time::ZERO;
     for (id, entry) in (0..).zip(entries) {
         let Entry { line, process, outcome, function, value, time } = entry;
+        if function == HEALED {
+            at = at.max(time.unwrap_or(at));
+            facts.push(Observed { event: line, ..healing(at) });
+            continue;
+        }
         let fact = if let Some(outcome) = outcome {
             let Some((id, function)) = open.remove(&process) else {
                 if outcome == Outcome::Unknown {
@@ -79,7 +85,7 @@ fn entries(text: &str) -> Result<Vec<Entry>, ImportError> {
     Ok(entries)
 }
 
-/// Reads one map. The nemesis injects faults and is no client, so its maps give `None`.
+/// Reads one map. The nemesis injects faults and is no client, so its maps give `None`, except that of healing.
 fn entry(Form { line, content }: Form) -> Result<Option<Entry>, ImportError> {
     let error = |problem| Err(ImportError::new(line, problem));
     let Content::Map(items) = content else {
@@ -88,10 +94,13 @@ fn entry(Form { line, content }: Form) -> Result<Option<Entry>, ImportError> {
     // Elle's examples leave out the process and the function.
     let mut entry = Entry { line, process: 0, outcome: None, function: "txn".to_owned(), value: nothing(), time: None };
     let mut kind = String::new();
-    let mut items = items.into_iter().map(Form::into_value);
+    let items = Vec::from_iter(items.into_iter().map(Form::into_value));
+    let is_healing = items.iter().any(|item| matches!(item, Value::Text(word) if word == HEALED));
+    let mut items = items.into_iter();
     while let Some((key, value)) = items.next().zip(items.next()) {
         let Value::Text(key) = key else { continue };
         match (&*key, value) {
+            ("process", Value::Text(_)) if is_healing => {}
             ("process", Value::Text(name)) if name == "nemesis" => return Ok(None),
             ("process", Value::Number(number)) if number <= u32::MAX.into() => entry.process = number as u32,
             ("process", _) => return error(":process must be a 32-bit number or :nemesis"),

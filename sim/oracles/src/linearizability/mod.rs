@@ -31,12 +31,13 @@ mod witness;
 
 pub use witness::LinearizationPoints;
 
+use crate::readback::Overwrites;
 use component::facts::{Facts, read};
 use component::history::{History, Operations};
-use component::oracle::{Oracle, Violation};
+use component::oracle::{Oracle, Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, Value};
-use register::{Action, Request};
+use register::{Action, Request, nothing};
 use std::collections::BTreeMap;
 use timeline::{Operation, Progress, Return, Timeline};
 
@@ -49,6 +50,7 @@ pub struct Linearizability {
     serial: u64,
     steps_max: u64,
     judged: u64,
+    writes: Overwrites,
 }
 
 /// An open operation on a register.
@@ -57,6 +59,7 @@ struct Asked {
     key: Value,
     serial: u64,
     swaps: bool,
+    reads: bool,
 }
 
 impl Linearizability {
@@ -74,7 +77,14 @@ impl Linearizability {
 
     /// An oracle that postpones a key to the end when one return takes more than `steps_max` configurations.
     pub fn with_limit(steps_max: u64) -> Self {
-        Linearizability { keys: BTreeMap::new(), operations: Operations::default(), serial: 0, steps_max, judged: 0 }
+        Linearizability {
+            keys: BTreeMap::new(),
+            operations: Operations::default(),
+            serial: 0,
+            steps_max,
+            judged: 0,
+            writes: Overwrites::default(),
+        }
     }
 
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
@@ -83,7 +93,8 @@ impl Linearizability {
             return self.operations.invoke(Self::NAME, op, None, seen);
         };
         let swaps = matches!(request.action, Action::Cas { .. });
-        let asked = Asked { key: request.key.clone(), serial: self.serial, swaps };
+        let reads = !matches!(request.action, Action::Write(_));
+        let asked = Asked { key: request.key.clone(), serial: self.serial, swaps, reads };
         self.serial += 1;
         self.keys.entry(asked.key.clone()).or_default().invoke(asked.serial, request, seen);
         self.operations.invoke(Self::NAME, op, Some(asked), seen)
@@ -91,13 +102,21 @@ impl Linearizability {
 
     fn completed(&mut self, op: u64, outcome: Outcome, output: &Value, seen: &Observed) -> Result<(), Violation> {
         let operation = self.operations.complete(Self::NAME, op, seen)?;
-        let Some(Asked { key, serial, swaps }) = operation.note else { return Ok(()) };
+        let Some(Asked { key, serial, swaps, reads }) = operation.note else { return Ok(()) };
         let Some(timeline) = self.keys.get_mut(&key) else { unreachable!("its invocation entered the key") };
         match outcome {
             Outcome::Ok if swaps && !matches!(output, Value::Flag(_)) => {
                 return Err(Violation::invalid_mark(Self::NAME, seen, "the output of a cas is a flag"));
             }
-            Outcome::Ok => timeline.complete(serial, output, seen),
+            Outcome::Ok => {
+                timeline.complete(serial, output, seen);
+                if reads {
+                    self.writes.read(&key, !swaps && *output != nothing(), seen.at);
+                }
+                if !reads || (swaps && *output == Value::Flag(true)) {
+                    self.writes.acknowledge(&key, seen.at);
+                }
+            }
             Outcome::Failed | Outcome::Unknown => timeline.give_up(serial, outcome),
         }
         self.advance(&key).map_err(|violation| violation.seen_in(&[seen.event]))
@@ -191,5 +210,9 @@ impl Oracle for Linearizability {
 
     fn clone_box(&self) -> Box<dyn Oracle> {
         Box::new(self.clone())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(self.writes.promises())
     }
 }

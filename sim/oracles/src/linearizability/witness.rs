@@ -11,7 +11,7 @@
 use super::register::{Action, Request, nothing};
 use component::Judge;
 use component::history::Operations;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -40,6 +40,8 @@ pub struct LinearizationPoints {
     silent: Option<u64>,
     /// Whether any `apply` was reported.
     applied: bool,
+    /// The number of replies that were compared with the reported order.
+    replies: usize,
 }
 
 /// The versions of one key.
@@ -149,6 +151,7 @@ impl LinearizationPoints {
             }
             (Outcome::Ok, None) => Err(unapplied().seen_in(&[asked.event, seen.event])),
             (Outcome::Ok, Some(first)) => {
+                self.replies += 1;
                 let Some(versions) = self.keys.get(&asked.request.key) else { unreachable!("it has a point there") };
                 let told = |point: &&Point| versions.agrees(op, asked, **point, output, seen).is_ok();
                 let point = asked.again.iter().find(told).copied().unwrap_or(first);
@@ -270,5 +273,11 @@ impl Judge for LinearizationPoints {
 
     fn ended(&mut self, process: ProcessId) {
         self.operations.abandon(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let applied = self.requests.values().filter(|asked| asked.point.is_some()).count();
+        let promises = Promises::new(applied, "applied", self.replies, "compared with a reply");
+        Some(promises.with_advice("report `apply` on the replicas, and each reply on its client"))
     }
 }

@@ -51,6 +51,8 @@ fn a_commit_must_survive_a_crash_and_healing() {
         "[append x 1]; db system.exit; [r x []]; excuse a",
         "[append x 1]; b workload.done; b system.exit; [r x []]",
         "db system.exit; [append x 1]; [r x []]",
+        "replica system.boot; [append x 1]; db system.exit; [r x []]",
+        "db system.boot; [append x 1]; a system.exit; [r x []]",
     ] {
         check_serial("cycles", only_stale, "");
     }

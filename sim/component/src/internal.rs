@@ -1,0 +1,3 @@
+//! For our own crates. Nothing here is part of the supported interface.
+
+pub use crate::promises::Report;
