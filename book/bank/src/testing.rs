@@ -3,7 +3,7 @@
 use crate::{Fact, Transfer};
 use std::collections::{BTreeMap, BTreeSet};
 use stormproof::actor::{Ctx, ProcessId, To, config};
-use stormproof::oracle::{Observed, Oracle, Violation};
+use stormproof::oracle::{Observed, Oracle, Promises, Violation};
 use stormproof::workload::{Client, Driver};
 
 config! {
@@ -45,6 +45,8 @@ pub struct Money {
     accounts: BTreeMap<ProcessId, Statement>,
     /// The sum of all opening balances.
     total: u64,
+    /// The number of bookings that the final sum has covered.
+    audited: usize,
 }
 
 /// The state of one account, according to its facts.
@@ -52,6 +54,12 @@ pub struct Money {
 struct Statement {
     balance: u64,
     booked: BTreeSet<u64>,
+}
+
+impl Money {
+    fn bookings(&self) -> usize {
+        self.accounts.values().map(|account| account.booked.len()).sum()
+    }
 }
 
 impl Oracle for Money {
@@ -87,10 +95,16 @@ impl Oracle for Money {
 
     // Money is in transit while a transfer is pending, so the sum is checked only at the end.
     fn at_rest(&mut self) -> Result<(), Violation> {
+        self.audited = self.bookings();
         let sum: u64 = self.accounts.values().map(|account| account.balance).sum();
         if sum == self.total {
             return Ok(());
         }
         Err(Self::broken("M3", "money appeared or vanished", format!("{sum} are left of {}", self.total)))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let promises = Promises::new(self.bookings(), "booked", self.audited, "audited");
+        Some(promises.with_advice("let the tellers ask for amounts that the accounts can pay"))
     }
 }

@@ -1,11 +1,11 @@
 //! A box office that keeps its state in a replicated log: a seat is sold once, whatever happens to its machine.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use stormproof_node::actor::{Call, Ctx, Halt, Reply, Request, Service, To};
 use stormproof_node::actor::{config, defects, facts, hears, request, roles};
-use stormproof_node::oracle::{Observed, Oracle, Violation};
+use stormproof_node::oracle::{Observed, Oracle, Promises, Violation};
 use stormproof_node::workload::{Client, Driver};
 use stormproof_systems::rls::client::{self, Event};
 use stormproof_systems::rls::message::Request as LogRequest;
@@ -165,6 +165,8 @@ impl Client for Guest {
 pub struct Seats {
     /// The first buyer of each seat.
     buyers: BTreeMap<u64, u64>,
+    /// The seats whose buyer was named more than once.
+    contested: BTreeSet<u64>,
 }
 
 impl Oracle for Seats {
@@ -175,11 +177,19 @@ impl Oracle for Seats {
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         let Fact::Told { seat, buyer } = fact;
+        if self.buyers.contains_key(&seat) {
+            self.contested.insert(seat);
+        }
         let first = *self.buyers.entry(seat).or_insert(buyer);
         if first == buyer {
             return Ok(());
         }
         Err(Self::broken("T1", "a seat was sold twice", format!("seat {seat} went to {first} and to {buyer}")))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let promises = Promises::new(self.buyers.len(), "sold", self.contested.len(), "asked for again");
+        Some(promises.with_advice("use fewer seats or more requests"))
     }
 }
 

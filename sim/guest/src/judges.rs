@@ -1,9 +1,9 @@
 //! The judges of guests, besides the general oracle `agreement`.
 
-use component::oracle::{OracleKind, Violation};
+use component::oracle::{OracleKind, Promises, Violation};
 use component::{Judge, facts, judge};
 use contract::{Observed, ProcessId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 facts! {
     /// Facts that a replica reports.
@@ -22,9 +22,9 @@ pub fn judges() -> [OracleKind; 2] {
     [judge::<Validity>(), judge::<CatchUp>()]
 }
 
-/// The values that were proposed.
+/// The values that were proposed, and whether each was decided.
 #[derive(Clone, Debug, Default)]
-struct Validity(BTreeSet<u64>);
+struct Validity(BTreeMap<u64, bool>);
 
 impl Judge for Validity {
     type Fact = Fact;
@@ -34,18 +34,24 @@ impl Judge for Validity {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            Fact::Proposed { value } => drop(self.0.insert(value)),
-            Fact::Decided { value } if !self.0.contains(&value) => {
+            Fact::Proposed { value } => _ = self.0.entry(value).or_default(),
+            Fact::Decided { value } if !self.0.contains_key(&value) => {
                 let facts = format!("process {} decided {value}", seen.process.0);
                 return Err(Self::broken("VALID", "a value was decided that nobody proposed", facts));
             }
-            Fact::Decided { .. } | Fact::Started {} => {}
+            Fact::Decided { value } => _ = self.0.insert(value, true),
+            Fact::Started {} => {}
         }
         Ok(())
     }
 
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Decided { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let decided = self.0.values().filter(|is_decided| **is_decided).count();
+        Some(Promises::new(self.0.len(), "proposed", decided, "decided"))
     }
 }
 
@@ -83,6 +89,11 @@ impl Judge for CatchUp {
 
     fn excuse(&mut self, _: ProcessId) {
         self.is_excused = true;
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let least = self.counts.values().min().copied().unwrap_or(0);
+        Some(Promises::new(self.most as usize, "decided", least as usize, "learnt by all"))
     }
 }
 

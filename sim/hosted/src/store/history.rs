@@ -24,6 +24,9 @@ pub struct History {
     pub tags: BTreeSet<String>,
     pub last_error: Option<String>,
     pub is_done: bool,
+    pub acknowledged: usize,
+    /// The number of batches that were acknowledged before all keys were last read.
+    pub read_back: usize,
 }
 
 /// What batches survive that are not durable.
@@ -107,6 +110,7 @@ impl History {
         let Some(last) = self.batches.last_mut().filter(|last| last.number == number) else { return false };
         last.promise = if is_durable { Promise::Durable } else { Promise::Buffered };
         last.event = event;
+        self.acknowledged += 1;
         self.last_error = None;
         self.is_committing = false;
         true
@@ -128,6 +132,7 @@ impl History {
 
     /// `found` has the number of a batch for each key with a value.
     pub fn check(&mut self, found: &BTreeMap<u64, u64>) -> Result<(), Violation> {
+        self.read_back = self.acknowledged;
         // For each key, the position of the latest batch that explains what was found.
         let mut source = BTreeMap::new();
         for (at, batch) in self.batches.iter().enumerate() {

@@ -3,7 +3,7 @@
 use super::fact::Fact;
 use super::history::{Buffered, History, ORACLE, Upset};
 use component::Judge;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use scenario::panics::without_numbers;
 use std::collections::BTreeMap;
@@ -93,6 +93,13 @@ impl Judge for Commits {
             Some(error) => format!("the store keeps failing: {error}"),
             None => "the store has not finished its work".to_owned(),
         })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let acknowledged = self.stores.values().map(|history| history.acknowledged).sum();
+        let read_back = self.stores.values().map(|history| history.read_back).sum();
+        let promises = Promises::new(acknowledged, "acknowledged", read_back, "read back");
+        Some(promises.with_advice("raise `limits.requests`, or leave the store more time between faults"))
     }
 }
 

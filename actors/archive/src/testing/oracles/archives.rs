@@ -9,7 +9,7 @@
 
 use crate::fact::{Fact, REPAIRED_TO};
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -28,6 +28,8 @@ pub struct Archives {
     has_missed: bool,
     /// The messages that the last incomplete reply lacked.
     missing: Option<String>,
+    /// The messages that a reply or a proof was compared with.
+    read: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -145,13 +147,14 @@ impl Archives {
             || account.is_some_and(|account| seq < account.unsure)
     }
 
-    fn got(&self, as_of: u64, did: &str, path: &str, cid: u64, missing: Missing<'_>) -> Result<(), Violation> {
+    fn got(&mut self, as_of: u64, did: &str, path: &str, cid: u64, missing: Missing<'_>) -> Result<(), Violation> {
         let seqs = self.accounts.get(did).into_iter().flat_map(|account| &account.messages);
         let latest = seqs.filter(|seq| **seq <= as_of).rev().find_map(|seq| {
             let message = self.messages.get(seq)?;
             let record = message.records.iter().find(|record| record.path == path)?;
             Some((*seq, self.visible(message, as_of).map_or(0, |_| record.cid)))
         });
+        self.read.extend(latest.map(|(seq, _)| seq));
         let (seq, expected) = latest.unwrap_or((0, 0));
         if cid == expected || cid == 0 && self.may_lack(seq, missing) {
             return Ok(());
@@ -165,7 +168,7 @@ impl Archives {
     }
 
     fn saw(
-        &self,
+        &mut self,
         as_of: u64,
         did: Option<&str>,
         seqs: RangeInclusive<u64>,
@@ -176,6 +179,7 @@ impl Archives {
         // The reply about an inactive account is empty.
         let is_inactive = did.is_some_and(|did| self.is_inactive(did, as_of));
         let of = all.filter(|(_, message)| !is_inactive && did.is_none_or(|did| message.did == did));
+        self.read.extend(of.clone().map(|(seq, _)| *seq));
         let expected: BTreeSet<String> = of
             .filter_map(|(seq, message)| {
                 let cids = self.visible(message, as_of)?;
@@ -242,6 +246,7 @@ impl Oracle for Archives {
                     .map_err(|it| it.seen_in(&[seen.event]))?;
             }
             Fact::Proved { seq, is_valid, .. } => {
+                self.read.insert(seq);
                 if !is_valid {
                     let facts = format!("the proof of message {seq} does not lead to the root");
                     return Err(Self::broken("V2", "a proof is wrong", facts));
@@ -269,5 +274,10 @@ impl Oracle for Archives {
             .filter(|(commit, it)| !self.has_missed && !self.archived.contains(commit) && !is_repaired(it));
         let (commit, _) = missing.next()?;
         Some(format!("{} commits are not in the archive, such as {commit}", 1 + missing.count()))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let promises = Promises::new(self.messages.len(), "archived", self.read.len(), "read back");
+        Some(promises.with_advice("add a workload that reads the archive"))
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::inspect::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -20,6 +20,8 @@ pub(crate) struct Erasure {
     last_deletion: u64,
     inspected: u64,
     is_inspecting: bool,
+    /// The latest message as of which a reply was searched for deleted records.
+    searched: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -80,6 +82,7 @@ impl Oracle for Erasure {
             Fact::Took { seq, .. } if seq <= self.last => {}
             Fact::Took { seq, did, kind, records, tree } => self.take(seq, &did, &kind, &records, tree),
             Fact::Received { as_of, records } => {
+                self.searched = self.searched.max(as_of);
                 if let Some(record) = self.forbidden(&records, as_of, |did| self.is_active(did, as_of)) {
                     return Err(Self::broken("B3", "a reply contains a deleted record", record));
                 }
@@ -102,5 +105,11 @@ impl Oracle for Erasure {
     fn waits_for(&self) -> Option<String> {
         (self.is_inspecting && self.inspected < self.last_deletion)
             .then(|| format!("the erasure of what message {} deletes", self.last_deletion))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let deleted = || self.versions.values().flatten().filter_map(|version| version.deleted);
+        let searched = deleted().filter(|seq| *seq <= self.searched.max(self.inspected)).count();
+        Some(Promises::new(deleted().count(), "deleted", searched, "searched for"))
     }
 }

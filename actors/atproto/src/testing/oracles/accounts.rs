@@ -9,7 +9,7 @@
 use crate::fact::BY_SERVER;
 use crate::wire::Frame;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -137,5 +137,10 @@ impl Oracle for Accounts {
             let due = sent.iter().filter(|(server, seq)| *seq > 0 && home.contains(server)).count();
             (heard.len() < due).then(|| format!("the relay has not passed on {what} of {did}"))
         })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let heard = self.events.values().filter(|copies| !copies.heard.is_empty()).count();
+        Some(Promises::new(self.events.len(), "announced", heard, "heard"))
     }
 }

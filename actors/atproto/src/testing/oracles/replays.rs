@@ -11,7 +11,7 @@
 
 use super::repositories::{Records, apply};
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,6 +66,8 @@ pub struct Replays {
     /// Each account's trees, by revision.
     histories: BTreeMap<String, BTreeMap<String, u64>>,
     has_repaired: bool,
+    /// The numbers that any consumer has got.
+    consumed: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -100,6 +102,7 @@ impl Replays {
     }
 
     fn got(&mut self, seq: u64, consumer: ProcessId) -> Result<(), Violation> {
+        self.consumed.insert(seq);
         let connection = self.connections.entry(consumer).or_default();
         let last = std::mem::replace(&mut connection.last, seq);
         if seq <= last {
@@ -211,5 +214,10 @@ impl Oracle for Replays {
         let last = self.stream.last()?;
         let (consumer, at) = self.connections.iter().find(|(id, it)| it.last < *last && !self.excused.contains(id))?;
         Some(format!("consumer {} is at event {} of {last}", consumer.0, at.last))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let consumed = self.commits.keys().filter(|seq| self.consumed.contains(seq)).count();
+        Some(Promises::new(self.commits.len(), "relayed", consumed, "consumed"))
     }
 }

@@ -10,7 +10,7 @@ use crate::fact::id;
 use crate::wire::Cid;
 use crate::wire::frame::CommitEvent;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -149,5 +149,10 @@ impl Oracle for Repositories {
             }
         }
         None
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let compared = self.hosted.keys().filter(|did| self.is_requested && self.archived.contains_key(*did)).count();
+        Some(Promises::new(self.hosted.len(), "hosted", compared, "compared with the archive"))
     }
 }

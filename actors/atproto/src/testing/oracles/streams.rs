@@ -10,7 +10,7 @@
 use crate::fact::{BY_SERVER, Fact};
 use crate::testing::server::address;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,5 +175,9 @@ impl Oracle for Streams {
     fn waits_for(&self) -> Option<String> {
         let commit = self.missing.first()?;
         Some(format!("{} commits have not reached the mesh, such as {commit}", self.missing.len()))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.sent.len(), "sent", self.sent.len() - self.missing.len(), "accounted for"))
     }
 }

@@ -13,7 +13,7 @@
 //! leases that their holders had renewed elsewhere. Each fact takes logarithmic time in the number of leases.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, Time};
 use std::collections::BTreeMap;
 
@@ -132,5 +132,11 @@ impl Oracle for Leases {
 
     fn counts(&self, fact: &Fact) -> bool {
         !matches!(fact, Fact::GivenUp { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let held = || self.leases.values().filter(|lease| lease.held.is_some());
+        let ended = held().filter(|lease| lease.ended.is_some()).count();
+        Some(Promises::new(held().count(), "held", ended, "seen to end"))
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Membership {
     /// The requests that may still take effect, by ticket.
     open: BTreeMap<u64, Route>,
+    requested: usize,
+    accepted: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,9 +30,13 @@ impl Oracle for Membership {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let operator = seen.process;
         match fact {
-            Fact::Requested { ticket, slot } => _ = self.open.insert(ticket, Route { operator, slot }),
+            Fact::Requested { ticket, slot } => {
+                self.open.insert(ticket, Route { operator, slot });
+                self.requested += 1;
+            }
             Fact::Looked { slot } => self.open.retain(|_, route| *route != Route { operator, slot }),
             Fact::Accepted { ticket } => {
+                self.accepted += 1;
                 if self.open.remove(&ticket).is_none() {
                     let facts = format!("the change with ticket {ticket} was already done or given up");
                     return Err(Self::broken("C5", "late change took effect", facts));
@@ -42,5 +48,9 @@ impl Oracle for Membership {
 
     fn counts(&self, fact: &Fact) -> bool {
         matches!(fact, Fact::Accepted { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.requested, "requested", self.accepted, "accepted"))
     }
 }

@@ -5,7 +5,7 @@
 //! run must include the routing service. No revision stands for two writes, even if one of them was lost.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -156,5 +156,12 @@ impl Oracle for Revisions {
 
     fn counts(&self, fact: &Fact) -> bool {
         !matches!(fact, Fact::Requested { .. } | Fact::BackedUp {} | Fact::Restored {})
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        // Revision 0 stands for a missing key.
+        let values = || self.written.range(1..).map(|(_, value)| value);
+        let read = values().filter(|value| self.stored.get(value) == Some(&true)).count();
+        Some(Promises::new(values().count(), "written", read, "read back"))
     }
 }

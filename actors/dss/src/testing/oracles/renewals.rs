@@ -3,7 +3,7 @@
 //! A pause or a partition may cost a reader its lease. So this is checked only if the scenario promises that there is none.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -27,6 +27,9 @@ pub struct Renewals {
     has_no_delays: bool,
     /// By lease.
     readers: BTreeMap<u64, ProcessId>,
+    leased: usize,
+    /// The number of leases that had to last until their release, and did.
+    kept: usize,
 }
 
 impl Oracle for Renewals {
@@ -38,8 +41,10 @@ impl Oracle for Renewals {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::NoDelays {} => self.has_no_delays = true,
-            Fact::Reading { lease } => _ = self.readers.insert(lease, seen.process),
-            Fact::Released { lease } => _ = self.readers.remove(&lease),
+            Fact::Reading { lease } => self.leased += usize::from(self.readers.insert(lease, seen.process).is_none()),
+            Fact::Released { lease } => {
+                self.kept += usize::from(self.readers.remove(&lease).is_some() && self.has_no_delays);
+            }
             Fact::Ended { lease } => {
                 if let Some(reader) = self.readers.remove(&lease).filter(|_| self.has_no_delays) {
                     let facts = format!("lease {lease} ended while process {} still needed it", reader.0);
@@ -56,5 +61,9 @@ impl Oracle for Renewals {
 
     fn ended(&mut self, process: ProcessId) {
         self.readers.retain(|_, reader| *reader != process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.leased, "leased", self.kept, "kept until released"))
     }
 }

@@ -15,7 +15,7 @@
 use super::records::{Record, Records};
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use consensus::rcs::schema::snapshot::State;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +30,8 @@ pub struct Snapshots {
     /// By lease.
     readers: BTreeMap<u64, Reader>,
     ended_leases: BTreeSet<u64>,
+    /// Whether each snapshot that was ever committed has had a reader, by territory and id.
+    committed: BTreeMap<(String, String), bool>,
 }
 
 /// A registered reader and what it reads.
@@ -181,6 +183,9 @@ impl Oracle for Snapshots {
                 self.listing = true;
             }
             Fact::Recorded { territory, snapshot, generation, state, lsn } => {
+                if state == State::Committed {
+                    self.committed.entry((territory.clone(), snapshot.clone())).or_default();
+                }
                 return self.recorded(territory, snapshot, Record { generation, state, lsn, event: seen.event });
             }
             Fact::Dropped { territory, snapshot } => return self.dropped(&territory, &snapshot, seen),
@@ -195,6 +200,7 @@ impl Oracle for Snapshots {
                 records.promised = records.promised.max(lsn);
             }
             Fact::Reading { territory, snapshot, lsn, lease } => {
+                self.committed.insert((territory.clone(), snapshot.clone()), true);
                 // The lease may have ended before its holder noticed.
                 if !self.ended_leases.contains(&lease) {
                     let reader = Reader { process: seen.process, territory, snapshot, lsn, event: seen.event };
@@ -234,5 +240,10 @@ impl Oracle for Snapshots {
         }
         let orphan = self.objects.iter().find(|key| !self.has_record(key))?;
         Some(format!("object {orphan}, which has no record, to be deleted (S3)"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let read = self.committed.values().filter(|is_read| **is_read).count();
+        Some(Promises::new(self.committed.len(), "committed", read, "read"))
     }
 }

@@ -4,7 +4,7 @@
 //! so their records count from the moment when an edge accepts them.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeSet;
 
@@ -91,5 +91,14 @@ impl Oracle for Confirmed {
 
     fn waits_for(&self) -> Option<String> {
         self.owed.difference(&self.ledger).next().map(|id| format!("record {id} waits to be applied by the ledger"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(
+            self.owed.len(),
+            "confirmed",
+            self.owed.intersection(&self.ledger).count(),
+            "found in the ledger",
+        ))
     }
 }

@@ -2,7 +2,7 @@
 //! Also checks **N4**: a record keeps its position for the hosts, and no other record ever has that position.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,5 +109,10 @@ impl Oracle for Cursors {
     fn waits_for(&self) -> Option<String> {
         let (lsn, _) = self.unsent.first_key_value()?;
         self.is_reading.then(|| format!("the intake has neither sent LSN {lsn} nor paused"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let records = &self.ledger | &self.vanished;
+        Some(Promises::new(records.len(), "in the ledger", records.intersection(&self.sent).count(), "sent"))
     }
 }

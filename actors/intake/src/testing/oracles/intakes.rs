@@ -6,7 +6,7 @@
 
 use crate::facts::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,5 +62,10 @@ impl Oracle for Intakes {
             .first()
             .filter(|_| self.has_begun)
             .map(|record| format!("record {record:x} of the ledger is not in the graph"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let taken = self.sent.keys().filter(|record| !self.missing.contains(record)).count();
+        Some(Promises::new(taken + self.missing.len(), "delivered", taken, "found in the graph"))
     }
 }

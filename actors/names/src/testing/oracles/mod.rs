@@ -5,7 +5,7 @@
 
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::{OracleKind, Violation};
+use component::oracle::{OracleKind, Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -65,6 +65,11 @@ impl Oracle for Names {
         }
         writes.insert(revision, Write { token, event: seen.event });
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let writes = || self.writes.values().map(BTreeMap::len);
+        Some(Promises::new(writes().sum(), "written", writes().filter(|count| *count > 1).sum(), "compared"))
     }
 }
 

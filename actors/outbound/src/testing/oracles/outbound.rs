@@ -7,7 +7,7 @@
 use crate::evidence::{EVIDENCE, record_ids};
 use crate::facts::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,5 +109,9 @@ impl Oracle for Outbound {
     fn waits_for(&self) -> Option<String> {
         let record = self.missing.first()?;
         Some(format!("{} pieces of evidence are not in the ledger, such as record {record:x}", self.missing.len()))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.evident.len(), "recorded", self.arrived.len(), "compared on arrival"))
     }
 }

@@ -14,7 +14,7 @@ use crate::chain::Stretch;
 pub use crate::fact::Fact;
 use crate::message::LedgerId;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -174,5 +174,14 @@ impl Oracle for Copies {
 
     fn excuse(&mut self, process: ProcessId) {
         self.excused.insert(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let stored = BTreeSet::from_iter(self.bookies.values().flat_map(|bookie| &bookie.records));
+        let parts = || self.lists.values().flat_map(|list| &list.parts);
+        let listed = stored.iter().filter(|(ledger, lsn)| {
+            parts().any(|part| part.ledger == *ledger && (part.from..part.until).contains(lsn))
+        });
+        Some(Promises::new(stored.len(), "stored", listed.count(), "checked for copies"))
     }
 }

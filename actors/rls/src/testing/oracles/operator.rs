@@ -1,7 +1,7 @@
 //! Lets the log's oracles see what the operator does, which their own facts do not cover.
 
 use crate::message::LedgerId;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId};
 
@@ -115,5 +115,9 @@ impl<J: Follows> Oracle for Operated<J> {
 
     fn excuse(&mut self, process: ProcessId) {
         self.0.excuse(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.0.promises()
     }
 }

@@ -16,7 +16,7 @@
 
 use super::operator::{Epochs, Event, Follows};
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -69,6 +69,8 @@ struct Log {
     /// The epoch in which each record was acknowledged first, and the event.
     acked: BTreeMap<u64, (u64, u64)>,
     epochs: BTreeMap<u64, Epoch>,
+    /// The highest LSN that a reader has got.
+    shown: u64,
 }
 
 /// The reply to the first client that opened the log in an epoch.
@@ -99,6 +101,12 @@ struct Reader {
 }
 
 impl Log {
+    /// The number of acknowledged records that a reader has passed, or that a later epoch had to recover.
+    fn tested(&self) -> usize {
+        let latest = self.epochs.keys().next_back();
+        self.acked.iter().filter(|(lsn, (epoch, _))| **lsn <= self.shown || Some(epoch) < latest).count()
+    }
+
     /// Somebody has opened the log: its owner, and whether that is the one of before, or a reader.
     fn opened(&mut self, epoch: u64, next: u64, again: Option<bool>, seen: &Observed) -> Result<(), Violation> {
         let Epoch { owner, event, .. } =
@@ -286,7 +294,9 @@ impl Oracle for TerritoryLog {
             Fact::Shown { log, lsn, record } => {
                 self.shown(log, lsn, seen)?;
                 let Some(history) = self.outdated.get_mut(&seen.process) else {
-                    return self.logs.entry(log).or_default().place(lsn, record, seen);
+                    let log = self.logs.entry(log).or_default();
+                    log.shown = log.shown.max(lsn);
+                    return log.place(lsn, record, seen);
                 };
                 history.place(lsn, record, seen)?;
                 self.shown_late.insert(record, seen.event);
@@ -330,5 +340,10 @@ impl Oracle for TerritoryLog {
 
     fn excuse(&mut self, process: ProcessId) {
         self.readers.remove(&process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let acked = self.logs.values().map(|log| log.acked.len()).sum();
+        Some(Promises::new(acked, "acknowledged", self.logs.values().map(Log::tested).sum(), "read or recovered"))
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -106,5 +106,10 @@ impl Oracle for Growths {
     fn waits_for(&self) -> Option<String> {
         let open = self.sagas.iter().find(|(_, saga)| saga.has_begun && !saga.has_ended);
         open.map(|(growth, _)| format!("growth {growth:016x} has not ended"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let ended = self.sagas.values().filter(|saga| saga.has_ended).count();
+        Some(Promises::new(self.sagas.len(), "begun", ended, "followed to the end"))
     }
 }

@@ -5,10 +5,11 @@
 //! - **X3** A log forgets only what the stream has.
 //! - **X4** A reply contains everything that clients were told longer ago than the proxy's bound.
 
+use super::compared::Compared;
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Duration, Observed, ProcessId, Time};
 use std::collections::BTreeMap;
 
@@ -24,6 +25,7 @@ pub struct Hubs {
     read: BTreeMap<(ProcessId, u32, u32), u64>,
     /// The last version of a vertex that a proxy has told.
     shown: BTreeMap<(ProcessId, u32), u64>,
+    compared: Compared,
 }
 
 impl Hubs {
@@ -101,9 +103,11 @@ impl Oracle for Hubs {
                 told.insert(seen.at, version.unwrap_or(0).max(known));
             }
             Fact::Terminals { subgraph, hub, version, digest, bound_ms, .. } => {
+                self.compared.note(subgraph, version);
                 self.show(subgraph, hub, version, digest, Duration::from_millis(bound_ms), seen)?;
             }
             Fact::Streamed { territory, subgraph, version, stands } => {
+                self.compared.note(subgraph, version);
                 self.stream(territory, subgraph, version, stands, seen)?;
             }
             Fact::Missed {} => self.read.retain(|(reader, ..), _| *reader != seen.process),
@@ -140,5 +144,9 @@ impl Oracle for Hubs {
             Some(format!("entry {last} of territory {territory} is not in the stream, but {published}"))
         };
         self.published.iter().find_map(behind)
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(self.compared.promises(&self.logs, "seen by a proxy"))
     }
 }

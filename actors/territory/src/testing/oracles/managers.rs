@@ -6,7 +6,7 @@
 
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -71,5 +71,10 @@ impl Oracle for Managers {
             _ => {}
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let written = self.writes.len();
+        Some(Promises::new(written, "written", written.saturating_sub(1), "compared with the next"))
     }
 }

@@ -3,6 +3,7 @@
 use component::oracle::OracleKind;
 use rewind::rewinding;
 
+mod compared;
 mod decay;
 pub mod fold;
 pub mod growths;

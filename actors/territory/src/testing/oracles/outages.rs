@@ -7,7 +7,7 @@
 
 use crate::fact::OutageFact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Duration, Observed, Time};
 use std::collections::BTreeMap;
 
@@ -25,6 +25,8 @@ pub(crate) struct Outages {
     /// Whether that manager has read the records again since then.
     was_interrupted: bool,
     territories: BTreeMap<u32, Territory>,
+    /// The number of outages in the logs. Each is compared at once with the silence before it.
+    logged: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -61,6 +63,7 @@ impl Outages {
             return Ok(());
         }
         territory.logged = epoch;
+        self.logged += 1;
         let least = territory.least.remove(&epoch).unwrap_or_default();
         let most = now.since(territory.served);
         let facts = || format!("territory {number}, epoch {epoch}: {lasted:?} for an outage of {least:?} to {most:?}");
@@ -107,5 +110,9 @@ impl Oracle for Outages {
             OutageFact::Leads { .. } | OutageFact::Watched { .. } | OutageFact::Appointed { .. } => {}
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.logged, "logged", self.logged, "timed"))
     }
 }

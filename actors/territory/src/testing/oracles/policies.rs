@@ -5,7 +5,7 @@
 
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +18,8 @@ pub struct Policies {
     newest: u64,
     /// The territories that are served.
     up: BTreeSet<u32>,
+    /// The epochs of all valid policies.
+    ordained: BTreeSet<u64>,
 }
 
 /// Whether the text is a JSON object with exactly the two limits, both positive 32-bit numbers.
@@ -40,7 +42,10 @@ impl Oracle for Policies {
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Up { territory, .. } => _ = self.up.insert(territory),
-            Fact::Ordained { epoch, rules } if is_valid(&rules) => self.newest = self.newest.max(epoch),
+            Fact::Ordained { epoch, rules } if is_valid(&rules) => {
+                self.newest = self.newest.max(epoch);
+                self.ordained.insert(epoch);
+            }
             Fact::Ruled { territory, lsn, epoch } => {
                 let before = self.ruled.range((territory, 0)..(territory, lsn)).next_back();
                 if let Some((_, before)) = before.filter(|(_, before)| **before > epoch) {
@@ -61,5 +66,15 @@ impl Oracle for Policies {
         };
         let behind = self.up.iter().find(|territory| policy(**territory) < self.newest)?;
         Some(format!("territory {behind} has policy {}, and {} is the newest good one", policy(*behind), self.newest))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let ruled = BTreeSet::from_iter(self.ruled.values().copied());
+        Some(Promises::new(
+            self.ordained.len(),
+            "published",
+            self.ordained.intersection(&ruled).count(),
+            "seen in force",
+        ))
     }
 }

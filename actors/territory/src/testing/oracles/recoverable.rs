@@ -6,7 +6,7 @@
 //! A disk can be lost just after an audit, so the snapshots need not exist at the very moment of the release.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -122,5 +122,11 @@ impl Oracle for Recoverable {
             let held = self.covering(territory, lsn).filter(|it| it.last_boot == self.boot && !it.is_deleted).count();
             (held < 2).then(|| format!("{territory} has {held} of 2 snapshots that contain entry {lsn} (R4)"))
         })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let complete = || self.snapshots.values().filter(|snapshot| snapshot.lsn.is_some());
+        let released = complete().filter(|it| it.lsn <= self.released.get(&it.territory).copied()).count();
+        Some(Promises::new(complete().count(), "saved", released, "followed by a release"))
     }
 }

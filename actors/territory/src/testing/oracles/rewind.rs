@@ -3,7 +3,7 @@
 //! Everything before the backup must still hold. The LSNs and versions after it are used again.
 
 use component::oracle;
-use component::oracle::{Oracle, OracleKind, Violation};
+use component::oracle::{Oracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId};
 
 /// Like [`judge`], for an oracle that knows nothing of restores.
@@ -75,5 +75,9 @@ impl Oracle for Rewinding {
 
     fn clone_box(&self) -> Box<dyn Oracle> {
         Box::new(self.clone())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.current.promises()
     }
 }

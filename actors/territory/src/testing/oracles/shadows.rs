@@ -3,15 +3,19 @@
 //! - **W1** A shadow's copy of a territory follows from the log alone, whatever it has tried.
 //! - **W2** It refuses another log that is too slow or where writes wait for each other, and no other one.
 
+use super::compared::Compared;
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 
 /// The oracle.
 #[derive(Clone, Debug, Default)]
-pub struct Shadows(Logs);
+pub struct Shadows {
+    logs: Logs,
+    compared: Compared,
+}
 
 impl Oracle for Shadows {
     type Fact = Fact;
@@ -25,10 +29,11 @@ impl Oracle for Shadows {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         // The oracle `territories` says what is wrong with the logs themselves.
-        _ = self.0.observe(&fact, seen);
+        _ = self.logs.observe(&fact, seen);
         match fact {
             Fact::Shadowed { territory, lsn, subgraph, version, digest } => {
-                let states = self.0.lines.get(&subgraph).map(|line| &line.states);
+                self.compared.note(subgraph, version);
+                let states = self.logs.lines.get(&subgraph).map(|line| &line.states);
                 let right = states.and_then(|states| states.range((territory, 0)..=(territory, lsn)).next_back());
                 if let Some((_, (known, right, _))) = right
                     && (*known, *right) != (version, digest)
@@ -46,5 +51,9 @@ impl Oracle for Shadows {
             _ => {}
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(self.compared.promises(&self.logs, "found in a shadow"))
     }
 }

@@ -5,10 +5,11 @@
 //! - **T2** A subgraph joins a territory only after it has left another one.
 //! - **T3** Changes are made once, whatever moves meanwhile: what joins is what has left, and what clients were told is there.
 
+use super::compared::Compared;
 use crate::fact::Fact;
 use crate::testing::oracles::fold::Logs;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -20,6 +21,7 @@ pub struct Territories {
     opened: BTreeMap<(u32, u64), u64>,
     /// Where the logs ended when each process last stopped. A later bound would be wrong, since the log's reply may be delayed.
     durable: BTreeMap<ProcessId, BTreeMap<u32, u64>>,
+    compared: Compared,
 }
 
 impl Territories {
@@ -55,6 +57,7 @@ impl Oracle for Territories {
         self.logs.observe(&fact, seen).map_err(|(invariant, shape, facts)| Self::broken(invariant, shape, facts))?;
         match fact {
             Fact::Holds { territory, lsn, subgraph, version, digest } => {
+                self.compared.note(subgraph, version);
                 self.compare((territory, lsn), subgraph, version, digest)?;
             }
             Fact::Opened { territory, epoch, next } => {
@@ -72,6 +75,7 @@ impl Oracle for Territories {
                 return Err(Self::broken("R3", "a host serves before it has read the log", facts));
             }
             Fact::Seen { subgraph, version, digest } => {
+                self.compared.note(subgraph, version);
                 let line = self.logs.lines.get(&subgraph);
                 if line.and_then(|line| line.versions.get(&version)) != Some(&digest) {
                     let facts = format!("subgraph {subgraph}, version {version}");
@@ -96,5 +100,9 @@ impl Oracle for Territories {
     fn waits_for(&self) -> Option<String> {
         let between = self.logs.lines.iter().find(|(_, line)| line.owner.is_none());
         between.map(|(subgraph, _)| format!("subgraph {subgraph} has left a territory and joined none"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(self.compared.promises(&self.logs, "found in a later state"))
     }
 }

@@ -9,7 +9,7 @@ use crate::fact::Fact;
 use crate::testing::oracles::decay::splitmix64;
 use crate::testing::oracles::fold::Logs;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Duration, Observed, ProcessId, Time};
 use std::collections::BTreeMap;
 
@@ -39,6 +39,9 @@ pub struct Topology {
     heard: Time,
     /// Whether its last picture was not older than ten seconds.
     can_see: bool,
+    surveyed: usize,
+    /// The number of surveys that the graph stood still for.
+    compared: usize,
 }
 
 impl Topology {
@@ -54,6 +57,7 @@ impl Topology {
 
     /// The graph has not changed since the observer has looked.
     fn compare(&mut self, components: u64, crossing: u64, now: Time) -> Result<(), Violation> {
+        self.compared += 1;
         let truth = self.truth();
         if truth != (components, crossing) {
             let facts = format!(
@@ -122,6 +126,7 @@ impl Oracle for Topology {
                 if seen.at.since(std::mem::replace(&mut self.heard, seen.at)) > AWAY || growing > 0 {
                     self.apart = None;
                 }
+                self.surveyed += 1;
                 self.observer = Some(seen.process);
                 self.can_see = u128::from(age_ms) < LASTS.as_millis();
                 let is_settled = self.replaced.is_none_or(|at| seen.at.since(at) > UNNOTICED)
@@ -144,5 +149,9 @@ impl Oracle for Topology {
     fn waits_for(&self) -> Option<String> {
         let parts = if self.can_see { self.truth().0 } else { 1 };
         (parts > 1).then(|| format!("the graph is in {parts} parts"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.surveyed, "surveyed", self.compared, "compared with the graph"))
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::error::LEDGER_DAMAGED;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 
 component::facts! {
@@ -19,6 +19,8 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Damage {
     is_reported: bool,
+    /// The number of requests that were refused because of damage. Each is checked at once.
+    refused: usize,
 }
 
 impl Oracle for Damage {
@@ -33,8 +35,12 @@ impl Oracle for Damage {
             Fact::Refused { why } if why.starts_with(LEDGER_DAMAGED) && !self.is_reported => {
                 return Err(Self::broken("G4", "damage goes unreported", why));
             }
-            Fact::Refused { .. } => {}
+            Fact::Refused { why } => self.refused += usize::from(why.starts_with(LEDGER_DAMAGED)),
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        Some(Promises::new(self.refused, "refused for damage", self.refused, "checked for a report"))
     }
 }

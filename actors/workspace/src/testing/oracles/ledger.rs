@@ -13,7 +13,7 @@
 //! everything once its last append is acknowledged; what a repeated request appends after that is not checked.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Time};
 use std::collections::BTreeMap;
 
@@ -56,6 +56,7 @@ struct Promise {
     digest: u64,
     at: Time,
     event: u64,
+    is_read: bool,
 }
 
 impl Events {
@@ -68,7 +69,7 @@ impl Events {
             match known.next_if(|(at, _)| **at == number) {
                 Some((_, known)) if known.digest != digest => return Some((number, *known)),
                 Some(_) => {}
-                None => new.push((number, Promise { digest, at: seen.at, event: seen.event })),
+                None => new.push((number, Promise { digest, at: seen.at, event: seen.event, is_read: false })),
             }
         }
         self.0.extend(new);
@@ -89,6 +90,9 @@ impl Events {
             return Err(Ledger::broken("G1", "an event is not what it was", facts).seen_in(&[known.event]));
         }
         let next = from.saturating_add(digests.len() as u64);
+        for (_, promise) in self.0.range_mut(from..next) {
+            promise.is_read = true;
+        }
         let owed = self.0.range(next..).find(|(_, promise)| promise.at < since);
         let Some((number, promise)) = owed.filter(|_| !more) else { return Ok(()) };
         let facts = format!(
@@ -146,5 +150,10 @@ impl Oracle for Ledger {
 
     fn counts(&self, fact: &Fact) -> bool {
         !matches!(fact, Fact::Reading { .. })
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let events = || self.ledgers.values().flat_map(|events| events.0.values());
+        Some(Promises::new(events().count(), "settled", events().filter(|event| event.is_read).count(), "read back"))
     }
 }

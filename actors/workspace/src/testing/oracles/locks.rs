@@ -8,7 +8,7 @@
 //! logarithmic in the number of lockers; an exit costs time linear in the number of locks.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,6 +46,7 @@ struct Lock {
     held: Option<(String, u64)>,
     /// The tokens of the waiting lockers.
     wanted: BTreeSet<String>,
+    grants: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +105,7 @@ impl Oracle for Locks {
             }
             Fact::Taken { .. } => {
                 lock.wanted.remove(&token);
+                lock.grants += 1;
                 let before = lock.held.replace((token.clone(), seen.event));
                 if let Some((other, event)) = before.filter(|(other, _)| *other != token && self.runs(other)) {
                     let facts = format!("{name} was taken by {token} at {} while {other} held it", seen.at);
@@ -147,5 +149,10 @@ impl Oracle for Locks {
 
     fn excuse(&mut self, process: ProcessId) {
         self.excused.insert(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let grants = || self.locks.values().map(|lock| lock.grants);
+        Some(Promises::new(grants().sum(), "taken", grants().map(|count| count.saturating_sub(1)).sum(), "taken again"))
     }
 }

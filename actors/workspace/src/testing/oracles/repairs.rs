@@ -3,7 +3,7 @@
 //! A writer that dies between its sync and its watermark leaves the same files as a longer ledger that is copied in.
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -23,6 +23,8 @@ component::facts! {
 pub struct Repairs {
     /// The last durable event of each ledger.
     synced: BTreeMap<String, u64>,
+    /// The last durable event of each ledger at its latest repair.
+    repaired: BTreeMap<String, u64>,
 }
 
 impl Oracle for Repairs {
@@ -35,6 +37,7 @@ impl Oracle for Repairs {
         match fact {
             Fact::Synced { ledger, last } => _ = self.synced.insert(ledger, last),
             Fact::Cut { ledger, last } => {
+                self.repaired.extend(self.synced.get(&ledger).map(|synced| (ledger.clone(), *synced)));
                 if let Some(synced) = self.synced.get(&ledger).filter(|synced| **synced > last) {
                     let facts = format!("{ledger} had {synced} durable events, and was cut back to {last}");
                     return Err(Self::broken("G5", "a repair cuts off a valid event", facts));
@@ -42,5 +45,11 @@ impl Oracle for Repairs {
             }
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let [synced, repaired] = [&self.synced, &self.repaired].map(|last| last.values().sum::<u64>() as usize);
+        let promises = Promises::new(synced, "synced", repaired, "followed by a repair");
+        Some(promises.with_advice("add faults that tear a write"))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Everything before the backup must still hold. The event numbers and versions after it are used again.
 
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId, Time};
 
@@ -102,5 +102,9 @@ impl<J: Oracle> Oracle for Rewinding<J> {
 
     fn wants_files(&self) -> bool {
         self.current.wants_files()
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.current.promises()
     }
 }

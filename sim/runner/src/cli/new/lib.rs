@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use stormproof::actor::{Ctx, Halt, Request, Service, To, config, defects, facts, hears, request, roles};
-use stormproof::oracle::{Observed, Oracle, Violation, oracle};
+use stormproof::oracle::{Observed, Oracle, Promises, Violation, oracle};
 use stormproof::storage::Log;
 use stormproof::testing::Registry;
 use stormproof::workload::{Client, Driver};
@@ -142,6 +142,8 @@ pub struct Once {
     /// The sum after each request, by its id.
     added: BTreeMap<u64, u64>,
     sum: u64,
+    /// The number of requests that a later addition or restart was checked against.
+    checked: usize,
 }
 
 impl Oracle for Once {
@@ -151,6 +153,7 @@ impl Oracle for Once {
     const INVARIANTS: &'static [&'static str] = &["C1", "C2", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+        self.checked = self.added.len();
         match fact {
             Fact::Opened { sum } if sum < self.sum => {
                 let details = format!("the sum was {}, and is {sum} after a restart", self.sum);
@@ -167,6 +170,11 @@ impl Oracle for Once {
             }
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let promises = Promises::new(self.added.len(), "added", self.checked, "checked later");
+        Some(promises.with_advice("raise `limits.requests`"))
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) use skips::AuditsWithSkips;
 use crate::fact::{BY_SERVER, Fact};
 use crate::stream::standing::THROTTLED;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,5 +128,10 @@ impl Oracle for Audits {
         let open = self.seen.keys().filter(|commit| !self.verdicts.contains_key(commit));
         let count = open.clone().count();
         open.min().map(|commit| format!("{count} commits have no verdict, such as {commit}"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let audited = self.seen.keys().filter(|commit| self.verdicts.contains_key(commit)).count();
+        Some(Promises::new(self.seen.len(), "seen", audited, "audited"))
     }
 }

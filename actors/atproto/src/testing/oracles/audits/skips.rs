@@ -3,7 +3,7 @@
 use super::Audits;
 use crate::fact::Fact;
 use crate::testing::server::address;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,5 +96,9 @@ impl Oracle for AuditsWithSkips {
 
     fn waits_for(&self) -> Option<String> {
         self.audits.waits_for()
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.audits.promises()
     }
 }

@@ -12,7 +12,7 @@
 mod store;
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use store::Store;
@@ -44,6 +44,8 @@ pub struct Watch {
     watchers: BTreeMap<String, Watcher>,
     /// Processes whose watchers the run does not wait for.
     excused: BTreeSet<ProcessId>,
+    /// Whether a watcher has got each revision that changed something.
+    revisions: BTreeMap<u64, bool>,
 }
 
 #[derive(Clone, Debug)]
@@ -193,7 +195,10 @@ impl Oracle for Watch {
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let name = match &fact {
-            Fact::Changed { revision, key } => return self.store.change(*revision, key, seen),
+            Fact::Changed { revision, key } => {
+                self.revisions.entry(*revision).or_default();
+                return self.store.change(*revision, key, seen);
+            }
             Fact::Forgotten { revision } => {
                 self.store.compact(*revision, seen.event);
                 return Ok(());
@@ -214,7 +219,10 @@ impl Oracle for Watch {
         let event = seen.event;
         let told = format_args!("watcher {name} was told at {}", seen.at);
         match fact {
-            Fact::Event { revision, key, .. } => watcher.event(told, revision, key, store, event),
+            Fact::Event { revision, key, .. } => {
+                self.revisions.insert(revision, true);
+                watcher.event(told, revision, key, store, event)
+            }
             Fact::Progress { revision, .. } => watcher.progress(told, revision, store, event),
             Fact::Compacted { revision, .. } => watcher.compacted(told, revision, store, event),
             _ => {
@@ -245,5 +253,10 @@ impl Oracle for Watch {
 
     fn excuse(&mut self, process: ProcessId) {
         self.excused.insert(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let watched = self.revisions.values().filter(|is_watched| **is_watched).count();
+        Some(Promises::new(self.revisions.len(), "changed", watched, "watched"))
     }
 }

@@ -15,7 +15,7 @@
 mod places;
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use places::{Dropped, Inventory, Phase, PlaceKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -276,5 +276,10 @@ impl Oracle for Custody {
     /// delivered, so a process that holds their only copy cannot be excused.
     fn excuse(&mut self, process: ProcessId) {
         self.places.excuse(process);
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let accepted = self.promises.len();
+        Some(Promises::new(accepted, "accepted", accepted - self.undelivered.len(), "followed to a ledger"))
     }
 }

@@ -19,7 +19,7 @@ mod ledger;
 use component::Oracle;
 use component::facts::Field;
 use component::history::Operations;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use ledger::{Ledger, Misplaced};
@@ -281,6 +281,12 @@ impl Oracle for ExactlyOnce {
         let more = self.missing.len() - 1;
         let more = if more > 0 { format!(" and {more} more acknowledged records wait") } else { " waits".to_owned() };
         Some(format!("record {first}{more} to be applied by the ledger"))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let acked = || self.records.values().filter(|record| record.acked.is_some());
+        let held = acked().filter(|record| record.held.is_some()).count();
+        Some(Promises::new(acked().count(), "acknowledged", held, "found in the ledger"))
     }
 }
 

@@ -14,7 +14,7 @@
 mod residue;
 
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use residue::Residue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +62,8 @@ struct File {
     began: BTreeMap<ProcessId, Floors>,
     /// The current boot of its machine.
     boot: u64,
+    /// The highest acknowledged version that a later read or save was compared with.
+    compared: u64,
 }
 
 /// The highest versions acknowledged and read, each with its event.
@@ -96,6 +98,7 @@ impl File {
     fn writing(&mut self, name: &str, version: u64, digest: u64, seen: &Observed) -> Result<(), Violation> {
         self.written.insert((version, digest));
         let Floor { version: acked, event } = self.now.acked;
+        self.compared = self.compared.max(acked);
         if version > acked {
             return Ok(());
         }
@@ -118,6 +121,7 @@ impl File {
 
     fn read(&mut self, name: &str, version: u64, digest: u64, weak: bool, seen: &Observed) -> Result<(), Violation> {
         let Floors { acked, read } = self.began.remove(&seen.process).unwrap_or_default();
+        self.compared = self.compared.max(acked.version);
         if version < acked.version {
             let facts = format!("{name} was saved as version {}, and read as {version} at {}", acked.version, seen.at);
             return Err(Files::broken("A2", "acknowledged save not found", facts).of_loss().seen_in(&[acked.event]));
@@ -215,5 +219,11 @@ impl Oracle for Files {
 
     fn wants_files(&self) -> bool {
         self.residue.is_expected()
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let saved = self.files.values().map(|file| file.acked.len()).sum();
+        let compared = self.files.values().map(|file| file.acked.range(..=file.compared).count()).sum();
+        Some(Promises::new(saved, "saved", compared, "read or built on"))
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use stormproof::actor::facts;
-use stormproof::oracle::{Observed, Oracle, Violation};
+use stormproof::oracle::{Observed, Oracle, Promises, Violation};
 
 facts! {
     /// The `tracing` events of the shop and its client, by their field `fact`.
@@ -51,6 +51,12 @@ impl Oracle for Orders {
             return Err(Self::broken("O2", "a confirmed order was lost", details));
         }
         Ok(())
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let found = self.confirmed.intersection(&self.ledger).count();
+        let promises = Promises::new(self.confirmed.len(), "confirmed", found, "found in the ledger");
+        Some(promises.with_advice("let the client report `shop.confirmed`"))
     }
 }
 
