@@ -2,9 +2,10 @@
 
 use crate::{Exit, Registry};
 use clap::Parser;
-use oracles::internal::{check_spelling, read_edn, read_facts};
+use oracles::internal::{check_spelling, outstanding, read_edn, read_facts};
 use oracles::{OracleKind, Panel, Violation};
 use scenario::diagnostic::nearest;
+use scenario::internal::Tested;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -84,6 +85,8 @@ struct Judgement {
     marks: usize,
     /// The violation's events are lines of the file.
     violation: Option<Violation>,
+    tested: Tested,
+    warnings: Vec<String>,
 }
 
 impl Judgement {
@@ -107,7 +110,9 @@ impl Judgement {
         {
             return Err(input::Error::at(&name, line, shape).into());
         }
-        Ok(Judgement { panel, marks: facts.len(), violation })
+        let (tested, mut warnings) = Tested::of_history(&panel);
+        warnings.extend(tested.sweep_findings().1.into_iter().chain(outstanding(&panel)));
+        Ok(Judgement { panel, marks: facts.len(), violation, tested, warnings })
     }
 
     /// The reasons why the absence of a violation proves too little.
@@ -125,6 +130,7 @@ impl Judgement {
         for (oracle, _) in self.panel.judged().into_iter().filter(|(_, count)| *count == 0) {
             doubts.push(format!("{oracle} judged nothing: check that the history has its facts, and reads data back"));
         }
+        doubts.extend(self.tested.sweep_findings().0);
         doubts
     }
 
@@ -148,6 +154,8 @@ impl Judgement {
         }
         let counts: Vec<String> = self.panel.judged().iter().map(|(name, count)| format!("{name} {count}")).collect();
         let summary = format!("no violation in {} marks; facts judged: {}", self.marks, counts.join(", "));
+        let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
+        let summary = Vec::from_iter([summary].into_iter().chain(self.tested.lines()).chain(warnings)).join("\n  ");
         match &self.doubts()[..] {
             [] => summary,
             doubts => format!("VACUOUS  {summary}\n  {}", doubts.join("\n  ")),
@@ -160,6 +168,8 @@ impl Judgement {
             "marks": self.marks,
             "judged": BTreeMap::from_iter(self.panel.judged()),
             "undecided": BTreeMap::from_iter(self.panel.undecided()),
+            "tested": self.tested,
+            "warnings": self.warnings,
             "inconclusive": self.doubts(),
             "signature": violation.map(Violation::signature),
             "facts": violation.map(|violation| &violation.facts),

@@ -7,6 +7,7 @@
 //! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
 
 mod copies;
+mod overtime;
 mod steps;
 
 use crate::draw;
@@ -21,7 +22,9 @@ use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
+use kernel::internal::Behaviour;
 use kernel::{Progress, World};
+use oracles::Panel;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -64,6 +67,8 @@ pub struct Engine {
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
+    /// The oracles when the run went into overtime, if it did.
+    rested: Option<Panel>,
     /// The knob that the seed has set to a far end of its range, if any.
     far_knob: Option<String>,
     warnings: Vec<String>,
@@ -179,6 +184,7 @@ impl Engine {
             follows: None,
             healed: None,
             explains: true,
+            rested: None,
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             warnings: Vec::new(),
             alarm: None,
@@ -344,7 +350,9 @@ impl Engine {
         let copy_oracles = self.take_undecided_copy_oracles();
         let is_up = |deadline: Time| self.world.now() >= deadline || progress == Progress::Idle;
         match self.phase {
-            _ if progress == Progress::Exhausted => self.phase = Phase::Over(End::Exhausted),
+            _ if progress == Progress::Exhausted => {
+                self.phase = self.end_overtime().unwrap_or(Phase::Over(End::Exhausted));
+            }
             Phase::Storm(deadline) => self.end_safety_slice(is_up(deadline)),
             Phase::Calm(deadline) => self.end_liveness_slice(is_up(deadline)),
             Phase::Over(_) => {}
@@ -369,10 +377,10 @@ impl Engine {
 
     fn end_liveness_slice(&mut self, is_time_up: bool) {
         // `is_at_rest` ends the run if the lists of files break an invariant.
-        if self.is_at_rest() {
+        if self.is_at_rest() && !self.needs_overtime() {
             self.phase = self.finish();
         } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget()) {
-            self.phase = self.give_up();
+            self.phase = self.end_overtime().unwrap_or_else(|| self.give_up());
         }
     }
 
@@ -472,7 +480,9 @@ impl Engine {
         for process in self.world.lost() {
             self.judge.excuse(process);
         }
-        self.judge.note_healing(self.world.now());
+        if self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS {
+            self.judge.note_healing(self.world.now());
+        }
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
     }

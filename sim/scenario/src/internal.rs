@@ -5,5 +5,6 @@ pub use crate::draw::setup::RunSetup;
 pub use crate::file::model::{FaultEntry, Model, NodeGroup};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};
+pub use crate::tested::Tested;
 pub use crate::undecided::how_to_decide;
 pub use kernel::internal::Behaviour;

@@ -8,13 +8,14 @@ use crate::host_files::{self, HostFiles};
 use crate::operator;
 use crate::registry::Registry;
 use crate::setup_warnings::SetupWarnings;
+use crate::tested::{Exposure, Finding, Tested, unread};
 use crate::work::Work;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
-use oracles::internal::{announce_healing, check_spelling};
+use oracles::internal::{announce_healing, check_spelling, outstanding};
 use oracles::{Oracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,6 +25,11 @@ const DONE: &str = "workload.done";
 /// The mark that a host emits when a process starts.
 const BOOT: &str = "system.boot";
 
+const ONLY_CONVERGENCE: &str = "no oracle tested a promise, so only crashes and stalls could fail: report the facts of \
+    an oracle, or set `expect.oracles = [\"convergence\"]` if the programs check themselves";
+const CLIENT_AT_WORK: &str = "a client was not done; raise `limits.liveness`, or add \"convergence\" to `expect.oracles` \
+    to make that a failure";
+
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
 pub struct Judge {
@@ -32,6 +38,7 @@ pub struct Judge {
     /// It stands outside the panel, because it also hears of faults and may warn.
     alarms: Alarms,
     causes: Causes,
+    exposure: Exposure,
     work: Work,
     /// Only for a scenario with executables.
     setup: Option<SetupWarnings>,
@@ -90,6 +97,7 @@ impl Judge {
             panel: Panel::new(&kinds),
             alarms: Alarms::default(),
             causes: Causes::new(scenario),
+            exposure: Exposure::new(scenario),
             work: Work::default(),
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
@@ -105,6 +113,7 @@ impl Judge {
     /// Learns which faults have begun in a simulated world. Call it before passing on that world's new marks.
     pub(crate) fn note_faults(&mut self, world: &World) {
         self.causes.tell(world, &mut self.alarms);
+        self.exposure.follow(world);
         if let Some(setup) = &mut self.setup {
             setup.follow(world);
         }
@@ -119,6 +128,9 @@ impl Judge {
         let kind = self.count(&seen.mark.kind);
         if seen.mark.kind == DONE {
             self.done.insert(seen.process);
+            if !self.clients.is_empty() && self.are_clients_done() {
+                self.exposure.note_clients_done(seen.at);
+            }
         } else if seen.mark.kind == BOOT {
             self.done.remove(&seen.process);
         } else if seen.mark.kind == host_files::MARK {
@@ -127,6 +139,7 @@ impl Judge {
         if let Some(setup) = &mut self.setup {
             setup.see(seen);
         }
+        self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
         if kind.is_history {
             self.work.see(&seen.mark);
@@ -164,6 +177,7 @@ impl Judge {
     /// Tells the oracles that the faults have ended, so that they can demand what was promised before.
     pub(crate) fn note_healing(&mut self, at: Time) {
         if self.violation.is_none() {
+            self.still_waits = false;
             self.violation = announce_healing(&mut self.panel, at).err();
         }
     }
@@ -195,6 +209,36 @@ impl Judge {
     /// Whether no oracle is waiting.
     pub fn converged(&self) -> bool {
         !self.panel.is_waiting()
+    }
+
+    /// What a healed run should still wait for, although no oracle demands it.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn outstanding(&self) -> Option<String> {
+        if self.are_clients_done() { outstanding(&self.panel) } else { Some(CLIENT_AT_WORK.to_owned()) }
+    }
+
+    /// What the oracles have tested, and their own warnings.
+    pub(crate) fn tested(&self) -> (Tested, Vec<String>) {
+        let (mut tested, warnings) = Tested::of(&self.panel, self.named, &self.exposure);
+        let has_executables = self.setup.is_some();
+        let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
+        if !self.named {
+            // Assertions and exit codes are checks too. But an executable reports operations to have them checked.
+            let is_gap = has_executables && self.work.actions().next().is_some();
+            tested.note_if_idle(finding(is_gap, ONLY_CONVERGENCE.to_owned()));
+        }
+        let ignored = self.kinds.iter().filter(|kind| kind.readers.is_empty());
+        for complaint in ignored.filter_map(|kind| unread::kind(&kind.name, has_executables)) {
+            tested.note_unread(finding(has_executables, complaint));
+        }
+        let actions = self.work.actions().filter(|_| has_executables);
+        for complaint in actions.filter_map(|action| unread::action(action, &self.panel.names())) {
+            // Another oracle may check the same operations by other facts.
+            tested.note_unread(finding(tested.is_idle(), complaint));
+        }
+        (tested, warnings)
     }
 
     /// Checks what must hold at quiescence. Call it once, when the system has converged.

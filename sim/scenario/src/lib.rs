@@ -52,6 +52,7 @@ pub mod stalls;
 #[doc(hidden)]
 pub mod template;
 #[doc(hidden)]
+mod tested;
 pub mod token;
 mod undecided;
 pub mod units;

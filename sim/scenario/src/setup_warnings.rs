@@ -74,9 +74,7 @@ impl SetupWarnings {
         if self.first.is_none() {
             self.first = match &*seen.mark.kind {
                 "system.exit" if seen.at < self.quiet_until => self.early_exit(seen),
-                "log.acked" => self.unread(seen, "durability"),
-                "delivery.acked" if !self.asks("at_least_once") => self.unread(seen, "delivery"),
-                INVOKE => self.unchecked_action(seen),
+                INVOKE if self.asks("linearizability") => misnamed_action(seen),
                 _ => None,
             };
         }
@@ -111,21 +109,6 @@ impl SetupWarnings {
     fn early_exit(&self, seen: &Observed) -> Option<String> {
         let why = failure(seen)?;
         Some(format!("{} failed before any fault, with {why}", self.names.get(seen.process.0 as usize)?))
-    }
-
-    fn unchecked_action(&self, seen: &Observed) -> Option<String> {
-        let (action, oracle) = match seen.mark.text("action")? {
-            action @ "members" => (action, "set"),
-            action @ "sum" => (action, "counter"),
-            _ => return misnamed_action(seen).filter(|_| self.asks("linearizability")),
-        };
-        let warning = || format!("the action \"{action}\" is not checked: add \"{oracle}\" to `expect.oracles`");
-        (!self.oracles.contains(&oracle)).then(warning)
-    }
-
-    fn unread(&self, seen: &Observed, oracle: &str) -> Option<String> {
-        let kind = &seen.mark.kind;
-        (!self.asks(oracle)).then(|| format!("`{kind}` is not checked: add \"{oracle}\" to `expect.oracles`"))
     }
 }
 

@@ -65,6 +65,11 @@ impl Work {
         self.actions.len() - 1
     }
 
+    /// The kinds of operations that were invoked.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &str> {
+        self.actions.iter().map(|action| &*action.name)
+    }
+
     /// A sentence, if many operations were invoked and none succeeded.
     pub(crate) fn never_done(&self) -> Option<String> {
         let invoked: u64 = self.actions.iter().map(|action| action.invoked).sum();

@@ -243,13 +243,14 @@ impl Host {
     }
 }
 
-/// Heals the cluster, and runs it until no oracle waits for anything. Lists its files if an oracle needs them.
+/// Heals the cluster, and runs it until its clients are done and no oracle waits. Lists its files if an oracle needs them.
 fn run_liveness_phase(cluster: &mut Cluster, limit: Duration, mut watch: Watch) -> Result<(), ClusterError> {
     watch.following = None;
     cluster.heal()?;
     let until = cluster.elapsed() + limit;
     let is_over = |judge: &Judge| judge.violation().is_some() || judge.converged();
-    let seems_over = |judge: &Judge| judge.violation().is_some() || judge.panel.is_settled();
+    let seems_over =
+        |judge: &Judge| judge.violation().is_some() || (judge.panel.is_settled() && judge.outstanding().is_none());
     while watch.drive(cluster, &mut Vec::new(), until, seems_over)? && watch.judge().panel.wants_files() {
         cluster.state_files()?;
         watch.marks.extend(cluster.marks_after(watch.marks.len()));

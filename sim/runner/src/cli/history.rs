@@ -3,6 +3,7 @@
 use super::{ChosenRun, Error, Outcome, Session, write_file};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
+use oracles::internal::healing;
 use oracles::{write_edn, write_log};
 use scenario::Exit;
 use scenario::internal::FinishedRun;
@@ -37,7 +38,10 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(Error::usage)?;
     let mut ended = scenario.checked_engine(session.registry, &drawn).recording().run();
-    let marks = std::mem::take(&mut ended.history);
+    let mut marks = std::mem::take(&mut ended.history);
+    if let Some(at) = ended.healed_at {
+        marks.insert(marks.partition_point(|seen| seen.at <= at), healing(at));
+    }
     let FinishedRun { verdict, .. } = scenario.finish(seed, ended);
     let mut text = Vec::new();
     let made = match args.format {

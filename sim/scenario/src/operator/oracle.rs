@@ -38,6 +38,10 @@ impl Oracle for Finishes {
         Ok(())
     }
 
+    fn reads_kind(&self, kind: &str) -> bool {
+        kind.starts_with("operator.")
+    }
+
     fn pending(&self) -> Option<String> {
         self.waits_until.as_ref().map(|until| format!("until {until}"))
     }

@@ -2,6 +2,7 @@
 
 mod ipc;
 pub mod linux;
+mod slips;
 mod tools;
 
 use std::path::{Path, PathBuf};

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 static STORE: LazyLock<PathBuf> = LazyLock::new(|| super::build("store", &[]));
 
 /// A folder with a copy of the store, and the scenario `test.toml`.
-struct Project(TempDir);
+pub(super) struct Project(pub TempDir);
 
 impl Project {
     fn new(mode: &str, faults: &[&str]) -> Project {
@@ -37,7 +37,7 @@ impl Project {
 
     /// Returns all output. `@` stands for the folder.
     #[track_caller]
-    fn expect(&self, exit: Exit, line: &str) -> String {
+    pub fn expect(&self, exit: Exit, line: &str) -> String {
         let args = ["stormproof"].into_iter().chain(line.split(' '));
         let args = args.map(|word| word.replace('@', self.0.path().to_str().unwrap()).into());
         let (mut out, mut err) = (Vec::new(), Vec::new());

@@ -1,0 +1,93 @@
+//! Workloads that test less than their authors think. No sweep may pass one without a word.
+
+use super::tools::Project;
+use component::trial::observed;
+use runner::Exit;
+use std::fs;
+
+/// Sweeps one seed in which a client reports a story, and returns the output. `slips.txt` explains the notation.
+fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
+    let mut script = String::new();
+    let mut faults = Vec::new();
+    for step in story.split("; ") {
+        if matches!(step, "process_crash" | "pause") {
+            faults.push(format!("{{ kind = '{step}', at = '{}s', lasts = '10ms' }}", 4 * faults.len() + 1));
+            script += "sleep 4\n";
+        } else if step.starts_with("sleep") {
+            script += &format!("{step}\n");
+        } else {
+            for number in 0..if step.contains('N') { 20 } else { 1 } {
+                script += &report(&step.replace('N', &number.to_string()));
+            }
+        }
+    }
+    let names = Vec::from_iter(oracles.split(' '));
+    let expect = if oracles == "-" { String::new() } else { format!("expect.oracles = {names:?}") };
+    let scenario = format!(
+        "title = '{oracles}: {story}'
+        nodes = {{ server = 1 }}
+        workload = [{{ name = 'client' }}]
+        limits = {{ safety = '10s', liveness = '10s' }}
+        swarm = {{ safety = false, liveness = false }}
+        fault = [{}]
+        program.server = {{ path = '/bin/sleep', args = ['999'] }}
+        program.client = {{ path = '/bin/sh', args = ['main.sh'], files.'main.sh'.from = 'main.sh' }}
+        {expect}",
+        faults.join(", ")
+    );
+    let project = Project(tempfile::tempdir().unwrap());
+    fs::write(project.0.path().join("test.toml"), scenario).unwrap();
+    fs::write(project.0.path().join("main.sh"), format!("exec >/dev/facts\n{script}")).unwrap();
+    let said = project.expect(exit, "sweep @/test.toml --seeds 0..1 --jobs 1 --recheck 0");
+    (project, said)
+}
+
+/// The shell commands that report one step.
+fn report(step: &str) -> String {
+    let step = step.replace("ALL", &format!("{:?}", Vec::from_iter(0..20)));
+    let facts = match step.split_once(" -> ") {
+        Some((request, reply)) => {
+            let (request, reply) = (request.replacen(' ', " input=", 1), reply.replacen(' ', " output=", 1));
+            format!("a history.invoke id=1 action={request}\na history.complete id=1 outcome={reply}")
+        }
+        None => format!("a {step}"),
+    };
+    Vec::from_iter(observed(&facts).iter().map(|seen| format!("echo '{}'\n", serde_json::json!(seen.mark)))).concat()
+}
+
+#[test]
+fn a_sweep_names_each_slip_and_passes_each_sound_workload() {
+    let lines =
+        Vec::from_iter(include_str!("slips.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')));
+    for case in lines.chunks(2) {
+        let (oracles, story) = case[0].split_once(": ").unwrap();
+        let (result, expected) = case[1].trim().split_once(' ').unwrap();
+        let exit = match result {
+            "passed" | "warned" => Exit::Passed,
+            "violated" => Exit::Violated,
+            "stalled" => Exit::NotConverged,
+            _ => Exit::Vacuous,
+        };
+        let (_, said) = sweep(oracles, story, exit);
+        assert!(said.contains(expected), "{expected:?} is not in {said}");
+        assert!(exit != Exit::Passed || said.contains("warning") == (result == "warned"), "{said}");
+    }
+}
+
+#[test]
+fn an_exported_history_shows_a_loss_after_healing() {
+    let story = "txn [[append x 1]] -> ok [[append x 1]]; sleep 12; txn [[r x []]] -> ok [[r x []]]";
+    let (project, _) = sweep("cycles", story, Exit::Violated);
+    for format in ["jsonl", "edn"] {
+        project.expect(Exit::Passed, &format!("history @/test.toml --seed 0 --format {format} --out @/history"));
+        let text = fs::read_to_string(project.0.path().join("history")).unwrap();
+        let facts = if format == "edn" {
+            oracles::internal::read_edn(&text, &[])
+        } else {
+            oracles::internal::read_facts(&text)
+        };
+        let mut panel = oracles::Panel::by_name(&oracles::all(), &["cycles"]).unwrap();
+        panel.observe_all(&facts.unwrap()).unwrap();
+        assert_eq!(panel.finish().unwrap_err().invariant, "LOST");
+    }
+}

@@ -1,0 +1,34 @@
+//! Lets a healed run go on for clients and messages that no oracle waits for.
+//!
+//! The last read of a client is often the only one that shows a loss. But the scenario has not demanded that the client
+//! finishes, so a run that reaches its limits in overtime passes with a warning.
+
+use super::{Engine, Phase};
+use kernel::internal::Behaviour;
+
+impl Engine {
+    /// Whether a run whose oracles are at rest goes on. Copies only check liveness, and get no overtime.
+    pub(super) fn needs_overtime(&mut self) -> bool {
+        let is_needed = self.check.is_none()
+            && self.judge.outstanding().is_some()
+            && self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS
+            && !self.is_beyond_budget();
+        if is_needed && self.rested.is_none() {
+            self.rested = Some(self.judge.panel.clone());
+        }
+        is_needed
+    }
+
+    /// Ends a run that has reached a limit, if it is in overtime.
+    pub(super) fn end_overtime(&mut self) -> Option<Phase> {
+        let rested = self.rested.take().filter(|_| self.judge.outstanding().is_some())?;
+        if !self.judge.converged() {
+            if self.judge.are_clients_done() {
+                return None;
+            }
+            // An endless client keeps the oracles busy, and their final checks need a moment of rest.
+            self.judge.panel = rested;
+        }
+        Some(self.finish())
+    }
+}

@@ -1,0 +1,76 @@
+//! When faults put the promises of a simulated run at risk.
+
+use crate::file::Model;
+use contract::{Observed, Time};
+use kernel::{FaultKind, World};
+use oracles::Panel;
+
+/// The faults of one run, as far as the counts of promises need them. The default knows of no faults.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Exposure {
+    /// Whether the scenario asks for crashes. Only they count as `last` then, so that a delayed message cannot stand in.
+    pub expects_crashes: bool,
+    /// The last fault before the clients were done, or else the first one afterwards.
+    pub last: Option<Time>,
+    first: Option<Time>,
+    /// The number of facts that were judged before the first fault, once a later mark has come.
+    judged_before: Option<u64>,
+    clients_done: Option<Time>,
+    /// The number of the world's decisions that were looked at.
+    followed: usize,
+    /// The starts of faults that are ahead of the marks.
+    upcoming: Vec<Time>,
+}
+
+impl Exposure {
+    pub fn new(scenario: &Model) -> Exposure {
+        let mut kinds =
+            scenario.faults.iter().filter(|fault| !fault.is_disabled()).filter_map(|fault| fault.fault_kind());
+        let is_crash = |kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss | FaultKind::HostLoss);
+        Exposure { expects_crashes: kinds.any(is_crash), ..Exposure::default() }
+    }
+
+    /// Learns which faults have begun. The marks of the same stretch of time follow.
+    pub fn follow(&mut self, world: &World) {
+        for at in std::mem::take(&mut self.upcoming) {
+            self.note_fault(at);
+        }
+        for decision in world.decisions().iter().skip(self.followed).filter(|it| world.fault_of(it).is_some()) {
+            self.first.get_or_insert(Time(decision.at));
+            if !self.expects_crashes && !decision.message {
+                self.upcoming.push(Time(decision.at));
+            }
+        }
+        self.followed = world.decisions().len();
+    }
+
+    /// Takes a mark that the panel has not seen yet.
+    pub fn see(&mut self, seen: &Observed, panel: &Panel) {
+        if self.first.is_none_or(|first| seen.at < first) {
+            return;
+        }
+        self.judged_before.get_or_insert_with(|| judged(panel));
+        if seen.mark.kind == "system.exit" && matches!(seen.mark.text("reason"), Some("crash" | "power")) {
+            self.note_fault(seen.at);
+        }
+    }
+
+    pub fn note_clients_done(&mut self, at: Time) {
+        self.clients_done = Some(at);
+    }
+
+    fn note_fault(&mut self, at: Time) {
+        if self.last.is_none() || self.clients_done.is_none_or(|done| at < done) {
+            self.last = self.last.max(Some(at));
+        }
+    }
+
+    /// Whether an oracle judged a fact after the first fault had begun; `None` in a run without faults.
+    pub fn judged_after_fault(&self, panel: &Panel) -> Option<bool> {
+        self.first.map(|_| self.judged_before.is_some_and(|before| judged(panel) > before))
+    }
+}
+
+fn judged(panel: &Panel) -> u64 {
+    panel.judged().into_iter().filter(|(oracle, _)| super::tests_promises(oracle)).map(|(_, count)| count).sum()
+}

@@ -1,0 +1,196 @@
+//! Decides whether a run or a sweep tested enough to pass.
+//!
+//! The rules know nothing of how a workload can go wrong. They only compare what was promised with what a later
+//! observation tested, so a missing read, a wrong key and a lost fact all look alike.
+
+mod count;
+mod exposure;
+pub(crate) mod unread;
+
+pub(crate) use exposure::Exposure;
+
+use contract::mark::Name;
+use count::{Count, is_default};
+use oracles::Panel;
+use oracles::internal::reports;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// These oracles run without being named, and wait for an accident rather than test a promise.
+const GUARDS: [&str; 3] = ["limits", "alarms", "operator"];
+const CONVERGENCE: &str = "convergence";
+const ALL_BEFORE_FAULTS: &str = "all that the oracles judged came before the first fault: \
+    let the faults begin earlier, or the workload go on for longer";
+
+/// What the oracles tested, in one run or summed over the runs of a scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tested {
+    oracles: BTreeMap<Name, Count>,
+    /// Whether the scenario names its oracles. If not, most of them have nothing to do.
+    #[serde(skip_serializing_if = "is_default")]
+    named: bool,
+    /// See [`Exposure::judged_after_fault`].
+    #[serde(skip_serializing_if = "is_default")]
+    after_fault: Option<bool>,
+    /// The promises that no oracle read.
+    #[serde(skip_serializing_if = "is_default")]
+    unread: BTreeSet<Finding>,
+    /// What to say if no oracle tested anything, and none knows why.
+    #[serde(skip_serializing_if = "is_default")]
+    if_idle: Option<Finding>,
+}
+
+/// A reason to trust a pass less, with its remedy.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Finding {
+    Warning(String),
+    /// The result is inconclusive.
+    Gap(String),
+}
+
+/// That clients finish says nothing about what they were told, so `convergence` does not count either.
+fn tests_promises(oracle: &str) -> bool {
+    oracle != CONVERGENCE && !GUARDS.contains(&oracle)
+}
+
+impl Tested {
+    /// Counts for a history whose faults are not known. Also returns the oracles' own warnings.
+    pub fn of_history(panel: &Panel) -> (Tested, Vec<String>) {
+        Tested::of(panel, true, &Exposure::default())
+    }
+
+    pub(crate) fn of(panel: &Panel, named: bool, exposure: &Exposure) -> (Tested, Vec<String>) {
+        let mut tested = Tested { named, after_fault: exposure.judged_after_fault(panel), ..Tested::default() };
+        let mut warnings = Vec::new();
+        for ((oracle, judged), report) in panel.judged().into_iter().zip(reports(panel)) {
+            let count = report.as_ref().map_or_else(|| Count::of_facts(judged), |report| Count::of(report, exposure));
+            // Oracles share kinds of facts, so one that nobody named may see promises that are not meant for it.
+            let is_involved = judged > 0 || (named && report.is_some()) || (count.expects_some && count.promised > 0);
+            if is_involved && !GUARDS.contains(&oracle) {
+                tested.oracles.insert(oracle.into(), count);
+            }
+            warnings.extend(report.and_then(|report| report.warning).map(|warning| format!("{oracle}: {warning}")));
+        }
+        (tested, warnings)
+    }
+
+    pub(crate) fn note_unread(&mut self, finding: Finding) {
+        self.unread.insert(finding);
+    }
+
+    /// Adds a finding that any tested promise refutes, also one of another run.
+    pub(crate) fn note_if_idle(&mut self, finding: Finding) {
+        if self.is_idle() {
+            self.if_idle = Some(finding);
+        }
+    }
+
+    /// Adds another run of the same scenario.
+    pub fn add(&mut self, run: &Tested) {
+        for (oracle, count) in &run.oracles {
+            self.oracles.entry(oracle.clone()).or_default().add(count);
+        }
+        self.named |= run.named;
+        self.after_fault = self.after_fault.max(run.after_fault);
+        self.unread.extend(run.unread.iter().cloned());
+        self.if_idle = self.if_idle.take().max(run.if_idle.clone());
+    }
+
+    /// Whether there is nothing to report, as for a result that an earlier release has stored.
+    pub fn is_empty(&self) -> bool {
+        is_default(self)
+    }
+
+    /// One line for each oracle, such as `durability: 240 acknowledged, 240 read back`.
+    pub fn lines(&self) -> Vec<String> {
+        let all = self.counts().chain(self.oracles.get_key_value(CONVERGENCE));
+        all.map(|(oracle, count)| format!("{oracle}: {}", count.text())).collect()
+    }
+
+    /// The sum over all oracles in a few words, unless nothing was promised.
+    pub fn brief(&self) -> Option<String> {
+        let mut sum = Count::default();
+        for (_, count) in self.counts() {
+            sum.add(count);
+        }
+        (sum.promised > 0).then(|| format!("{} of {} promises tested", sum.tested, sum.promised))
+    }
+
+    /// Whether the findings explain why this oracle tested nothing.
+    pub fn explains(&self, oracle: &str) -> bool {
+        tests_promises(oracle) && self.oracles.get(oracle).is_some_and(|count| self.is_gap(count))
+    }
+
+    /// The reasons why a single run is inconclusive.
+    pub fn run_gaps(&self) -> Vec<String> {
+        split(self.omissions()).0
+    }
+
+    /// What a sweep would object to if all of its runs were like this one, besides the [gaps](Tested::run_gaps).
+    pub fn run_notes(&self) -> Vec<String> {
+        let (gaps, warnings) = split(self.shortfalls());
+        [gaps, split(self.omissions()).1, warnings].concat()
+    }
+
+    /// The reasons why a sweep is inconclusive, and its warnings.
+    pub fn sweep_findings(&self) -> (Vec<String>, Vec<String>) {
+        split([self.omissions(), self.shortfalls()].concat())
+    }
+
+    fn counts(&self) -> impl Iterator<Item = (&Name, &Count)> {
+        self.oracles.iter().filter(|(oracle, _)| tests_promises(oracle))
+    }
+
+    /// Whether no oracle of promises took part.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.counts().next().is_none()
+    }
+
+    fn has_tested(&self) -> bool {
+        self.counts().any(|(_, count)| count.tested > 0)
+    }
+
+    fn is_gap(&self, count: &Count) -> bool {
+        count.tested == 0 && (count.expects_some || !self.has_tested())
+    }
+
+    /// Names what was not tested at all.
+    fn omissions(&self) -> Vec<Finding> {
+        let mut findings = Vec::from_iter(self.unread.iter().cloned());
+        for (oracle, count) in self.counts() {
+            if self.is_gap(count) {
+                findings.push(Finding::Gap(count.tested_nothing(oracle)));
+            } else if self.named && count.tested == 0 && count.promised > 0 {
+                findings.push(Finding::Warning(count.tested_nothing(oracle)));
+            }
+        }
+        findings.extend(self.if_idle.clone().filter(|_| self.is_idle()));
+        findings
+    }
+
+    /// Names what was tested too rarely or too early.
+    fn shortfalls(&self) -> Vec<Finding> {
+        if self.has_tested() && self.after_fault == Some(false) {
+            return vec![Finding::Gap(ALL_BEFORE_FAULTS.to_owned())];
+        }
+        self.counts()
+            .filter(|(_, count)| count.tested > 0)
+            .filter_map(|(oracle, count)| count.shortfall(oracle))
+            .collect()
+    }
+}
+
+/// Returns the gaps and the warnings.
+fn split(findings: Vec<Finding>) -> (Vec<String>, Vec<String>) {
+    let mut gaps = Vec::new();
+    let mut warnings = Vec::new();
+    for finding in findings {
+        match finding {
+            Finding::Gap(text) => gaps.push(text),
+            Finding::Warning(text) => warnings.push(text),
+        }
+    }
+    (gaps, warnings)
+}
