@@ -122,7 +122,8 @@ jobs:
           if [[ " $* " != *" scenarios/regress"[/\ ]* ]] && compgen -G 'scenarios/regress/*.toml' >/dev/null; then
             set -- "$@" scenarios/regress
           fi
-          # --changed needs what `sweep --learn` or `cover --learn` wrote. Without that, all scenarios share the minute.
+          # With --changed, every regression runs, and a scenario that the minute does not reach is skipped.
+          # Naming files needs what `sweep --learn` or `cover --learn` wrote. Without that, all scenarios share the minute.
           for path in "$@"; do
             test -d "$path" || path=$(dirname "$path")
             if [[ -f $path/reach.txt || -f $path/ran.txt ]]; then
@@ -132,7 +133,7 @@ jobs:
               break
             fi
           done
-          "$SIMULATOR" sweep "$@" --time 1m --out results/new --github
+          "$SIMULATOR" sweep "$@" --changed --time 1m --out results/new --github
       - if: github.event_name != 'pull_request'
         uses: actions/cache/restore@v5
         with: { path: results/new/nights.jsonl, key: "nights-${{ github.run_id }}", restore-keys: nights- }

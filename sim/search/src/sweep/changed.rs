@@ -80,6 +80,10 @@ pub fn apportion(
 ) -> Result<Vec<Portion>, String> {
     let changes: Vec<Change<'_>> = changed.iter().map(|path| Change::read(path)).collect();
     let learned = Learned::read(scenarios)?;
+    if !changed.is_empty() && !learned.is_known.contains(&true) {
+        let remedy = "run `cover` or `sweep` on the scenarios with --learn first";
+        return Err(format!("--changed needs ran.txt or reach.txt: {remedy}"));
+    }
     let mut weights = vec![0.0; scenarios.len()];
     for change in &changes {
         let parts = learned.records.parts(change.path);
@@ -162,10 +166,6 @@ impl Learned {
         let mut is_known = records.known();
         for (is_known, reach) in is_known.iter_mut().zip(&reaches) {
             *is_known |= !reach.marks.is_empty();
-        }
-        if !is_known.contains(&true) {
-            let remedy = "run `cover` or `sweep` on the scenarios with --learn first";
-            return Err(format!("--changed needs ran.txt or reach.txt: {remedy}"));
         }
         Ok(Learned { reaches, records, is_known })
     }

@@ -74,6 +74,7 @@ pub struct Options {
     pub learn: bool,
     /// Spends --time on testing these changed files: on the scenarios that ran them, faults right after their facts, and
     /// saved failures. Needs ran.txt, which `cover --learn` writes; for files that it lacks, guesses from reach.txt.
+    /// Without files, it needs neither, and all scenarios share the time.
     #[arg(long, value_name = "FILE", num_args = 0.., requires = "time", conflicts_with_all = ["learn", "strategy", "queue"])]
     #[arg(help_heading = "What to run")]
     pub changed: Option<Vec<PathBuf>>,
