@@ -131,7 +131,7 @@ fn sweep(rest: &str) -> (String, serde_json::Value) {
         String::from_utf8(out).unwrap()
     };
     let whole: serde_json::Value = serde_json::from_str(printed(&["--json"]).lines().last().unwrap()).unwrap();
-    (printed(&[]), whole["scenarios"][0].clone())
+    (printed(&["--verbose"]), whole["scenarios"][0].clone())
 }
 
 const ONE: &str = "nodes = { echo = 1 }\nlimits = { requests = 100 }\nknobs.echo.quota = 1_000_000";

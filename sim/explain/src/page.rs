@@ -37,6 +37,7 @@ pub fn html(report: &Report) -> String {
 pub fn html_with_story(report: &Report, story: &Story) -> String {
     let mut data = data(report);
     data["story"] = story.page_data(report);
+    data["blame"] = json!(story.blame().map(|blame| json!({ "label": blame.label(), "culprit": blame.culprit() })));
     render(report, &data)
 }
 

@@ -13,7 +13,7 @@ use crate::record;
 use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
-use scenario::internal::{Model, RunSetup};
+use scenario::internal::{Blame, Model, RunSetup};
 use scenario::{Exit, Registry};
 
 /// An explained run.
@@ -118,7 +118,11 @@ impl Report {
     /// Internal.
     #[doc(hidden)]
     pub fn of_run_alone(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
-        let failing = record::along(&Course::abridged(scenario, registry, drawn), scenario, registry, drawn);
+        let course = Course::abridged(scenario, registry, drawn);
+        let failing = record::along(&course, scenario, registry, drawn);
+        let sentence = sentence(&failing, &drawn.plan, course.end.blame());
+        // The next pass needs the memory and the processes of this run's programs.
+        drop(course);
         let slice = causes::slice(&failing);
         let sites = if failing.verdict.failed() {
             sites::of_evidence(scenario, registry, drawn, &failing, &slice)
@@ -127,7 +131,6 @@ impl Report {
         };
         let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
         let title = scenario.title.clone();
-        let sentence = sentence(&failing, &drawn.plan);
         Report {
             title,
             sentence,
@@ -146,12 +149,15 @@ impl Report {
 }
 
 /// The verdict in one sentence.
-fn sentence(run: &Run, plan: &Plan) -> String {
+fn sentence(run: &Run, plan: &Plan, blame: Option<Blame>) -> String {
     let verdict = &run.verdict;
     let oracle = verdict.oracle.as_deref().unwrap_or("the run");
     let when = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).max();
     let when = when.map_or(String::new(), |index| format!(" at {}", Time(run.events[index].at)));
     let end = Time(verdict.virtual_time);
+    if let Some(blame) = blame.filter(|blame| *blame != Blame::Program) {
+        return format!("Stopped at {end} by {}.", blame.culprit());
+    }
     match verdict.exit {
         Exit::Violated => {
             let signature = verdict.signature.as_deref().and_then(|signature| signature.split_once(": "));
@@ -162,7 +168,7 @@ fn sentence(run: &Run, plan: &Plan) -> String {
         Exit::NotConverged => {
             format!("Not converged: the healed system still had work to do at {end}; {oracle} waits.")
         }
-        // A program also ends a run with an error, a deadlock or a call that is not simulated.
+        // A program also ends a run with an error or a deadlock.
         Exit::Panicked => match run.events.last().filter(|last| is_hosted(plan, last)) {
             Some(last) => format!("Panicked: the program of {} failed at {end}.", run.place(last)),
             None => format!("Panicked: an assertion of an actor failed at {end}."),

@@ -3,7 +3,7 @@
 use crate::backend::{Backend, executable, function};
 use crate::linux::tasks::Tasks;
 use crate::linux::{End, Os};
-use crate::outside::{DIVERGED, Input, Outside, Tape};
+use crate::outside::{DIVERGED, Input, Outside, Tape, diverge};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
@@ -12,6 +12,7 @@ use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
+use scenario::internal::{Blame, Interruption, Unwound};
 use scenario::panics::Caught;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -117,7 +118,9 @@ fn replay(process: &mut dyn Backend, tape: &Tape) {
             resume_unwind(payload);
         }
     }
-    assert!(process.os().outside.tape.digest == tape.digest, "{DIVERGED}");
+    if process.os().outside.tape.digest != tape.digest {
+        diverge();
+    }
 }
 
 /// Where each thread and each task waits. They must run to show their stacks, so this uses copies of the process.
@@ -152,7 +155,12 @@ struct Hosted {
 }
 
 impl Hosted {
+    /// A program's failures all state their reason, so any other panic is a failed assertion of the simulator.
     fn turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
+        Interruption::Failed(Blame::Simulator).unless_stated(|| self.run_turn(input, host))
+    }
+
+    fn run_turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
         let process = self.state.get_mut().process(&self.boot);
         let began = host.now();
         process.turn(began, input, Some(host));
@@ -191,8 +199,8 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
     match (end, os.setup.kind) {
         (End::Unwound(payload), _) if !host.in_production() => resume_unwind(payload),
         // A real process reports through its error output.
-        (End::Unwound(payload), _) => match payload.downcast::<Caught>() {
-            Ok(caught) => panic!("{caught}"),
+        (End::Unwound(payload), _) => match payload.downcast::<Unwound>() {
+            Ok(unwound) => panic!("{}", unwound.caught),
             Err(payload) => resume_unwind(payload),
         },
         (End::Succeeded | End::Failed(_), _) if os.is_terminating => {
@@ -204,7 +212,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         (End::Failed(why), RoleKind::Workload) => {
             let caught =
                 Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
-            return ended(End::Unwound(Box::new(caught)), os, host);
+            return ended(End::Unwound(Interruption::Failed(Blame::Program).payload(caught)), os, host);
         }
     }
     Ok(())

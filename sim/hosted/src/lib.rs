@@ -53,6 +53,7 @@ mod outside;
 mod packet;
 mod role;
 mod setup;
+mod shortage;
 mod sim;
 pub mod store;
 mod volume;

@@ -1,14 +1,12 @@
 //! The files of this machine that the executables of a node can read.
 
-#![allow(clippy::disallowed_types, reason = "it reads real files")]
-
+use scenario::internal::{Aspect, hash_file};
 use std::collections::BTreeMap;
-use std::fs::{File, Metadata};
-use std::io::{self, Read};
+use std::fs::Metadata;
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use xxhash_rust::xxh3::Xxh3;
 
 /// `/etc/ld.so.cache` is not among them, because every installation of a library would change all runs.
 const SYSTEM: [&str; 7] = ["bin", "etc/alternatives", "etc/ssl/certs", "lib", "lib64", "sbin", "usr"];
@@ -106,6 +104,7 @@ impl Mounts {
     }
 
     fn examine(&self, path: &str, source: PathBuf) -> Option<Mounted> {
+        Aspect::Entry.note(&source);
         let Ok(mut metadata) = source.symlink_metadata() else {
             return self.leads(path).next().map(|_| Mounted::Directory);
         };
@@ -126,7 +125,8 @@ impl Mounts {
 
     /// The entries of a directory, in any order.
     pub fn names(&self, directory: &str) -> Vec<String> {
-        let entries = self.source(directory).and_then(|source| source.read_dir().ok()).into_iter().flatten();
+        let source = self.source(directory).inspect(|source| Aspect::Listing.note(source));
+        let entries = source.and_then(|source| source.read_dir().ok()).into_iter().flatten();
         let mut names: Vec<String> = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
         names.extend(self.leads(directory).map(str::to_owned));
         names.retain(|name| self.look_up(format!("{directory}/{name}").trim_start_matches('/')).is_some());
@@ -155,15 +155,9 @@ impl HostFile {
         let it = &self.metadata;
         let version = [it.dev(), it.ino(), it.len(), it.ctime() as u64, it.ctime_nsec() as u64];
         let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(hash) = hashes.get(&version) {
-            return Ok(*hash);
-        }
-        let mut file = File::open(&self.source)?.take(it.len());
-        let mut hasher = Xxh3::new();
-        let mut chunk = vec![0; 256 << 10];
-        while let count @ 1.. = file.read(&mut chunk)? {
-            hasher.update(&chunk[..count]);
-        }
-        Ok(*hashes.entry(version).or_insert(hasher.digest()))
+        let hash = hashes.get(&version).map_or_else(|| hash_file(&self.source, it.len()), |hash| Ok(*hash))?;
+        hashes.insert(version, hash);
+        Aspect::Contents.note_as(&self.source, || hash);
+        Ok(hash)
     }
 }

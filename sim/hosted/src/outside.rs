@@ -24,6 +24,11 @@ pub const DIVERGED: &str = "the program is not deterministic: it acted different
     and in an executable for RDRAND or a file that has changed during the run";
 /// The most that one incarnation may make the simulator remember.
 pub const HISTORY_MAX: usize = 2 << 30;
+
+/// Ends the run because a program has departed from its tape.
+pub fn diverge() -> ! {
+    scenario::internal::Interruption::Diverged.raise(DIVERGED)
+}
 /// About what the oracles keep of a mark.
 const MARK_BYTES: usize = 512;
 
@@ -204,7 +209,7 @@ impl Outside {
 
     /// The next turn of a replay; `None` at its end.
     pub fn next_turn(&mut self) -> Option<(Time, Input)> {
-        let Entry::Turn { now, input } = self.tape.get(self.replayed)? else { panic!("{DIVERGED}") };
+        let Entry::Turn { now, input } = self.tape.get(self.replayed)? else { diverge() };
         self.replayed += 1;
         Some((*now, input.clone()))
     }
@@ -313,7 +318,7 @@ impl Outside {
 
     fn number_from_tape(&mut self) -> u64 {
         let Some(Entry::Answer { answer: Ok(Answer::Number(number)), .. }) = self.tape.get(self.replayed) else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         self.replayed += 1;
         *number
@@ -347,7 +352,7 @@ impl Outside {
     fn ask(&mut self, request: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
         request.hash(&mut self.tape.digest);
         let Some(host) = self.host.get() else {
-            let Some(Entry::Answer { now, owed, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
+            let Some(Entry::Answer { now, owed, answer }) = self.tape.get(self.replayed) else { diverge() };
             (self.now, self.owed, self.replayed) = (*now, *owed, self.replayed + 1);
             return answer.clone();
         };
@@ -374,9 +379,7 @@ impl Outside {
         request: impl Hash,
         ask: impl FnOnce(&mut dyn contract::Host) -> Result<u64, DiskError>,
     ) -> Result<u64, DiskError> {
-        let Answer::Number(number) = self.ask(request, |host| ask(host).map(Answer::Number))? else {
-            panic!("{DIVERGED}")
-        };
+        let Answer::Number(number) = self.ask(request, |host| ask(host).map(Answer::Number))? else { diverge() };
         Ok(number)
     }
 
@@ -386,7 +389,7 @@ impl Outside {
 
     pub fn space_of(&mut self, volume: Volume) -> Result<Space, DiskError> {
         let Answer::Space(space) = self.ask("space", |host| volume.storage(host).space().map(Answer::Space))? else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         Ok(space)
     }
@@ -441,9 +444,9 @@ impl Storage for Outside {
         let bytes: &[u8] = match &answer {
             Answer::Bytes(bytes) => bytes,
             Answer::Zeros(count) => &vec![0; *count],
-            _ => panic!("{DIVERGED}"),
+            _ => diverge(),
         };
-        into.get_mut(..bytes.len()).expect(DIVERGED).copy_from_slice(bytes);
+        into.get_mut(..bytes.len()).unwrap_or_else(|| diverge()).copy_from_slice(bytes);
         Ok(bytes.len())
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
@@ -490,13 +493,13 @@ impl Storage for Outside {
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         let volume = self.volume(path);
         let answer = self.ask(path, |host| volume.storage(host).list(path).map(|names| Answer::Names(names.into())));
-        let Answer::Names(names) = answer? else { panic!("{DIVERGED}") };
+        let Answer::Names(names) = answer? else { diverge() };
         Ok(names.to_vec())
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
         let volume = self.volume(path);
         let Answer::Stat(stat) = self.ask(path, |host| volume.storage(host).stat(path).map(Answer::Stat))? else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         Ok(Stat { inode: stat.inode + u64::from(volume.base()), ..stat })
     }

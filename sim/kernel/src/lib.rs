@@ -36,6 +36,7 @@ mod lowered;
 mod machine;
 mod manual;
 mod marks;
+mod misuse;
 #[doc(hidden)]
 mod narration;
 mod narrator;

@@ -573,7 +573,7 @@ fn encode(payload: &dyn Payload, out: &mut Vec<u8>) -> bool {
     match payload.encode(out) {
         Ok(()) => true,
         Err(CodecError::TooLong) => false,
-        Err(error) => panic!("a message of {} cannot be encoded ({error}): {payload:?}", payload.name()),
+        Err(error) => crate::misuse::unencodable(payload, &error),
     }
 }
 

@@ -11,7 +11,7 @@ use kernel::{FaultCount, FaultKind, Settings, TraceLine};
 use scenario::Exit;
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
-use scenario::internal::{FaultEntry, Model, NodeGroup, RunResult, RunSetup};
+use scenario::internal::{Blame, FaultEntry, Model, NodeGroup, RunResult, RunSetup};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,8 +103,14 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
     for warning in &verdict.warnings {
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
     }
+    for exit in &verdict.error_exits {
+        console.say_as(Tone::Doubtful, format!("  error exit of {exit}"));
+    }
     if let Some(signature) = &verdict.signature {
         console.say_as(Tone::Faint, format!("  signature {signature}"));
+    }
+    if let Some(blame) = verdict.blame {
+        console.say(format!("  {}", blame.line()));
     }
     evidence(console, verdict, trace);
     console.say("");
@@ -119,13 +125,22 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
 }
 
 /// Prints how a run ended, which oracle found the failure, and the facts.
-pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
-    let word = console.paint(tone(verdict.exit), verdict.exit.headline());
+pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
+    let tone = verdict.blame.map_or(if verdict.excused { Tone::Doubtful } else { tone(verdict.exit) }, blame_tone);
+    let word = console.paint(tone, verdict.headline());
     let oracle = verdict.oracle.as_deref().map_or(String::new(), |oracle| format!("  by {oracle}"));
     let invariant = verdict.invariant.as_deref().map_or(String::new(), |invariant| format!(", invariant {invariant}"));
     console.say(format!("{indent}{word}{oracle}{invariant}"));
     for fact in &verdict.facts {
         console.say(format!("{indent}  {fact}"));
+    }
+}
+
+/// Like [`end`], for a released verdict. That has no blame, so only its signature tells a panic from a gap or a limit.
+pub fn released_end(console: &mut Console<'_>, verdict: &Verdict) {
+    end(console, "  ", &verdict.into());
+    if let Some(signature) = verdict.signature.as_ref().filter(|_| verdict.oracle.is_none()) {
+        console.say(format!("    signature {signature}"));
     }
 }
 
@@ -156,6 +171,19 @@ pub fn counts(
     faults: impl Iterator<Item = (FaultKind, FaultCount)>,
     coverage: &BTreeMap<Name, u64>,
 ) {
+    fault_tables(console, faults, coverage);
+    if !coverage.is_empty() {
+        let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
+        console.say(format!("marks {}", marks.join(", ")));
+    }
+}
+
+/// Prints how often each kind of fault and each action of the operator was asked for, and how often it happened.
+pub fn fault_tables(
+    console: &mut Console<'_>,
+    faults: impl Iterator<Item = (FaultKind, FaultCount)>,
+    coverage: &BTreeMap<Name, u64>,
+) {
     let (absent, occurred): (Vec<_>, Vec<_>) = faults.partition(|(_, count)| count.asked == 0 && count.fired == 0);
     for (index, (kind, count)) in occurred.into_iter().enumerate() {
         if index == 0 {
@@ -179,10 +207,11 @@ pub fn counts(
         }
         console.say(format!("{name:<18} {:>8} {:>8}", count(action.asked()), count(action.done())));
     }
-    if !coverage.is_empty() {
-        let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-        console.say(format!("marks {}", marks.join(", ")));
-    }
+}
+
+/// The colour for a failure. Only a bug in the program is red.
+pub fn blame_tone(blame: Blame) -> Tone {
+    if blame == Blame::Program { Tone::Bad } else { Tone::Doubtful }
 }
 
 /// The colour for an exit.

@@ -29,6 +29,7 @@ use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
 use scenario::units::counted;
 use scenario::{Exit, Registry, program, units};
+use search::internal::{Detail, Digest};
 use search::shrink;
 use search::sweep::findings::{self, FirstFailure};
 use search::sweep::tally::Tally;
@@ -130,6 +131,9 @@ impl<'r> Test<'r> {
             sweep::run_all(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
+        for notice in Digest::of(&tallies[0]).notices(Detail::Brief) {
+            println!("{notice}");
+        }
         // In one run, not every fault that was asked for needs to occur.
         if exit == Exit::Passed || (exit == Exit::Vacuous && one.is_some()) {
             return Ok(());

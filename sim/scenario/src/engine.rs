@@ -15,8 +15,9 @@ use crate::file::{Fork, Model};
 use crate::judge::Judge;
 use crate::liveness::{AT_THE_END, Check};
 use crate::operator;
-use crate::panics;
+use crate::panics::{self, Interruption};
 use crate::registry::Registry;
+use crate::running;
 use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
@@ -240,7 +241,7 @@ impl Engine {
         if self.is_over() {
             return None;
         }
-        let ran = panics::caught(|| self.world.run_until(limit));
+        let ran = self.run_handlers(|world| world.run_until(limit));
         self.check_marks(ran)
     }
 
@@ -249,8 +250,17 @@ impl Engine {
         self.history.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
+    /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
+    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
+        let ran = running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
+        ran.map_err(|unwound| {
+            self.judge.interruption = Some(unwound.reason);
+            if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }
+        })
+    }
+
     /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn check_marks<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
+    fn check_marks<T>(&mut self, ran: Result<T, End>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
         self.judge.note_faults(&self.world);
         if let Some(copy_oracles) = &mut self.copy_oracles {
@@ -264,7 +274,7 @@ impl Engine {
         match ran {
             // The marks precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
-            Err(caught) => self.phase = Phase::Over(End::Panicked(caught)),
+            Err(end) => self.phase = Phase::Over(end),
             Ok(ran) => return Some(ran),
         }
         None
@@ -459,8 +469,8 @@ impl Engine {
 
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
-        if let Err(caught) = panics::caught(|| self.world.heal_core(&core)) {
-            self.phase = Phase::Over(End::Panicked(caught));
+        if let Err(end) = self.run_handlers(|world| world.heal_core(&core)) {
+            self.phase = Phase::Over(end);
             return;
         }
         // Oracles must not wait for processes that stay broken.

@@ -1,9 +1,13 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
+pub use crate::blame::Blame;
 pub use crate::child_time::ChildTime;
 pub use crate::draw::setup::RunSetup;
 pub use crate::file::model::{FaultEntry, Model, NodeGroup};
+pub use crate::host_inputs::{Aspect, HostInput, hash_file};
+pub use crate::panics::{Interruption, Unwound};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};
+pub use crate::running::{ErrorExit, check_alarm};
 pub use crate::undecided::how_to_decide;
 pub use kernel::internal::Behaviour;

@@ -6,7 +6,9 @@ use crate::causes::Causes;
 use crate::file::Model;
 use crate::host_files::{self, HostFiles};
 use crate::operator;
+use crate::panics::Interruption;
 use crate::registry::Registry;
+use crate::running::ErrorExit;
 use crate::setup_warnings::SetupWarnings;
 use crate::work::Work;
 use contract::mark::Name;
@@ -37,6 +39,10 @@ pub struct Judge {
     setup: Option<SetupWarnings>,
     /// What its executables have read.
     pub host_files: HostFiles,
+    /// The distinct error exits of its servers.
+    pub(crate) error_exits: Vec<ErrorExit>,
+    /// Why a handler was unwound, if that ended the run.
+    pub(crate) interruption: Option<Interruption>,
     /// Whether the scenario names its oracles. If so, each of them must have judged something.
     named: bool,
     clients: BTreeSet<ProcessId>,
@@ -93,6 +99,8 @@ impl Judge {
             work: Work::default(),
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
+            error_exits: Vec::new(),
+            interruption: None,
             named,
             clients,
             done: BTreeSet::new(),

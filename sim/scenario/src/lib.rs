@@ -8,6 +8,7 @@
 //!
 //! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
+mod blame;
 mod causes;
 mod child_time;
 mod compat;
@@ -24,6 +25,7 @@ pub mod file;
 pub mod foreign;
 #[doc(hidden)]
 pub mod host_files;
+mod host_inputs;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
@@ -44,6 +46,7 @@ pub mod registry;
 mod replay_token;
 mod result;
 pub mod run;
+mod running;
 #[doc(hidden)]
 pub mod schema;
 mod setup_warnings;

@@ -3,11 +3,13 @@
 //! The panic hook is global. It is installed once and is silent only on threads that are inside [`caught`]. The
 //! thread-local is set only during such a call, so it carries no state from one run to the next.
 
+use crate::blame::Blame;
 use crate::places::{self, Symbols};
 use crate::program;
+use std::any::Any;
 use std::cell::RefCell;
 use std::fmt::{Display, Formatter};
-use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
+use std::panic::{self, AssertUnwindSafe, Location, PanicHookInfo};
 use std::path::Path;
 use std::sync::Once;
 
@@ -36,7 +38,71 @@ impl Caught {
     /// Identifies panics of the same kind: the source file, and the message without its numbers.
     pub fn signature(&self) -> String {
         let file = self.place.rsplit_once(':').map_or(&*self.place, |(file, _)| file);
-        format!("panic in {file}: {}", without_numbers(self.message.lines().next().unwrap_or_default()))
+        format!("panic in {file}: {}", self.shape())
+    }
+
+    /// The first line of the message, without its numbers.
+    pub(crate) fn shape(&self) -> String {
+        without_numbers(self.message.lines().next().unwrap_or_default())
+    }
+}
+
+/// Why a handler was unwound. The code that detects the problem chooses the variant.
+///
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Interruption {
+    /// The run cannot go on.
+    Failed(Blame),
+    /// A program acted differently when its inputs were replayed.
+    Diverged,
+    /// The run has taken too much real time.
+    Late,
+}
+
+/// The payload of a panic whose reason is known.
+///
+/// Internal.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Unwound {
+    pub reason: Interruption,
+    pub caught: Caught,
+}
+
+impl Interruption {
+    /// The payload with which to unwind for this reason.
+    pub fn payload(self, caught: Caught) -> Box<dyn Any + Send> {
+        Box::new(Unwound { reason: self, caught })
+    }
+
+    /// Ends the run on this thread. Outside a simulated run, this is an ordinary panic.
+    #[cold]
+    #[track_caller]
+    pub fn raise(self, message: impl Display) -> ! {
+        assert!(is_watched(), "{message}");
+        let caught = Caught { message: message.to_string(), place: place(Location::caller()), caller: None };
+        panic::resume_unwind(self.payload(caught))
+    }
+
+    /// Runs `body`, and gives this reason to a panic in it that has none.
+    #[inline]
+    pub fn unless_stated<T>(self, body: impl FnOnce() -> T) -> T {
+        panic::catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|payload| {
+            WATCHED.with_borrow_mut(|watched| {
+                if let Some(seen) = watched {
+                    seen.reason = self;
+                }
+            });
+            panic::resume_unwind(payload)
+        })
+    }
+}
+
+impl Unwound {
+    fn by_program(caught: Caught) -> Unwound {
+        Unwound { reason: Interruption::Failed(Blame::Program), caught }
     }
 }
 
@@ -53,7 +119,7 @@ pub fn without_numbers(sentence: &str) -> String {
 }
 
 thread_local! {
-    static WATCHED: RefCell<Option<Caught>> = const { RefCell::new(None) };
+    static WATCHED: RefCell<Option<Unwound>> = const { RefCell::new(None) };
     /// Finding a line takes long, and a sweep may meet the same panic thousands of times.
     static SYMBOLS: RefCell<Symbols> = RefCell::default();
 }
@@ -69,13 +135,21 @@ static HOOK: Once = Once::new();
 ///
 /// After a panic, whatever `body` changed may be inconsistent: inspect it, but do not continue with it.
 pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Caught> {
+    caught_with_reason(body).map_err(|unwound| unwound.caught)
+}
+
+/// Like [`caught`], and also says why the body was unwound.
+pub(crate) fn caught_with_reason<T>(body: impl FnOnce() -> T) -> Result<T, Unwound> {
     HOOK.call_once(install);
-    let nothing = Caught::default();
-    WATCHED.with(|watched| *watched.borrow_mut() = Some(nothing.clone()));
+    let unknown = || Unwound::by_program(Caught::default());
+    WATCHED.set(Some(unknown()));
     let result = panic::catch_unwind(AssertUnwindSafe(body));
-    let seen = WATCHED.with(|watched| watched.borrow_mut().take());
-    // A hosted program has a panic hook of its own, and unwinds with what that found.
-    result.map_err(|payload| payload.downcast().map_or_else(|_| seen.unwrap_or(nothing), |caught| *caught))
+    let seen = WATCHED.take();
+    // A payload that describes itself has bypassed the hook.
+    result.map_err(|payload| match payload.downcast::<Unwound>() {
+        Ok(unwound) => *unwound,
+        Err(other) => other.downcast().map_or_else(|_| seen.unwrap_or_else(unknown), |it| Unwound::by_program(*it)),
+    })
 }
 
 fn install() {
@@ -86,13 +160,18 @@ fn install() {
     }));
 }
 
-fn describe(info: &PanicHookInfo<'_>) -> Caught {
+fn describe(info: &PanicHookInfo<'_>) -> Unwound {
     let message = info.payload_as_str().unwrap_or("a panic without a message").to_owned();
-    let place =
-        info.location().map_or_else(String::new, |at| format!("{}:{}", at.file().replace('\\', "/"), at.line()));
+    let place = info.location().map_or_else(String::new, place);
     let own = info.location().is_none_or(|at| places::is_own(Path::new(at.file())));
     // A traced rerun meets thousands of panics, and nobody reads them.
-    Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } }
+    let caught = Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } };
+    let is_ours = info.location().is_some_and(|at| places::has_kernel_assertions(Path::new(at.file())));
+    Unwound { reason: Interruption::Failed(if is_ours { Blame::Simulator } else { Blame::Program }), caught }
+}
+
+fn place(at: &Location<'_>) -> String {
+    format!("{}:{}", at.file().replace('\\', "/"), at.line())
 }
 
 /// The innermost line of a component on the call stack.
@@ -104,6 +183,21 @@ fn caller() -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_panic_keeps_the_reason_that_its_origin_gave_it() {
+        let [program, simulator, machine] =
+            [Blame::Program, Blame::Simulator, Blame::Machine].map(Interruption::Failed);
+        let reason = |body: &dyn Fn()| caught_with_reason(body).unwrap_err().reason;
+        assert_eq!(reason(&|| simulator.unless_stated(|| panic!("a bug"))), simulator);
+        assert_eq!(reason(&|| simulator.unless_stated(|| machine.raise("no memory"))), machine);
+        assert_eq!(reason(&|| panic!("a bug")), program);
+        let is_ours = |file: &str| places::has_kernel_assertions(file.as_ref());
+        assert_eq!(
+            ["sim/kernel/src/queue.rs", "sim/kernel/src/misuse.rs", "src/lib.rs"].map(is_ours),
+            [true, false, false]
+        );
+    }
 
     #[test]
     fn a_panic_is_caught_with_its_message_and_place_and_grouped_without_numbers() {

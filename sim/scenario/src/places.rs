@@ -245,6 +245,11 @@ pub fn is_own(file: &Path) -> bool {
     file.extension() == Some("rs".as_ref()) && (owner(file) == Owner::Component || is_supervision(file))
 }
 
+/// Whether a panic in this file is a failed assertion of the simulator's core.
+pub(crate) fn has_kernel_assertions(file: &Path) -> bool {
+    owner(file) == Owner::Kernel && !file.ends_with("misuse.rs")
+}
+
 fn unsuspected(file: &Path, suspects: &str) -> Option<Equipment> {
     let paths = suspects.split(',').map(str::trim).filter(|suspect| !suspect.is_empty());
     equipment(file, Tool::Explain, |path| paths.clone().any(|suspect| path.ends_with(suspect)))

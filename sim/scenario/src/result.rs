@@ -1,9 +1,14 @@
 //! The result of one run.
 
-use crate::engine::End;
+use crate::blame::Blame;
+use crate::engine::{End, Engine, Phase};
+use crate::exit::Exit;
 use crate::file::Model;
+use crate::host_inputs::HostInput;
 use crate::judge::Judge;
+use crate::panics::Interruption;
 use crate::replay_token::ReplayToken;
+use crate::running::ErrorExit;
 use crate::token::quoted_for_shell;
 use crate::verdict::Verdict;
 use crate::{host_files, program};
@@ -22,6 +27,21 @@ pub struct RunResult {
     /// The digests of this machine's files that the run's executables have read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) host_files: Option<String>,
+    /// Whose fault the failure is; `None` if the run has not failed.
+    #[serde(default)]
+    pub blame: Option<Blame>,
+    /// Whether the run lost data or did not finish, and was excused because no system could have recovered.
+    #[serde(default)]
+    pub excused: bool,
+    /// Those of the warnings that say why the run, or one of its liveness checks, was excused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excuses: Vec<String>,
+    /// The distinct ways in which its servers exited with an error.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub error_exits: Vec<ErrorExit>,
+    /// In a sweep, what it was the first run to learn about this machine's files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inputs: Vec<HostInput>,
 }
 
 /// A finished run.
@@ -40,7 +60,28 @@ impl RunResult {
     pub fn judged(measured: Verdict, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> RunResult {
         let mut verdict = measured.completed(scenario, seed, end, judge);
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
-        RunResult { verdict, host_files }
+        RunResult {
+            verdict,
+            host_files,
+            blame: blame(end, judge),
+            excused: *end == End::Hopeless,
+            error_exits: judge.error_exits.clone(),
+            ..RunResult::default()
+        }
+    }
+
+    /// The result as a word or two in capitals.
+    pub fn headline(&self) -> String {
+        match self.blame {
+            Some(blame) => blame.headline(self.exit),
+            None if self.excused && self.exit == Exit::Passed => "EXCUSED".to_owned(),
+            None => self.exit.headline(),
+        }
+    }
+
+    /// Whether the seed alone decides this result, and neither real time nor the state of this machine.
+    pub fn is_reproducible(&self) -> bool {
+        !self.is_late() && !matches!(self.exit, Exit::NotDeterministic | Exit::Infrastructure)
     }
 
     /// The same result with readable facts: see `legible`.
@@ -50,7 +91,8 @@ impl RunResult {
 
     /// The result of a run that differed when it was repeated.
     pub fn not_deterministic(self, difference: Vec<String>) -> RunResult {
-        RunResult { verdict: self.verdict.not_deterministic(difference), ..self }
+        let verdict = self.verdict.not_deterministic(difference);
+        RunResult { verdict, blame: Some(Blame::Program), excused: false, ..self }
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.
@@ -65,7 +107,9 @@ impl RunResult {
 
     /// Parses the [record](RunResult::record) of this seed of the scenario; an error says what is wrong with it.
     pub fn read(line: &[u8], scenario: &Model, seed: u64) -> Result<RunResult, String> {
-        serde_json::from_slice::<RunResult>(line).map_err(|error| error.to_string())?.checked(scenario, seed)
+        let mut result: RunResult = serde_json::from_slice(line).map_err(|error| error.to_string())?;
+        result.take_released_entry();
+        result.checked(scenario, seed)
     }
 
     /// Returns the verdict if it belongs to this seed of the scenario.
@@ -81,6 +125,9 @@ impl RunResult {
     /// The complete verdict as one JSON object: a line of a sweep's results.
     pub fn record(&self) -> Value {
         let mut object = json!(self);
+        if let Some(entry) = self.released_entry() {
+            object["coverage"][entry] = 1.into();
+        }
         object["exit"] = self.exit.code().into();
         object["replay"] = self.replay().into();
         object
@@ -89,7 +136,7 @@ impl RunResult {
     /// The verdict as a JSON object, without details that only a sweep needs.
     pub fn object(&self) -> Value {
         let mut object = self.record();
-        let details = ["facts", "evidence", "idle", "coverage", "explored", "host_files"];
+        let details = ["facts", "evidence", "idle", "coverage", "explored", "host_files", "excuses", "inputs"];
         if let Some(object) = object.as_object_mut() {
             object.retain(|key, _| !details.contains(&&**key));
         }
@@ -99,6 +146,26 @@ impl RunResult {
     /// The command that replays this run.
     pub fn replay(&self) -> String {
         program::command(&format!("replay {}", quoted_for_shell(&self.token().to_string())))
+    }
+}
+
+impl Engine {
+    /// Whose fault it is that the run has failed, if it has.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn blame(&self) -> Option<Blame> {
+        let Phase::Over(end) = self.phase() else { return None };
+        blame(end, &self.judge)
+    }
+}
+
+fn blame(end: &End, judge: &Judge) -> Option<Blame> {
+    match (end, judge.interruption) {
+        (End::Converged | End::Hopeless, _) => None,
+        (End::Exhausted | End::Late, _) => Some(Blame::Limit),
+        (End::Panicked(_), Some(Interruption::Failed(blame))) => Some(blame),
+        (End::Violated | End::NotConverged | End::Panicked(_), _) => Some(Blame::Program),
     }
 }
 

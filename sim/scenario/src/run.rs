@@ -4,16 +4,17 @@ pub use crate::compat::run::*;
 
 use crate::draw::setup::RunSetup;
 use crate::engine::{End, Ended, Engine};
+use crate::exit::Exit;
 use crate::file::Model;
 use crate::registry::Registry;
 use crate::result::{FinishedRun, RunResult};
-use crate::units::show_nanos;
+use crate::units::{show_nanos, show_span};
 use crate::verdict::Verdict;
 use contract::Time;
 use contract::history::INVOKE;
 use contract::plan::PlanError;
 use contract::time::nanos;
-use kernel::World;
+use kernel::{FaultKind, World};
 #[doc(hidden)]
 pub use oracles::memoizing;
 
@@ -100,9 +101,33 @@ impl Model {
         if end == End::NotConverged {
             verdict.facts.extend(time_limit(self, &world));
         }
+        // A fix may end the run of a saved failure before the faults that the bug needed.
+        if !verdict.failed() && self.seed != Some(seed) {
+            for sentence in missed_faults(self, &world) {
+                verdict.exit = Exit::Vacuous;
+                verdict.facts.push(sentence);
+            }
+        }
+        verdict.excuses.clone_from(&warnings);
         verdict.warnings.splice(0..0, warnings);
         FinishedRun { verdict, world, judge }
     }
+}
+
+/// Names the scripted faults that missed, unless the counts of their kind show that already.
+fn missed_faults(scenario: &Model, world: &World) -> Vec<String> {
+    let missed = |(slot, kind): (usize, FaultKind)| {
+        let count = world.slot_counts().get(slot).filter(|count| count.fired == 0)?;
+        let fault = format!("fault {} at {}", kind.name(), show_span(scenario.faults[slot].every?));
+        if count.asked == 0 {
+            return Some(format!(
+                "{fault} never occurred: make it earlier, or make the work and `limits.safety` longer"
+            ));
+        }
+        let is_masked = world.fault_counts().iter().any(|(other, sum)| *other == kind && sum.fired > 0);
+        is_masked.then(|| format!("{fault} never took effect: move it to a time at which its target is at work"))
+    };
+    scenario.scripted_faults().filter_map(missed).collect()
 }
 
 /// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.

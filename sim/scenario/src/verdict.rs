@@ -1,17 +1,19 @@
 //! The result of one run, for reports and JSON.
 
+use crate::blame::Blame;
 use crate::engine::End;
 use crate::exit::Exit;
 use crate::file::{Fork, Model, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
-use crate::panics::without_numbers;
+use crate::panics::{Caught, Interruption, without_numbers};
 use crate::token::Token;
 use crate::undecided::how_to_decide;
 use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
 use contract::plan::Plan;
+use kernel::internal::Behaviour;
 use kernel::{FaultCount, FaultKind};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -125,13 +127,9 @@ impl Verdict {
                     Time(verdict.virtual_time)
                 )];
             }
-            End::Panicked(caught) => {
-                verdict.exit = Exit::Panicked;
-                verdict.signature = Some(caught.signature());
-                verdict.facts = vec![caught.to_string()];
-            }
+            End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
-                verdict.vacuous(judge);
+                verdict.vacuous(scenario, judge);
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
         }
@@ -202,6 +200,20 @@ impl Verdict {
         self.evidence.clone_from(&violation.events);
     }
 
+    fn unwound(&mut self, scenario: &Model, caught: &Caught, reason: Option<Interruption>) {
+        let (exit, label) = match reason {
+            Some(Interruption::Diverged) => (Exit::NotDeterministic, Some("a replay differs")),
+            Some(Interruption::Failed(Blame::Machine)) => (Exit::Infrastructure, Blame::Machine.label()),
+            Some(Interruption::Failed(blame)) => (Exit::Panicked, blame.label()),
+            Some(Interruption::Late) | None => (Exit::Panicked, None),
+        };
+        self.exit = exit;
+        // The stored files and tokens of earlier releases know each of these failures as a panic.
+        let label = label.filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
+        self.signature = Some(label.map_or_else(|| caught.signature(), |label| format!("{label}: {}", caught.shape())));
+        self.facts = vec![caught.to_string()];
+    }
+
     fn not_converged(&mut self, judge: &Judge) {
         self.exit = Exit::NotConverged;
         let pending = judge.panel.pending();
@@ -215,10 +227,13 @@ impl Verdict {
         self.facts = pending.into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")).collect();
     }
 
-    /// Marks a run that passed as vacuous if a requested fault never took effect, an oracle judged nothing or left
-    /// something undecided, or no operation succeeded although nothing was in its way.
-    fn vacuous(&mut self, judge: &Judge) {
-        let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
+    /// Marks a run that passed as vacuous if none of its faults took effect, a scripted fault missed, an oracle judged
+    /// nothing or left something undecided, or no operation succeeded although nothing was in its way.
+    fn vacuous(&mut self, scenario: &Model, judge: &Judge) {
+        // A file that names its seed has scripted all faults of that run.
+        let needs_all = self.is_undisturbed() || scenario.seed == Some(self.seed);
+        let is_needed = |kind| needs_all || scenario.scripted_faults().any(|(_, scripted)| scripted == kind);
+        let unmet = self.faults.iter().filter(|(kind, count)| count.asked > 0 && count.fired == 0 && is_needed(*kind));
         let unmet = unmet.map(|(kind, count)| {
             format!("fault {} was requested {} and never took effect", kind.name(), counted(count.asked, "time"))
         });
@@ -238,6 +253,15 @@ impl Verdict {
         if !self.facts.is_empty() {
             self.exit = Exit::Vacuous;
         }
+    }
+}
+
+impl Model {
+    /// The slot and the kind of each fault that has `at`. A strategy scripts faults of its own, which may well miss.
+    pub(crate) fn scripted_faults(&self) -> impl Iterator<Item = (usize, FaultKind)> {
+        let faults = self.faults.iter().enumerate().filter(|_| is_usual(&self.strategy));
+        let scripted = faults.filter(|(_, fault)| fault.scripted && !fault.is_disabled());
+        scripted.filter_map(|(slot, fault)| Some((slot, fault.fault_kind()?)))
     }
 }
 

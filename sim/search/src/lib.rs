@@ -19,6 +19,8 @@ pub mod detection;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::crash_points::base::{BaseRun, CrashTarget};
+    pub use crate::sweep::digest::{Detail, Digest};
+    pub use crate::sweep::run_limit::RunLimit;
 }
 #[doc(hidden)]
 pub mod prove;

@@ -122,7 +122,7 @@ impl Night {
                 // `fetch` names each scenario after the key of its issue.
                 let stem = Path::new(&scenario).file_stem().unwrap_or_default().to_string_lossy().into_owned();
                 self.checked.extend([stem, key("scenario", &scenario)]);
-            } else if verdict != "passed" && (passed == runs || negative.contains(&scenario)) {
+            } else if !matches!(&*verdict, "passed" | "skipped") && (passed == runs || negative.contains(&scenario)) {
                 self.cause(&key("scenario", &scenario), &format!("{scenario} does not test what it should")).lines =
                     why;
             }

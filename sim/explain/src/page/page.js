@@ -125,8 +125,8 @@ function step(by_) {
 }
 
 function fillHead() {
-  by("verdict").textContent = DATA.verdict.replace("_", " ");
-  by("verdict").classList.add(DATA.failed ? "bad" : DATA.verdict === "vacuous" ? "warn" : "good");
+  by("verdict").textContent = DATA.blame?.label ?? DATA.verdict.replace("_", " ");
+  by("verdict").classList.add(DATA.blame?.label || DATA.verdict === "vacuous" ? "warn" : DATA.failed ? "bad" : "good");
   by("title").textContent = DATA.title;
   by("sentence").textContent = DATA.sentence;
   by("facts").classList.toggle("passed", !DATA.failed);
@@ -137,6 +137,7 @@ function fillHead() {
     ["Scenario", DATA.scenario], ["Seed", DATA.seed], ["Virtual time", seconds(DATA.virtual_time)],
     ["Events", (RUNS.failing.events.length + RUNS.failing.left_out + DATA.tail).toLocaleString("en")],
     ["Not shown", DATA.tail && "the last " + DATA.tail.toLocaleString("en") + " events of the stall"], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
+    ["Blame", DATA.blame?.culprit],
   ];
   by("meta").replaceChildren(...pairs.filter(([, value]) => value).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
   by("cards").replaceChildren(...curve(), ...spots(), ...faults(), ...tree(), ...code(), ...comparison());

@@ -32,7 +32,7 @@ use case::Case;
 use contract::Time;
 use episode::Episodes;
 use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::internal::{Blame, Model, RunSetup};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
 use screen::Room;
@@ -64,6 +64,7 @@ pub struct Story {
     /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
     first_watched: u64,
+    blame: Option<Blame>,
     copied_at: Option<Time>,
     /// The commit that the run was compared with, and where it differs.
     since: Option<(String, Option<Divergence>)>,
@@ -80,6 +81,7 @@ impl Story {
             return story;
         }
         let course = Course::abridged(scenario, registry, drawn);
+        story.blame = course.end.blame();
         story.copied_at = course.check().map(|check| check.at);
         story.first_watched = watch::first_event(&course, &report.failing);
         story.watched = watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
@@ -90,6 +92,14 @@ impl Story {
         story.ranked = rank::ranked(&story.case(report));
         story.tell(report);
         story
+    }
+
+    /// Whose fault the failure is.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn blame(&self) -> Option<Blame> {
+        self.blame
     }
 
     fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "it maps real files")]
 
 use crate::abi::{Errno, PAGE};
+use crate::shortage;
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, c_void};
 use std::fs::File;
 use std::io::Error;
@@ -27,7 +28,9 @@ pub fn checked(result: isize) -> Result<usize, Errno> {
 pub fn needed<T>(result: Result<T, Errno>) -> T {
     match result {
         Ok(value) => value,
-        Err(Errno(number)) => panic!("cannot map a hosted process ({}): {REMEDY}", Error::from_raw_os_error(number)),
+        Err(Errno(number)) => {
+            shortage::fail(format!("cannot map a hosted process ({}): {REMEDY}", Error::from_raw_os_error(number)))
+        }
     }
 }
 
@@ -97,7 +100,9 @@ pub fn memory_file() -> File {
             libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit);
             descriptor = create();
         }
-        assert!(descriptor >= 0, "cannot map another file ({}): raise `ulimit -Hn`", Error::last_os_error());
+        if descriptor < 0 {
+            shortage::fail(format!("cannot map another file ({}): raise `ulimit -Hn`", Error::last_os_error()));
+        }
         File::from_raw_fd(descriptor)
     }
 }

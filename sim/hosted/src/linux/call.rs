@@ -4,6 +4,7 @@ use super::ids::Handle;
 use crate::abi::memory::In;
 use crate::abi::{Errno, Registers, table};
 use contract::{Duration, Time};
+use scenario::internal::Blame;
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
 #[derive(Clone, Copy, Debug)]
@@ -107,15 +108,23 @@ pub struct Refusal {
     /// Completes "… is not simulated".
     pub what: String,
     pub remedy: &'static str,
+    pub blame: Blame,
 }
 
 pub fn errno<T>(number: i32) -> Result<T, Stop> {
     Err(Stop::Errno(number))
 }
 
+/// Ends the run because the simulator does not support a call.
 #[cold]
 pub fn refuse<T>(what: impl Into<String>, remedy: &'static str) -> Result<T, Stop> {
-    Err(Stop::Refused(Box::new(Refusal { what: what.into(), remedy })))
+    Err(Stop::Refused(Box::new(Refusal { what: what.into(), remedy, blame: Blame::Simulator })))
+}
+
+/// Ends the run because a call would exceed one of the simulator's limits.
+#[cold]
+pub fn exceed<T>(what: String, remedy: &'static str) -> Result<T, Stop> {
+    Err(Stop::Refused(Box::new(Refusal { what, remedy, blame: Blame::Limit })))
 }
 
 pub fn duration(span: libc::timespec) -> Result<Duration, Stop> {

@@ -10,15 +10,22 @@ use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::outside::HISTORY_MAX;
 use contract::internal::{self, ProcessEvent, Waiter};
+use contract::plan::RoleKind;
 use kernel::Origin;
+use scenario::internal::{Blame, ErrorExit, Interruption};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
 use std::any::Any;
 use std::cell::RefCell;
 use std::sync::LazyLock;
 
-/// This many bytes of the latest output are kept to explain an abort.
-const OUTPUT_KEPT: usize = 300;
+/// This many bytes of the latest output are kept, so that an error's message outlasts its stack trace.
+const OUTPUT_KEPT: usize = 4096;
+/// A failure quotes this many of those bytes.
+const OUTPUT_QUOTED: usize = 300;
+/// An error exit is known by this many lines, each cut to `EXIT_LINE_CHARS`. Runtimes print a line or two after the message.
+const EXIT_LINES: usize = 3;
+const EXIT_LINE_CHARS: usize = 160;
 /// All output of an incarnation. Each write counts as at least a short line.
 const OUTPUT_MAX: usize = 128 << 20;
 const LINE_BYTES: usize = 64;
@@ -73,13 +80,26 @@ fn caller() -> Option<String> {
     lines(&places::here()).first().map(shown)
 }
 
+/// The last lines of some output that are not indented. Most languages indent the frames of a stack trace.
+fn last_messages(output: &str) -> Vec<String> {
+    let messages: Vec<&str> =
+        output.trim().lines().filter(|line| line.starts_with(|c: char| !c.is_whitespace())).collect();
+    let printable = |line: &&str| line.replace(char::is_control, " ").chars().take(EXIT_LINE_CHARS).collect();
+    messages[messages.len().saturating_sub(EXIT_LINES)..].iter().map(printable).collect()
+}
+
 impl Os {
-    fn fail(&mut self, caught: Caught) {
-        self.end = Some(End::Unwound(Box::new(caught)));
+    fn fail(&mut self, blame: Blame, caught: Caught) {
+        self.end = Some(End::Unwound(Interruption::Failed(blame).payload(caught)));
+    }
+
+    /// Blames the program, at its innermost line.
+    pub fn fail_here(&mut self, message: String) {
+        self.fail_as(Blame::Program, message);
     }
 
     /// Fails at the innermost line of the program itself.
-    pub fn fail_here(&mut self, message: String) {
+    pub fn fail_as(&mut self, blame: Blame, message: String) {
         let place = caller().unwrap_or_else(|| {
             if self.setup.capabilities.has_loader {
                 self.setup.command().path
@@ -87,17 +107,17 @@ impl Os {
                 format!("a library in {}", self.threads.name(self.threads.current))
             }
         });
-        self.fail(Caught { message, place, caller: None });
+        self.fail(blame, Caught { message, place, caller: None });
     }
 
-    /// Fails without a line, because real time has decided where the thread was stopped.
+    /// Blames a limit. It names no line, because real time has decided where the thread was stopped.
     pub fn fail_in_program(&mut self, message: String) {
-        self.fail(Caught { message, place: self.setup.command().path, caller: None });
+        self.fail(Blame::Limit, Caught { message, place: self.setup.command().path, caller: None });
     }
 
     #[cold]
-    pub fn refuse(&mut self, Refusal { what, remedy }: &Refusal) -> Next {
-        self.fail_here(format!("{what} is not simulated: {remedy}"));
+    pub fn refuse(&mut self, Refusal { what, remedy, blame }: &Refusal) -> Next {
+        self.fail_as(*blame, format!("{what} is not simulated: {remedy}"));
         Next::Retry
     }
 
@@ -110,7 +130,7 @@ impl Os {
             }
             EndCall::ExitThread => self.threads.end(self.threads.current),
             EndCall::Exit { code } => self.exit(Exit::Code(code)),
-            EndCall::Fail { error } => self.end = Some(End::Failed(error.to_string_lossy()?)),
+            EndCall::Fail { error } => self.end_with_error(error.to_string_lossy()?),
             EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
                 self.failure.expected += 1;
                 return Ok(0);
@@ -119,7 +139,10 @@ impl Os {
                 let place = place.to_string_lossy()?;
                 let file = place.rsplit_once(':').map_or("", |(file, _)| file);
                 let caller = if places::is_own(file.as_ref()) { None } else { caller() };
-                self.fail(Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller });
+                self.fail(
+                    Blame::Program,
+                    Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller },
+                );
             }
             EndCall::Unwind if self.failure.expected > 0 => {
                 self.failure.expected -= 1;
@@ -134,29 +157,36 @@ impl Os {
                 return refuse(what, (self.setup.capabilities.remedy)(name.map_or("", |name| name)));
             }
             EndCall::Crash { signal, is_overflow, is_null } => self.crash_by(signal, is_overflow, is_null),
-            EndCall::Spin => self.fail_here(format!(
-                "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
+            EndCall::Spin => self.fail_as(
+                Blame::Limit,
+                format!(
+                    "a thread computed for {SPIN_SECONDS} s without a system call, and no other could run meanwhile: \
                  end the loop, or call `hint::spin_loop` in it\n{SPIN_LIMIT}"
-            )),
+                ),
+            ),
         }
         Err(Stop::Wait { on: Wait::Time, until: None })
     }
 
     pub(super) fn abort(&mut self) {
         let mut message = self.with_last_output("the program aborted");
+        let mut blame = Blame::Program;
+        // Rust's standard library prints this before it aborts for lack of memory.
         if message.contains("memory allocation of") {
+            blame = Blame::Limit;
             message += &format!("\na process may use {} GiB of heap, and as much in mappings", HEAP_BYTES >> 30);
         }
-        self.die(libc::SIGABRT, message);
+        self.die(blame, libc::SIGABRT, message);
     }
 
     /// Ends a run before the recording of this process fills the simulator's memory.
     #[cold]
     pub(super) fn exceed_history(&mut self) {
         let limit = HISTORY_MAX >> 30;
-        self.fail_here(format!(
-            "a process has transferred, read and reported more than {limit} GiB: give it less work"
-        ));
+        self.fail_as(
+            Blame::Limit,
+            format!("a process has transferred, read and reported more than {limit} GiB: give it less work"),
+        );
     }
 
     pub fn crash_by(&mut self, signal: i32, is_overflow: bool, is_null: bool) {
@@ -172,11 +202,11 @@ impl Os {
     }
 
     /// Fails the run, unless the scenario expects this death and the back end can end a single process.
-    fn die(&mut self, signal: i32, message: String) {
+    fn die(&mut self, blame: Blame, signal: i32, message: String) {
         if self.setup.capabilities.delivers_faults && self.outside.expects_panic(&message) {
             return self.exit(Exit::Signal(signal));
         }
-        self.fail_here(message);
+        self.fail_as(blame, message);
     }
 
     /// Where a thread waits.
@@ -190,11 +220,39 @@ impl Os {
         let thread = self.threads.name(self.threads.current);
         let stack = lines(&places::here());
         let stack = if stack.is_empty() { "a library".to_owned() } else { call_chain(&stack) };
-        self.die(signal, self.with_last_output(&format!("the program crashed with {cause}\n{thread} was in {stack}")));
+        self.die(
+            Blame::Program,
+            signal,
+            self.with_last_output(&format!("the program crashed with {cause}\n{thread} was in {stack}")),
+        );
+    }
+
+    /// Ends the node with an error that has no exit code.
+    pub fn end_with_error(&mut self, error: String) {
+        self.report_exit("error", &error);
+        self.end = Some(End::Failed(error));
+    }
+
+    /// Ends the node because its main process has failed.
+    pub(super) fn end_with_status(&mut self, exit: Exit) {
+        let status = match exit {
+            Exit::Code(code) => format!("exit code {code}"),
+            Exit::Signal(signal) => format!("killed by signal {signal}"),
+        };
+        self.report_exit(&status, &String::from_utf8_lossy(&self.failure.output));
+        self.end = Some(End::Failed(if let Exit::Code(_) = exit { self.with_last_output(&status) } else { status }));
+    }
+
+    /// Reports a server's error exit, unless it was asked to stop. That of a client fails the run instead.
+    fn report_exit(&self, status: &str, output: &str) {
+        if self.setup.kind == RoleKind::System && !self.is_terminating {
+            ErrorExit::report(self.setup.role, status, last_messages(output));
+        }
     }
 
     pub(super) fn with_last_output(&self, what: &str) -> String {
-        match String::from_utf8_lossy(&self.failure.output).trim() {
+        let output = &self.failure.output;
+        match String::from_utf8_lossy(&output[output.len().saturating_sub(OUTPUT_QUOTED)..]).trim() {
             "" => what.to_owned(),
             output => format!("{what}\nits last output: {}", output.escape_debug()),
         }
@@ -207,8 +265,10 @@ impl Os {
         self.failure.printed += bytes.len().max(LINE_BYTES);
         if self.failure.printed > OUTPUT_MAX && self.outside.is_simulated {
             let (size, writes) = (OUTPUT_MAX >> 20, OUTPUT_MAX / LINE_BYTES);
-            return self
-                .fail_here(format!("a process has printed more than {size} MiB or {writes} times: let it log less"));
+            return self.fail_as(
+                Blame::Limit,
+                format!("a process has printed more than {size} MiB or {writes} times: let it log less"),
+            );
         }
         self.outside.narrate_event(&|| ProcessEvent::Output(bytes.to_vec()));
         let Evidence { output, is_in_line, .. } = &mut self.failure;
@@ -261,6 +321,9 @@ impl Os {
         }
         let waits: Vec<String> = self.waits.iter().map(ToString::to_string).collect();
         let message = format!("deadlock: every thread waits for another one\n{}", waits.join("\n"));
-        self.fail(Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None });
+        self.fail(
+            Blame::Program,
+            Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None },
+        );
     }
 }

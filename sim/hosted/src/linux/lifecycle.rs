@@ -1,6 +1,6 @@
 //! How processes start, run another program, form groups, exit and are reaped.
 
-use super::call::{Reply, Stop, Wait, errno, refuse};
+use super::call::{Reply, Stop, Wait, errno, exceed};
 use super::pending::Signals;
 use super::process::{Exit, INIT, Process, State};
 use super::threads::ThreadId;
@@ -22,7 +22,7 @@ impl Os {
     /// Copies the current process. Returns the only thread of the copy, whose number is its id.
     pub fn fork(&mut self) -> Result<ThreadId, Stop> {
         if self.processes.living().count() >= LIVING_MAX {
-            return refuse(format!("a node with more than {LIVING_MAX} processes"), "start fewer");
+            return exceed(format!("a node with more than {LIVING_MAX} processes"), "start fewer");
         }
         self.count_start()?;
         let thread = self.spawn(None)?;
@@ -39,7 +39,7 @@ impl Os {
     pub fn count_start(&mut self) -> Result<(), Stop> {
         self.processes.started += 1;
         if self.processes.started > STARTED_MAX {
-            return refuse(format!("a node that starts more than {STARTED_MAX} processes and programs"), "start fewer");
+            return exceed(format!("a node that starts more than {STARTED_MAX} processes and programs"), "start fewer");
         }
         Ok(())
     }
@@ -92,16 +92,15 @@ impl Os {
     }
 
     fn end_node(&mut self, exit: Exit) {
-        self.end = Some(match exit {
-            Exit::Code(0) => End::Succeeded,
+        match exit {
+            Exit::Code(0) => self.end = Some(End::Succeeded),
             Exit::Code(NOT_FOUND) if self.setup.capabilities.has_loader && self.misses_file() => {
                 let what = "the program misses a library or a command: \
                     add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`";
-                return self.fail_here(self.with_last_output(what));
+                self.fail_here(self.with_last_output(what));
             }
-            Exit::Code(code) => End::Failed(self.with_last_output(&format!("exit code {code}"))),
-            Exit::Signal(signal) => End::Failed(format!("killed by signal {signal}")),
-        });
+            _ => self.end_with_status(exit),
+        }
     }
 
     /// A fault of the disk leads to the same exit code, so only the output shows that a file is missing.

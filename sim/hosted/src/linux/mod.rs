@@ -36,6 +36,7 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
+use scenario::internal::Blame;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
@@ -323,9 +324,10 @@ impl Os {
             self.exceed_history();
         } else if self.full_turns >= FULL_TURNS_MAX {
             let millions = FULL_TURNS_MAX * TURN_CALLS / 1_000_000;
-            self.fail_here(format!(
-                "a process has made {millions} million system calls with hardly a pause: end the loop"
-            ));
+            self.fail_as(
+                Blame::Limit,
+                format!("a process has made {millions} million system calls with hardly a pause: end the loop"),
+            );
         }
         if self.end.is_some() || self.threads.has_ended(self.threads.current) {
             Next::Retry

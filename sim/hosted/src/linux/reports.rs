@@ -2,6 +2,7 @@
 
 use super::Os;
 use contract::history::INVOKE;
+use scenario::internal::Blame;
 
 const LINE_MAX: usize = 16 << 20;
 /// An error shows so much of its line.
@@ -13,10 +14,10 @@ impl Os {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             unfinished.extend(part);
             if unfinished.len() > LINE_MAX {
-                self.fail_here(format!(
-                    "a line for /dev/facts has more than {} MiB: end each fact with a newline",
-                    LINE_MAX >> 20
-                ));
+                self.fail_as(
+                    Blame::Limit,
+                    format!("a line for /dev/facts has more than {} MiB: end each fact with a newline", LINE_MAX >> 20),
+                );
             } else if part.ends_with(b"\n") {
                 self.report_line(&std::mem::take(&mut unfinished));
             }

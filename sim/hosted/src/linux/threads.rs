@@ -1,6 +1,6 @@
 //! Which thread runs next, and futexes. The seed decides.
 
-use super::call::{Call, Reply, Stop, Wait, errno, refuse};
+use super::call::{Call, Reply, Stop, Wait, errno, exceed, refuse};
 use super::ids::Handle;
 use super::pending::ThreadSignals;
 use super::{Os, UNLISTED};
@@ -334,7 +334,7 @@ impl Os {
 
     pub fn spawn(&mut self, start: Option<Start>) -> Result<ThreadId, Stop> {
         if self.threads.count() >= THREADS_MAX {
-            return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
+            return exceed(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
         }
         let thread = self.threads.spawn(start, self.process().id);
         self.threads[thread].niceness = self.threads.running_mut().niceness;

@@ -100,7 +100,7 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     console.say("");
     for column in columns {
         console.say(format!("{}:", column.name));
-        show::end(console, "  ", &column.verdict);
+        show::released_end(console, &column.verdict);
     }
     for model in models {
         for line in model.measured.differences(&real.measured) {

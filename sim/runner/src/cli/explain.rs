@@ -154,6 +154,7 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
 fn json(report: &Report, story: &Story) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
     let mut object = RunResult::from(&failing.verdict).record();
+    object["blame"] = json!(story.blame());
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();
     let deciding = curve.as_ref().and_then(|curve| curve.deciding(failing));

@@ -5,7 +5,7 @@ use crate::console::Tone;
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
-use scenario::internal::{Model, RunResult};
+use scenario::internal::{Blame, Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
@@ -32,6 +32,8 @@ pub struct ReplayArgs {
     /// For the recording of a real node: stops after this event, and prints the actor's state.
     #[arg(long, value_name = "EVENT")]
     until: Option<u64>,
+    #[command(flatten)]
+    limit: run::LimitArgs,
 }
 
 /// The earlier run and its result.
@@ -63,7 +65,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
     // The plan of a shrunk file would only repeat that file.
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
-    let finished = run::one(session, scenario, seed, is_quiet, keep)?;
+    let finished = run::one(session, scenario, seed, is_quiet, keep, &args.limit.start())?;
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
     let changed = earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests));
@@ -118,7 +120,7 @@ fn first_bytes(file: &str) -> Option<Vec<u8>> {
 }
 
 fn of_node(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
-    let &ReplayArgs { token_or_file: ref file, json, trace, until } = args;
+    let &ReplayArgs { token_or_file: ref file, json, trace, until, .. } = args;
     let Some(real) = session.real else {
         let why = "it was recorded by a real node: build with the feature `real`";
         return Err(Error::NotBuilt(format!("{file} cannot be replayed: {why}")));
@@ -171,6 +173,9 @@ fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
 fn compare(earlier: &Earlier, verdict: &RunResult) -> (&'static str, String) {
     match (earlier.signature, verdict.signature.as_deref()) {
         (Some(digest), Some(now)) if digest == Token::digest(now) => ("same", "it still fails the same way".to_owned()),
+        (before, Some(now)) if verdict.is_late() || verdict.blame == Some(Blame::Machine) => {
+            (if before.is_some() { "another" } else { "new" }, format!("it was stopped before its end: {now}"))
+        }
         (Some(_), Some(now)) => ("another", format!("it fails in another way now: {now}")),
         (Some(_), None) => ("gone", "it no longer fails".to_owned()),
         (None, Some(now)) => ("new", format!("it fails now: {now}")),

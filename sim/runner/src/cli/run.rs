@@ -5,11 +5,14 @@ use crate::show;
 use clap::Args;
 use explain::determinism;
 use scenario::Exit;
-use scenario::engine::Phase;
+use scenario::engine::{Engine, Phase};
 use scenario::internal::{FinishedRun, Model, RunResult};
 use scenario::run::Keep;
 use scenario::units::counted;
+use search::internal::RunLimit;
+use search::sweep::options::time_or_zero;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Slices of virtual time between two lines of progress.
 const SHOW_EVERY: u64 = 600;
@@ -33,6 +36,22 @@ pub struct RunArgs {
     /// If the run fails, writes a recording to this file (*.recording), for `replay` with a later build.
     #[arg(long, value_name = "FILE", conflicts_with = "real", help_heading = "Output")]
     record: Option<PathBuf>,
+    #[command(flatten)]
+    limit: LimitArgs,
+}
+
+// Clap would show a doc comment here as the description of each command that has this flag.
+#[derive(Args)]
+pub(super) struct LimitArgs {
+    /// Gives up a simulated run that takes more processor time, including that of its executables; 0 for no limit.
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = time_or_zero)]
+    run_limit: Duration,
+}
+
+impl LimitArgs {
+    pub fn start(&self) -> RunLimit {
+        RunLimit::new(self.run_limit)
+    }
 }
 
 /// Runs a seed and reports the result. Prints the replay command last.
@@ -45,16 +64,19 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     }
     let scenario = session.load(&args.what.file)?;
     let seed = args.what.seed.or(scenario.seed).unwrap_or(0);
-    let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace))?;
+    let limit = args.limit.start();
+    let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace), &limit)?;
     let mut verdict = finished.verdict.clone();
-    if args.check_determinism {
+    // The further runs of a seed that has exceeded the limit would take as long.
+    let checks_determinism = args.check_determinism && verdict.is_reproducible();
+    if checks_determinism {
         let difference = determinism::rerun_difference(&scenario, session.registry, seed);
         if let Some(difference) = difference.map_err(Error::usage)? {
             verdict = verdict.not_deterministic(difference);
         }
     }
     report(session, &finished, &verdict, args.json, args.trace);
-    if args.check_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
+    if checks_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
     }
     if !args.json
@@ -64,6 +86,10 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
         session.console.say(format!("this seed did not trigger the planted defect {defect}; `sweep` tries many seeds"));
     }
     let recorded = match &args.record {
+        Some(_) if !finished.verdict.is_reproducible() => {
+            session.console.note("nothing recorded: the failure is not reproducible");
+            Ok(())
+        }
         Some(file) => record::failure(session, file, &scenario, &finished.verdict),
         None => Ok(()),
     };
@@ -80,12 +106,21 @@ pub fn one(
     seed: u64,
     is_quiet: bool,
     keep: Keep,
+    limit: &RunLimit,
 ) -> Result<FinishedRun, Error> {
     let drawn = scenario.draw(seed, keep.trace, keep.narrate).map_err(Error::usage)?;
     let mut engine = scenario.checked_engine(session.registry, &drawn);
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
+    Ok(limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
+        engine.alarm = alarm;
+        run_out(session, &mut engine, is_quiet);
+        scenario.finish(seed, engine.run())
+    }))
+}
+
+fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {
     for slice in 1u64.. {
         engine.advance();
         match engine.phase() {
@@ -99,7 +134,6 @@ pub fn one(
             _ => {}
         }
     }
-    Ok(scenario.finish(seed, engine.run()))
 }
 
 /// Prints the report of a run, as text or as JSON.

@@ -38,6 +38,8 @@ pub struct ShrinkArgs {
     /// Prints one JSON object and nothing else.
     #[arg(long, help_heading = "Output")]
     json: bool,
+    #[command(flatten)]
+    limit: super::run::LimitArgs,
 }
 
 /// Shrinks the failure, writes the scenario file and prints a summary.
@@ -55,7 +57,9 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let result = shrink::reduce(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let limit = args.limit.start();
+    let result =
+        shrink::reduce_within(&limit, &interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
     let shrunk = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)
@@ -121,7 +125,8 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
     if shrunk.minimal {
         console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
-        let line = "not certified: the search was stopped, and this is the smallest so far (see --time)";
+        let line =
+            "not certified: the search was stopped, and this is the smallest so far (see --time and --run-limit)";
         console.say_as(Tone::Doubtful, line);
     }
     console.say(format!("wrote {file}, a regression test for `explain`, `debug` and `replay`"));

@@ -1,9 +1,10 @@
 //! `stormproof sweep`: runs many seeds, groups their failures, writes files and prints replay commands.
 
+mod summary;
+
 use super::progress::Progress;
 use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, trial, write_file};
-use crate::console::{Console, Tone};
-use crate::show;
+use crate::console::Console;
 use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
@@ -11,21 +12,17 @@ use scenario::exit::Exit;
 use scenario::internal::Model;
 use scenario::program;
 use scenario::units::counted;
+use search::internal::Detail;
 use search::shrink;
 use search::sweep::findings::{self, FINDINGS_MAX, FirstFailure};
 use search::sweep::interrupt::Interrupt;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
-use search::sweep::tally::{Counts, Tally};
-use search::sweep::{self, Pressure, changed, folder, journal, night, reach, reports};
+use search::sweep::tally::Tally;
+use search::sweep::{self, changed, folder, journal, night, reach, reports};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
-
-/// The headline of a negative scenario that passes. `PASSED` would suggest that there is no bug.
-const FOUND: &str = "FOUND";
-/// The headline of a scenario that had no run and needed none.
-const SKIPPED: &str = "SKIPPED";
 
 #[derive(Args)]
 pub struct SweepArgs {
@@ -55,14 +52,17 @@ pub struct SweepArgs {
     #[arg(help_heading = "Output")]
     save_regressions: Option<PathBuf>,
     /// Writes JUnit XML, one test case per scenario.
-    #[arg(long, value_name = "FILE", help_heading = "Output")]
+    #[arg(long, value_name = "FILE", help_heading = "Reports")]
     junit: Option<PathBuf>,
     /// Prints GitHub annotations, and appends the job's summary to the file that GITHUB_STEP_SUMMARY names.
-    #[arg(long, help_heading = "Output")]
+    #[arg(long, help_heading = "Reports")]
     github: bool,
     /// Prints a JSON object for each failed run, and one for the sweep at the end.
-    #[arg(long, help_heading = "Output")]
+    #[arg(long, help_heading = "Reports")]
     json: bool,
+    /// Also prints each scenario's statistics, why runs were excused or inconclusive, and the counts of faults and facts.
+    #[arg(long, short, help_heading = "Reports")]
+    verbose: bool,
     /// Where GitHub expects the summary.
     #[arg(long, env = "GITHUB_STEP_SUMMARY", hide = true)]
     github_summary: Option<PathBuf>,
@@ -256,96 +256,8 @@ fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {
         session.console.say(reports::json(tallies, wall, exit));
         return;
     }
-    // The search for a planted defect ends at the first failure, so its statistics say little.
-    let is_brief = |tally: &Tally| has_found_its_defect(tally) && !args.options.all;
-    for tally in tallies {
-        if is_brief(tally) {
-            show_find(session.console, tally);
-        } else {
-            show_tally(session.console, tally);
-        }
-    }
-    if !matches!(tallies, [only] if is_brief(only)) {
-        show_totals(session.console, tallies, wall, exit);
-    }
-    for tally in tallies {
-        for (signature, _) in tally.failures() {
-            session.console.say(format!("replay: {}", tally.first_failure(signature).replay()));
-        }
-    }
-}
-
-fn has_found_its_defect(tally: &Tally) -> bool {
-    tally.is_negative() && !tally.is_skipped() && tally.outcome().0 == Exit::Passed
-}
-
-fn headline(tallies: &[Tally], exit: Exit) -> String {
-    if tallies.iter().all(Tally::is_skipped) {
-        SKIPPED.to_owned()
-    } else if tallies.iter().all(has_found_its_defect) {
-        FOUND.to_owned()
-    } else {
-        exit.headline()
-    }
-}
-
-/// Prints which oracle caught a planted defect, and what it saw.
-fn show_find(console: &mut Console<'_>, tally: &Tally) {
-    let word = console.paint(Tone::Good, format!("{FOUND:<17}"));
-    console.say(format!("{word} {}  {}", tally.path, tally.title.replace(char::is_control, " ")));
-    show_remarks(console, tally);
-    for (signature, group) in tally.failures() {
-        console.say(format!("  {signature}"));
-        for fact in &group.first.facts {
-            console.say(format!("    {fact}"));
-        }
-    }
-}
-
-fn show_totals(console: &mut Console<'_>, tallies: &[Tally], wall: Duration, exit: Exit) {
-    let Counts { runs, events, faults, coverage } = Counts::sum(tallies);
-    console.say("");
-    show::counts(console, faults.into_iter(), &coverage);
-    let mut pressure = Pressure::default();
-    for tally in tallies.iter().filter(|tally| tally.has_faults()) {
-        pressure.merge(tally.pressure);
-    }
-    if tallies.len() > 1 && pressure.runs > 0 {
-        console.say(format!("in all, {}", pressure.summary()));
-    }
-    let word = console.paint(show::tone(exit), headline(tallies, exit));
-    let seconds = wall.as_secs_f64();
-    let per_second = runs as f64 / seconds.max(1e-9);
-    let runs = counted(runs, "run");
-    let decimals = if per_second < 1.0 { 2 } else { 0 };
-    console.say(format!(
-        "{word}  {runs} in {seconds:.1} s ({per_second:.decimals$} a second), {}",
-        counted(events, "event")
-    ));
-}
-
-fn show_tally(console: &mut Console<'_>, tally: &Tally) {
-    let (exit, _) = tally.outcome();
-    let headline = headline(std::slice::from_ref(tally), exit);
-    let word = console.paint(show::tone(exit), format!("{headline:<17}"));
-    console.say(format!("{word} {}  {}", tally.path, tally.summary()));
-    show_remarks(console, tally);
-    for (signature, group) in tally.failures() {
-        console.say_as(if tally.is_negative() { Tone::Faint } else { Tone::Bad }, format!("  {signature}"));
-        for line in group.lines() {
-            console.say(format!("    {line}"));
-        }
-    }
-}
-
-fn show_remarks(console: &mut Console<'_>, tally: &Tally) {
-    let (_, why) = tally.outcome();
-    for warning in tally.warnings() {
-        console.say_as(Tone::Doubtful, format!("  {warning}"));
-    }
-    for line in why.into_iter().chain(tally.novelties()) {
-        console.say(format!("  {line}"));
-    }
+    let detail = if args.verbose { Detail::Full } else { Detail::Brief };
+    summary::Summary { console: session.console, detail, searches_on: args.options.all }.print(tallies, wall);
 }
 
 fn report_to_github(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), Error> {

@@ -36,7 +36,9 @@ fn json_has_exactly_the_published_keys() {
         "invariant",
         "virtual_time",
         "time_under_faults",
+        "blame",
         "events",
+        "excused",
         "fingerprint",
         "faults",
         "undecided",
@@ -145,17 +147,39 @@ fn an_actor_with_state_outside_the_world_exits_5_and_the_first_difference_is_nam
 }
 
 #[test]
-fn a_fault_that_meets_nobody_exits_6() {
+fn a_run_exits_6_if_all_of_its_faults_miss_or_a_scripted_one() {
     let folder = Folder::new("vacuous");
     // The chance is so small that no message is ever lost.
     let fault = "[[fault]]\nkind = \"loss\"\nchance = 0.000001\nevery = \"0s..1ms\"\nlasts = \"1ms\"\nlimit = 3\n[swarm]\nfaults = false\n";
-    let file = folder.write(
-        "v.toml",
-        &PASSING.replace("[expect]", &format!("{fault}[expect]")).replace("chance = 0.1", "chance = 0.000001"),
-    );
-    let printed = command(&registry(), &["run", &file]);
-    assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
-    assert!(printed.out.contains("fault loss was ") && printed.out.contains("never took effect"), "{}", printed.out);
+    let run = |text: &str, exit| {
+        let printed = command(&registry(), &["run", &folder.write("v.toml", text)]);
+        assert_eq!(printed.exit, exit, "{text}\n{}", printed.out);
+        printed.out
+    };
+    let with = |fault: &str| PASSING.replace("[expect]", &format!("{fault}safety = false\n[expect]"));
+    let one_misses = with(fault).replace("chance = 0.1", "chance = 0.000001");
+    run(&one_misses, Exit::Passed);
+    for text in [one_misses.replace("200ms..2s", "10h"), format!("seed = 0\n{one_misses}")] {
+        assert!(run(&text, Exit::Vacuous).contains("fault loss was requested"));
+    }
+    // Here another fault of the same kind does take effect.
+    let scripted = |at| with(&fault.replace("limit = 3", "").replace("every = \"0s..1ms\"", at));
+    assert!(run(&scripted("at = '1ms'"), Exit::Vacuous).contains("fault loss at 1ms never took effect"));
+    assert!(run(&scripted("at = '10h'"), Exit::Vacuous).contains("fault loss at 10h never occurred"));
+    let swept = command(&registry(), &["sweep", &folder.path("v.toml"), "--seeds", "0..3"]);
+    assert!(swept.exit == Exit::Vacuous && swept.out.contains("seed 0: fault loss at 10h"), "{}", swept.out);
+}
+
+#[test]
+fn the_run_limit_holds_in_every_command_and_is_no_bug() {
+    let folder = Folder::new("run-limit");
+    let file = folder.write("T01.toml", &format!("seed = 0\n{}", planted("T01", "")));
+    for name in ["run", "replay", "shrink", "sweep"] {
+        let printed = command(&registry(), &[name, &file, "--run-limit", "1ns"]);
+        let said = printed.out + &printed.err;
+        assert!(printed.exit == Exit::NotConverged && said.contains("blame: a limit"), "{name}: {said}");
+        assert!(!said.contains("NOT CONVERGED"), "{name}: {said}");
+    }
 }
 
 #[test]

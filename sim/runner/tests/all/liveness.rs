@@ -206,7 +206,7 @@ oracles = ["convergence"]
 "#;
 
 #[test]
-fn a_run_that_nothing_could_repair_passes_with_a_warning() {
+fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
     let folder = Folder::new("hopeless");
     let file = folder.write("single.toml", SINGLE);
     let printed = run(&["run", &file, "--json"]);
@@ -216,16 +216,19 @@ fn a_run_that_nothing_could_repair_passes_with_a_warning() {
     assert!(warning.starts_with("hopeless: not converged"), "{warning}");
     assert!(warning.ends_with("faults destroyed data on single-0, more than the budget allows"), "{warning}");
     let printed = run(&["run", &file]);
-    assert!(printed.out.contains(&format!("PASSED\n  warning: {warning}")), "{}", printed.out);
+    assert!(printed.out.contains(&format!("EXCUSED\n  warning: {warning}")), "{}", printed.out);
 
     let printed = run(&["sweep", &file, "--seeds", "0..20"]);
-    assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
-    let said = format!("20 of 20 runs passed with a warning, the first with seed 0: {warning}");
+    assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
+    let said = format!(
+        ": 20 runs, 20 excused\n  every run was inconclusive, or excused as unrecoverable\n  seed 0: {warning}"
+    );
     assert!(printed.out.contains(&said), "{}", printed.out);
     let printed = run(&["sweep", &file, "--seeds", "0..20", "--json"]);
     let summary: Value = serde_json::from_str(printed.out.lines().last().unwrap()).unwrap();
     let scenario = &summary["scenarios"][0];
     assert_eq!((&scenario["warned"], &scenario["warning"]["seed"]), (&20.into(), &0.into()));
+    assert_eq!((&scenario["excused"], &object["excused"]), (&20.into(), &true.into()));
 }
 
 #[test]

@@ -55,6 +55,17 @@ fn a_scenario_without_runs_is_never_shown_as_passed() {
 }
 
 #[test]
+fn a_sweep_for_a_change_runs_its_regressions_in_any_case_and_skips_what_its_time_does_not_reach() {
+    let folder = Folder::new("short-change");
+    let [first, second] = ["a.toml", "b.toml"].map(|name| folder.write(name, PASSING));
+    let old = folder.write("old.toml", &format!("seed = 4\n{PASSING}signature = 'gone'"));
+    let printed = command(&registry(), &["sweep", &first, &second, &old, "--changed", "--time", "1ns", "--json"]);
+    assert_eq!(printed.exit, Exit::Passed, "{}{}", printed.out, printed.err);
+    let summary: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
+    assert_eq!([0, 1, 2].map(|nth| &summary["scenarios"][nth]["verdict"]), ["passed", "skipped", "passed"]);
+}
+
+#[test]
 fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty_one() {
     let (folder, registry) = (Folder::new("demanded"), registry());
     // T01 loses a number, which shows in `fixture.found`. T02 panics with every seed, so only its first mark is safe. T04 stalls.

@@ -96,6 +96,32 @@ fn a_fault_kind_that_never_fires_fails_the_sweep_with_6() {
 }
 
 #[test]
+fn the_summary_has_a_line_for_each_scenario_and_then_only_what_needs_attention() {
+    let folder = Folder::new("glance");
+    folder.write("a.toml", &PASSING.replace("\"30s\"", "'1ns'").replace("\"20s\"", "'200ms'"));
+    folder.write("b.toml", PASSING);
+    folder.write("c.toml", &planted("T01", ""));
+    let sweep = |more: &[&str]| {
+        let out = command(&registry(), &[&["sweep", &folder.path(""), "--seeds=0..10"], more].concat()).out;
+        out.replace(&folder.path(""), "")
+    };
+    let out = sweep(&[]);
+    let starts = [
+        "NOT CONVERGED     a.toml  10 runs",
+        "PASSED            b.toml  10 runs",
+        "FOUND             c.toml  defect",
+        "",
+        "--- a.toml",
+    ];
+    assert!(out.lines().zip(starts).all(|(line, start)| line.starts_with(start)), "{out}");
+    assert!(out.contains("    blame: the program\n\n3 scenarios: 1 found, 1 not converged, 1 passed\n"), "{out}");
+    let verbose = sweep(&["--verbose"]);
+    for detail in ["--- b.toml", "--- c.toml", "\npower_loss ", "\nfixture.kept ", "faults a run"] {
+        assert!(verbose.contains(detail) && !out.contains(detail), "{detail}\n{out}\n{verbose}");
+    }
+}
+
+#[test]
 fn a_sweep_that_is_not_deterministic_exits_5() {
     let folder = Folder::new("recheck");
     let file = folder.write("T03.toml", &planted("T03", ""));

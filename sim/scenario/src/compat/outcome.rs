@@ -14,7 +14,7 @@ use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError};
 use kernel::internal::{Slot, slots_of};
 use kernel::{FaultKind, FaultSpec, Settings, World};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -90,19 +90,36 @@ impl From<FinishedRun> for Finished {
     }
 }
 
-impl From<RunResult> for Verdict {
-    fn from(RunResult { mut verdict, host_files }: RunResult) -> Verdict {
-        verdict.coverage.extend(host_files.map(|digests| (format!("{HOST_FILES}{digests}").into(), 1)));
-        verdict
+impl RunResult {
+    /// The entry that a released verdict, and therefore JSON, has in its coverage for the host files.
+    pub(crate) fn released_entry(&self) -> Option<String> {
+        self.host_files.as_ref().map(|digests| format!("{HOST_FILES}{digests}"))
+    }
+
+    /// Moves that entry from the coverage to its own field.
+    pub(crate) fn take_released_entry(&mut self) {
+        let coverage = &mut self.verdict.coverage;
+        if let Some(digests) = coverage.keys().find_map(|kind| kind.strip_prefix(HOST_FILES)) {
+            self.host_files = Some(digests.to_owned());
+        }
+        coverage.retain(|kind, _| !kind.starts_with(HOST_FILES));
     }
 }
 
+impl From<RunResult> for Verdict {
+    fn from(mut result: RunResult) -> Verdict {
+        let entry = result.released_entry();
+        result.coverage.extend(entry.map(|entry| (entry.into(), 1)));
+        result.verdict
+    }
+}
+
+/// A released verdict does not say whose fault its failure is, so the result blames nobody.
 impl From<&Verdict> for RunResult {
     fn from(released: &Verdict) -> RunResult {
-        let host_files = released.coverage.keys().find_map(|kind| kind.strip_prefix(HOST_FILES)).map(str::to_owned);
-        let mut verdict = released.clone();
-        verdict.coverage.retain(|kind, _| !kind.starts_with(HOST_FILES));
-        RunResult { verdict, host_files }
+        let mut result = RunResult { verdict: released.clone(), ..RunResult::default() };
+        result.take_released_entry();
+        result
     }
 }
 
@@ -126,9 +143,7 @@ impl Verdict {
 
     /// The complete verdict as one JSON object: a line of a sweep's results.
     pub fn record(&self) -> Value {
-        let mut record = RunResult::from(self).record();
-        record["coverage"] = json!(self.coverage);
-        record
+        RunResult::from(self).record()
     }
 
     #[doc(hidden)]

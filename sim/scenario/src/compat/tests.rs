@@ -107,9 +107,10 @@ fn an_unknown_behaviour_is_refused() {
 }
 
 #[test]
-fn digests_of_host_files_reach_the_token_but_not_the_coverage() {
+fn digests_of_host_files_reach_the_token_and_both_keys_of_json() {
     let result = RunResult { host_files: Some("a-3".to_owned()), ..RunResult::default() };
-    assert_eq!(result.record()["coverage"], serde_json::json!({}));
+    assert_eq!(result.record()["coverage"], serde_json::json!({ "system.host_files=a-3": 1 }));
+    assert_eq!(result.record()["host_files"], "a-3");
     assert_eq!(RunResult::read(result.record().to_string().as_bytes(), &Model::default(), 0).as_ref(), Ok(&result));
     let released = Verdict::from(result.clone());
     assert!(released.replay().ends_with(":files=a-3"));

@@ -36,6 +36,9 @@ impl Engine {
     pub(super) fn run_copies(&mut self) {
         for mut copy in std::mem::take(&mut self.copies) {
             copy.run_out();
+            for exit in &copy.judge.error_exits {
+                exit.clone().add_to(&mut self.judge.error_exits);
+            }
             match copy.phase {
                 Phase::Over(End::Converged) => {}
                 Phase::Over(End::Hopeless) => self.warnings.append(&mut copy.warnings),

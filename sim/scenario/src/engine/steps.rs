@@ -2,7 +2,6 @@
 
 use super::{End, Engine, Phase};
 use crate::liveness::Check;
-use crate::panics;
 use contract::Time;
 
 impl Engine {
@@ -23,7 +22,7 @@ impl Engine {
         // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
         let stop = self.next_stop().filter(|stop| *stop <= limit);
         (self.around_steps)(Some(self.world.events() + 1));
-        let ran = panics::caught(|| self.world.step_until(stop.unwrap_or(limit)));
+        let ran = self.run_handlers(|world| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
         if let Some(Some(progress)) = self.check_marks(ran) {
             if !self.perform_next_stop(limit) {

@@ -42,11 +42,12 @@ pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, meas
 pub use dimension::Shape;
 pub use size::Size;
 
+use crate::sweep::run_limit::RunLimit;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::Failure;
-use scenario::internal::{FinishedRun, Model};
+use scenario::internal::{Blame, FinishedRun, Model, RunSetup};
 use scenario::run::Keep;
 use scenario::{Exit, Registry};
 use search::Search;
@@ -158,11 +159,27 @@ pub fn reduce(
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Reduction, Refusal> {
+    reduce_within(&RunLimit::new(Duration::ZERO), stop, scenario, registry, seed, options, on_progress)
+}
+
+/// Like [`reduce`], and gives up each run that exceeds `limit`.
+///
+/// Internal.
+#[doc(hidden)]
+pub fn reduce_within(
+    limit: &RunLimit,
+    stop: &AtomicBool,
+    scenario: &Model,
+    registry: &Registry,
+    seed: u64,
+    options: &Options,
+    on_progress: &mut dyn FnMut(Progress),
+) -> Result<Reduction, Refusal> {
     let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
-    let first = scenario.run_drawn(registry, &drawn);
+    let first = first_run(limit, scenario, registry, &drawn)?;
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
@@ -185,8 +202,8 @@ pub fn reduce(
     let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
     let steps_before = failing.steps.len() as u64;
     let mut search =
-        Search::new(Trials::new(failure, &failing, options, stop), start, failing, options.effort, on_progress);
-    let minimal = search.run();
+        Search::new(Trials::new(failure, &failing, options, limit, stop), start, failing, options.effort, on_progress);
+    let minimal = search.run() && !search.trials.has_given_up;
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
     let found = Reduction {
@@ -203,6 +220,28 @@ pub fn reduce(
         steps,
     };
     finish(scenario, registry, found, &taken)
+}
+
+/// Makes the run that is to be shrunk. Refuses a failure that its seed does not decide.
+fn first_run(
+    limit: &RunLimit,
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+) -> Result<FinishedRun, Refusal> {
+    let what = format!("seed {}", drawn.seed);
+    let first = limit.watch(scenario, 2, &what, |alarm| {
+        let mut engine = scenario.checked_engine(registry, drawn);
+        engine.alarm = alarm;
+        scenario.finish(drawn.seed, engine.run())
+    });
+    if first.verdict.is_reproducible() {
+        return Ok(first);
+    }
+    let mut lines =
+        vec![format!("{what} of {} cannot be shrunk, because its failure is not reproducible", scenario.path)];
+    lines.extend(first.verdict.facts.iter().cloned().chain(first.verdict.blame.map(Blame::line)));
+    Err(Refusal { exit: first.verdict.exit, why: lines.join("\n  ") })
 }
 
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.

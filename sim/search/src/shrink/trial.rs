@@ -8,6 +8,7 @@
 
 use super::Options;
 use super::failure::{Failure, Outcome};
+use crate::sweep::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
 use kernel::{Decision, Step};
@@ -20,6 +21,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// A candidate counts as stuck after the time of this many runs, which leaves room for its controls.
+const RUNS_A_CANDIDATE: u32 = 16;
+
 /// Runs candidates and remembers those that did not fail.
 pub struct Trials<'a> {
     pub failure: Failure<'a>,
@@ -27,6 +31,9 @@ pub struct Trials<'a> {
     pub confirms_each: bool,
     jobs: usize,
     deadline: Option<Instant>,
+    limit: &'a RunLimit,
+    /// Whether a candidate has exceeded that limit. It might have failed, so the result need not be minimal.
+    pub has_given_up: bool,
     stop: &'a AtomicBool,
     /// The length of the original run. No candidate may be longer.
     events_max: u64,
@@ -90,17 +97,27 @@ enum Attempt {
         found: Box<Found>,
         events: u64,
     },
+    /// Its run exceeded the limit.
+    GivenUp,
     Stopped,
 }
 
 impl<'a> Trials<'a> {
     /// Tries candidates for `failure`, until the time is up or `stop` is set.
-    pub fn new(failure: Failure<'a>, original: &Failing, options: &Options, stop: &'a AtomicBool) -> Self {
+    pub fn new(
+        failure: Failure<'a>,
+        original: &Failing,
+        options: &Options,
+        limit: &'a RunLimit,
+        stop: &'a AtomicBool,
+    ) -> Self {
         Trials {
             events_max: original.events,
             steps_max: original.steps.len(),
             failure,
             confirms_each: false,
+            limit,
+            has_given_up: false,
             stop,
             jobs: options.jobs.max(1),
             deadline: options.time.and_then(|time| Instant::now().checked_add(time)),
@@ -153,7 +170,7 @@ impl<'a> Trials<'a> {
             candidates.enumerate(),
             |(index, candidate)| self.attempt(index, hash(&candidate), candidate, events_max),
             |attempt| {
-                let goes_on = matches!(attempt, Attempt::Skipped | Attempt::Passed { .. });
+                let goes_on = matches!(attempt, Attempt::Skipped | Attempt::GivenUp | Attempt::Passed { .. });
                 attempts.push(attempt);
                 goes_on
             },
@@ -173,6 +190,7 @@ impl<'a> Trials<'a> {
                     self.events += events;
                     return Some(*found);
                 }
+                Attempt::GivenUp => self.has_given_up = true,
                 Attempt::Stopped => self.is_stopped = true,
             }
         }
@@ -180,19 +198,22 @@ impl<'a> Trials<'a> {
     }
 
     fn attempt(&self, index: usize, hash: Option<u64>, candidate: Model, events_max: u64) -> Attempt {
-        let is_due = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        if self.is_stopped || is_due || self.stop.load(Ordering::Relaxed) {
+        let deadline = self.deadline;
+        let is_due = move || deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        if self.is_stopped || is_due() || self.stop.load(Ordering::Relaxed) {
             return Attempt::Stopped;
         }
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
             return Attempt::Skipped;
         }
-        let deadline = self.deadline;
-        let alarm: Alarm = Arc::new(move || deadline.is_some_and(|deadline| Instant::now() >= deadline));
+        let test = |run_alarm: Option<Alarm>| {
+            let alarm: Alarm = Arc::new(move || is_due() || run_alarm.as_ref().is_some_and(|alarm| alarm()));
+            self.failure.test(&candidate, events_max.min(self.events_max), alarm)
+        };
         let Outcome { failing, spent: events, is_late } =
-            self.failure.test(&candidate, events_max.min(self.events_max), alarm);
+            self.limit.watch(&candidate, RUNS_A_CANDIDATE, "a smaller version", test);
         if is_late {
-            return Attempt::Stopped;
+            return if is_due() { Attempt::Stopped } else { Attempt::GivenUp };
         }
         let failing = failing.filter(|failing| failing.steps.len() <= self.steps_max);
         match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {

@@ -34,6 +34,8 @@ pub(crate) enum Error {
          {START_OVER}; `{replay}` names the changed files"
     )]
     OtherInputs { path: String, seed: u64, replay: String },
+    #[error("{path}: {input} has changed since seed {seed} looked at it: {START_OVER}")]
+    ChangedInput { path: String, seed: u64, input: String },
     #[error("{path}:{line}: expected {expected}; correct the line, or delete the file and run `cover --learn`")]
     MalformedRan { path: PathBuf, line: u64, expected: &'static str },
     /// The queue and its workers report only text.
@@ -66,7 +68,7 @@ pub enum Stopped {
 impl From<Error> for Stopped {
     fn from(error: Error) -> Stopped {
         match error {
-            Error::OtherInputs { .. } => Stopped::Outdated(error.into()),
+            Error::OtherInputs { .. } | Error::ChangedInput { .. } => Stopped::Outdated(error.into()),
             _ => Stopped::Failed(error.into()),
         }
     }

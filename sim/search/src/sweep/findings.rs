@@ -10,12 +10,12 @@ use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Story, Tracee, locate, page, story};
-use scenario::internal::{Model, RunResult};
+use scenario::Registry;
+use scenario::internal::{Blame, Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
-use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -89,7 +89,7 @@ impl FirstFailure<'_> {
 
     /// Whether the failure is reproducible. Otherwise it cannot be shrunk, explained or recorded.
     pub fn repeats(&self) -> bool {
-        self.verdict.exit != Exit::NotDeterministic && !self.verdict.is_late()
+        self.verdict.is_reproducible()
     }
 
     /// The text of the smallest scenario, or why there is none. Uses the one in the folder if there is one already.
@@ -162,6 +162,7 @@ impl FirstFailure<'_> {
         let Verdict { seed, facts, .. } = &*self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
+        lines.extend(self.verdict.blame.map(Blame::line));
         lines.extend(not_shrunk.cloned());
         if let Some((report, story)) = report {
             if not_shrunk.is_none() {

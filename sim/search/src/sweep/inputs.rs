@@ -1,14 +1,54 @@
 //! Checks that the files of this machine are still those that the earlier runs of a resumed sweep have read.
 //!
 //! Executables may read anything under their mounts and under `/usr`. That is too much to hash, and may include the
-//! sweep's own folder. But each result has a digest of every file that its run has read. So the first run that read
-//! each file is repeated, and must go the same way. Usually one run covers all files.
+//! sweep's own folder. So each result lists what its run was the first to learn about those files, and a resumed sweep
+//! looks again. The workers of a queue have their own files, and no such list has modification times. To cover both, the
+//! first run that read each file is also repeated, and must go the same way. Usually one run has read them all.
 
 use super::error::Error;
 use super::recipe::SeedRunner;
-use scenario::Exit;
-use scenario::internal::RunResult;
+use scenario::internal::{HostInput, RunResult};
 use std::collections::BTreeSet;
+
+/// The most inputs that are remembered, to bound memory. Further ones are listed by every run that has them.
+const KNOWN_MAX: usize = 1 << 18;
+
+/// Runs a seed, and lists all of its inputs in the result.
+pub(super) fn run_and_record(runner: &SeedRunner<'_>, seed: u64) -> Result<RunResult, Error> {
+    let (result, inputs) = HostInput::record(|| runner.run_seed(seed));
+    let mut result = result?;
+    result.inputs = inputs;
+    Ok(result)
+}
+
+/// The inputs that the results so far have listed.
+#[derive(Default)]
+pub(super) struct Known(BTreeSet<HostInput>);
+
+impl Known {
+    /// Drops the inputs that an earlier result has listed. Python alone has hundreds.
+    pub(super) fn keep_new(&mut self, result: &mut RunResult) {
+        result.inputs.retain(|input| !self.0.contains(input));
+        self.remember(result);
+    }
+
+    /// Fails if an input of a stored run has changed.
+    pub(super) fn check(&mut self, stored: &RunResult) -> Result<(), Error> {
+        if let Some(input) = stored.inputs.iter().find(|input| input.has_changed()) {
+            return Err(Error::ChangedInput {
+                path: stored.scenario.clone(),
+                seed: stored.seed,
+                input: input.path.clone(),
+            });
+        }
+        self.remember(stored);
+        Ok(())
+    }
+
+    fn remember(&mut self, result: &RunResult) {
+        self.0.extend(result.inputs.iter().take(KNOWN_MAX - self.0.len()).cloned());
+    }
+}
 
 /// The digests of one scenario's files that are known to be unchanged.
 #[derive(Clone, Default)]
@@ -17,9 +57,8 @@ pub(super) struct Unchanged(BTreeSet<Vec<u8>>);
 impl Unchanged {
     /// Repeats a stored run unless all of its files have been checked. Fails if it goes differently now.
     pub(super) fn check(&mut self, runner: &SeedRunner<'_>, stored: &RunResult) -> Result<(), Error> {
-        // Such a run need not repeat, and it fails the sweep anyway.
-        let is_erratic = stored.is_late() || stored.exit == Exit::NotDeterministic;
-        if is_erratic || stored.host_files().all(|digest| self.0.contains(digest)) {
+        // A run that is not reproducible fails the sweep anyway.
+        if !stored.is_reproducible() || stored.host_files().all(|digest| self.0.contains(digest)) {
             return Ok(());
         }
         let again = runner.run_seed(stored.seed)?;

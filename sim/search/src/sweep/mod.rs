@@ -13,6 +13,7 @@
 mod amounts;
 pub mod changed;
 mod demanded;
+pub(crate) mod digest;
 pub(crate) mod error;
 mod extra_runs;
 pub mod findings;
@@ -22,6 +23,7 @@ mod inputs;
 pub mod interrupt;
 pub mod journal;
 pub mod night;
+mod notices;
 pub mod novelty;
 pub mod options;
 mod pressure;
@@ -32,6 +34,7 @@ pub mod reach;
 #[doc(hidden)]
 pub mod recipe;
 pub mod reports;
+pub(crate) mod run_limit;
 mod schedule;
 pub mod tally;
 mod watchdog;
@@ -114,7 +117,8 @@ impl Sweep<'_> {
 
     /// The chunks from a position on, until there are no more or time is up.
     fn chunks(&self, start: Position) -> impl Iterator<Item = Chunk> {
-        let numbers = (start.chunk..).take_while(|_| !self.is_interrupted() && !self.schedule.time_is_up());
+        let numbers =
+            (start.chunk..).take_while(|number| !self.is_interrupted() && !self.schedule.is_too_late_for(*number));
         numbers.map_while(move |number| {
             let (index, seeds) = self.schedule.chunk(number)?;
             let first = if number == start.chunk { start.seed } else { 0 };
@@ -128,7 +132,7 @@ impl Sweep<'_> {
         let begun = Instant::now();
         let seeds = seeds.into_iter().filter(|seed| *seed >= first);
         let wanted = seeds.take_while(|_| !self.is_interrupted() && !self.is_closed(index));
-        let verdicts = wanted.map(|seed| self.recipes[index].run_seed(seed)).collect();
+        let verdicts = wanted.map(|seed| inputs::run_and_record(&self.recipes[index], seed)).collect();
         ChunkResult { index, verdicts, wall: begun.elapsed() }
     }
 }
@@ -156,7 +160,9 @@ pub fn run_all(
         closed: scenarios.iter().map(|_| AtomicBool::new(false)).collect(),
     };
     let tallies = Tally::of_recipes(&sweep.recipes, options)?;
-    let mut totals = Totals { sweep: &sweep, options, tallies, runs: 0, failed: 0, events: 0, is_complete: false };
+    let inputs = inputs::Known::default();
+    let mut totals =
+        Totals { sweep: &sweep, options, tallies, inputs, runs: 0, failed: 0, events: 0, is_complete: false };
     let start = match past {
         Some(past) => totals.add_past(past)?,
         None => Position::default(),
@@ -200,6 +206,7 @@ struct Totals<'a> {
     sweep: &'a Sweep<'a>,
     options: &'a Options,
     tallies: Vec<Tally>,
+    inputs: inputs::Known,
     runs: u64,
     failed: u64,
     events: u64,
@@ -233,11 +240,12 @@ impl Totals<'_> {
         let verdicts = verdicts?;
         self.tallies[index].wall += wall;
         self.tallies[index].timed += verdicts.len() as u64;
-        for verdict in verdicts {
+        for mut verdict in verdicts {
             // Workers run ahead. Counting their surplus would make the report depend on timing.
             if self.is_complete || self.tallies[index].is_over() {
                 break;
             }
+            self.inputs.keep_new(&mut verdict);
             watcher.finished(index, &self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;
             self.add(index, &verdict);
         }
@@ -271,6 +279,7 @@ impl Totals<'_> {
                 }
                 let recipe = &self.sweep.recipes[index];
                 let Some(verdict) = past.read(&recipe.scenario, seed)? else { return Ok(Position { chunk, seed }) };
+                self.inputs.check(&verdict)?;
                 unchanged[index].check(recipe, &verdict)?;
                 self.add(index, &verdict);
             }

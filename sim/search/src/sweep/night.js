@@ -1,5 +1,6 @@
 // The page of a sweep. report.html has its data and the helpers.
-const { summary, nights, speeds } = data;
+// `blames` describes each culprit other than the program.
+const { summary, nights, speeds, notices, blames } = data;
 const tonight = nights.at(-1);
 
 const date = (night) => new Date(night.began).toISOString().slice(0, 16).replace("T", " ") + " UTC";
@@ -7,13 +8,14 @@ const date = (night) => new Date(night.began).toISOString().slice(0, 16).replace
 function failure([signature, count]) {
   const isIt = (it) => it.signature === signature;
   const where = summary.scenarios.filter((it) => !it.negative && it.failures.some(isIt));
+  const blame = blames[where[0].failures.find(isIt).blame];
   const kept = summary.kept.find(isIt);
   const seen = nights.filter((night) => night.failures[signature]);
   const since = seen.length === 1 ? "New in this sweep." : `Seen in ${seen.length} sweeps since ${date(seen[0])}.`;
   const link = (file, text) => kept?.files.includes(file) && element("a", { href: kept.folder + "/" + file }, text);
   return element("div", { className: "card" },
-    element("h3", { className: "bad" }, signature),
-    note(`${number(count)} of ${many(sum(where.map((it) => it.runs)), "run")} of ${where.map((it) => it.scenario).join(", ")}. ${since}`),
+    element("h3", { className: blame ? "warn" : "bad" }, signature),
+    note(`${number(count)} of ${many(sum(where.map((it) => it.runs)), "run")} of ${where.map((it) => it.scenario).join(", ")}. ${since} Blame: ${blame?.culprit ?? "the program"}.`),
     kept && element("pre", {}, kept.facts.join("\n")),
     element("pre", { className: "muted" }, where[0].failures.find(isIt).replay),
     link("report.html", "Explanation"), link("minimal.toml", "Smallest scenario"));
@@ -34,19 +36,21 @@ function scenario(it, index) {
   const faults = Object.entries(it.faults).map(([kind, count]) => [kind, number(count.asked), number(count.fired)]);
   return [
     element("details", {}, element("summary", {}, it.scenario), table(["fault", "asked", "fired"], faults), table(["mark, rarest first", "runs"], marks)),
-    element("span", { className: tone(it.verdict) }, it.runs ? it.verdict.replace("_", " ") : "not run"),
-    number(it.runs), number(marks.length),
+    element("span", { className: !it.runs || blames[it.blame] ? "warn" : tone(it.verdict) }, blames[it.blame]?.label ?? (it.runs ? it.verdict.replace("_", " ") : "not run")),
+    number(it.runs), number(it.excused), number(it.vacuous), number(marks.length),
     number(sum(Object.values(it.faults).map((count) => count.fired))), speeds[index] ? number(speeds[index]) : "–",
   ];
 }
 
 const failures = Object.entries(tonight.failures).sort((a, b) => b[1] - a[1]);
-const doubts = summary.scenarios.filter((it) => it.verdict !== "passed" && it.why.length);
+const doubts = summary.scenarios.filter((it) => !["passed", "skipped"].includes(it.verdict) && it.why.length);
+const noted = summary.scenarios.map((it, index) => ({ scenario: it.scenario, why: notices[index] })).filter((it) => it.why.length);
 document.title = failures.length ? many(failures.length, "kind") + " of failure" : doubts.length ? "Not everything was tested" : "Passed";
 document.body.append(
   element("h1", { className: tone(summary.sweep) }, document.title),
   note(`${many(summary.runs, "run")} of ${many(summary.scenarios.length, "scenario")}, ${many(summary.events, "event")}. Began ${date(tonight)}.`),
   ...section("What failed", failures.map(failure)),
   ...section("What was not tested", doubts.map(doubt)),
+  ...section("Warnings and error exits", noted.map(doubt)),
   ...section("Trend", nights.length > 1 ? trend() : []),
-  ...section("Scenarios", [table(["scenario", "result", "seeds", "marks reached", "faults fired", "seeds/s per thread"], summary.scenarios.map(scenario))]));
+  ...section("Scenarios", [table(["scenario", "result", "seeds", "excused", "inconclusive", "marks reached", "faults fired", "seeds/s per thread"], summary.scenarios.map(scenario))]));

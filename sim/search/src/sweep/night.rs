@@ -3,9 +3,11 @@
 
 pub use crate::compat::write;
 
+use super::digest::{Detail, Digest};
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
 use explain::page::tables;
+use scenario::internal::Blame;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -37,7 +39,11 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
     journal::replace(&folder.join(NIGHTS), &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
     // Speed is known only of the runs since the sweep was last resumed.
     let speeds: Vec<f64> = tallies.iter().map(|tally| tally.timed as f64 / tally.wall.as_secs_f64()).collect();
-    let data = json!({ "summary": summary, "nights": nights, "speeds": speeds });
+    let notices: Vec<_> = tallies.iter().map(|tally| Digest::of(tally).notices(Detail::Brief)).collect();
+    let blames = [Blame::Simulator, Blame::Limit, Blame::Machine]
+        .map(|blame| (blame.word(), json!({ "label": blame.label(), "culprit": blame.culprit() })));
+    let blames = Value::from_iter(blames);
+    let data = json!({ "summary": summary, "nights": nights, "speeds": speeds, "notices": notices, "blames": blames });
     journal::replace(&folder.join(INDEX), &tables(PAGE, &data))?;
     journal::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
 }

@@ -1,7 +1,5 @@
 //! How the seeds of one scenario are run, on this machine or on another.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
-
 pub use crate::compat::Recipe;
 
 use super::changed;
@@ -16,23 +14,18 @@ use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::Strategy;
-use scenario::internal::{FinishedRun, Model, RunResult};
+use scenario::internal::{Blame, FinishedRun, Model, RunResult};
 use scenario::program;
 use scenario::run::{self, Keep};
 use scenario::token::Token;
 use scenario::verdict::{Explored, TOO_LONG};
 use std::borrow::Cow;
-use std::sync::Arc;
-use std::time::Instant;
 
 const UNEXPLAINED: &str =
     "two runs ended differently, but two runs in lock-step did not; is each memoized function pure?";
 
 /// A seed may run four times: alone, again, and twice in lock-step.
 pub(super) const RUNS_A_SEED: u32 = 4;
-
-/// The system counts the processor time of a running thread with about this precision.
-const TICK: Duration = Duration::from_millis(10);
 
 /// How the seeds of a scenario are run.
 ///
@@ -100,7 +93,7 @@ impl<'a> SeedRunner<'a> {
         };
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
         let FinishedRun { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
-        if !self.rechecks(seed) || verdict.is_late() {
+        if !self.rechecks(seed) || !verdict.is_reproducible() {
             return Ok(verdict);
         }
         let details = world.take_details();
@@ -110,6 +103,9 @@ impl<'a> SeedRunner<'a> {
         let details_again = again.world.take_details();
         if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
             return Ok(verdict);
+        }
+        if again.verdict.blame == Some(Blame::Machine) {
+            return Ok(again.verdict);
         }
         let unexplained = || {
             let named = determinism::differing_detail("a second run", again.world.plan(), &details, &details_again);
@@ -145,20 +141,9 @@ impl<'a> SeedRunner<'a> {
         Ok(finished)
     }
 
-    /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
-    /// does not turn slow runs into failures.
+    /// An alarm for a run that starts now on this thread.
     pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
-        let limit = self.limit?;
-        let start = Instant::now();
-        let thread = Arc::clone(&guard.thread);
-        let worked = thread.processor_time();
-        Some(Arc::new(move || {
-            thread.note_progress();
-            let is_waiting = || {
-                thread.processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit)
-            };
-            start.elapsed() > limit && !is_waiting()
-        }))
+        self.limit.map(|limit| super::run_limit::alarm(limit, guard))
     }
 }
 

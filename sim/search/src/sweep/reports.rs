@@ -1,10 +1,12 @@
 //! Reports of a sweep for other programs: JSON, JUnit XML, and GitHub's formats.
 
+use crate::sweep::digest::{Detail, Digest};
 use crate::sweep::tally::{Counts, Exploration, Tally};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{FaultCount, FaultKind};
 use scenario::Exit;
+use scenario::internal::Blame;
 use scenario::units::counted;
 use scenario::verdict::seconds;
 use serde_json::{Value, json};
@@ -20,11 +22,12 @@ pub fn json(tallies: &[Tally], wall: Duration, exit: Exit) -> Value {
 }
 
 fn scenario(tally: &Tally) -> Value {
-    let (exit, why) = tally.outcome();
+    let (_, why) = tally.outcome();
     let failure = |(signature, group): (&str, &super::tally::Group)| {
         json!({
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
+            "blame": tally.first_failure(signature).blame,
             "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
         })
     };
@@ -38,7 +41,9 @@ fn scenario(tally: &Tally) -> Value {
     let (traits, seen_once) = tally.novelty.seen_and_once();
     let Counts { runs, events, faults, coverage } = &tally.counts;
     json!({
-        "scenario": tally.path, "verdict": exit, "why": why, "negative": tally.is_negative(),
+        "scenario": tally.path, "verdict": Digest::of(tally).word(), "why": why, "negative": tally.is_negative(),
+        "blame": Digest::of(tally).failure().map(|(blame, _)| blame),
+        "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,
@@ -56,14 +61,25 @@ fn scenario(tally: &Tally) -> Value {
 /// JUnit XML with one test case per scenario file, as CI systems render it. Uses only elements and attributes of
 /// `junit-10.xsd` of Jenkins' xUnit plugin, the narrowest schema in use.
 pub fn junit(tallies: &[Tally]) -> String {
-    let failed = tallies.iter().filter(|tally| tally.outcome().0 != Exit::Passed).count();
+    let errors = tallies.iter().filter_map(other_culprit).count();
+    let failed = tallies.iter().filter(|tally| tally.outcome().0 != Exit::Passed).count() - errors;
     let wall: f64 = tallies.iter().map(|tally| tally.wall.as_secs_f64()).sum();
-    let counts = format!("tests=\"{}\" failures=\"{failed}\" errors=\"0\" time=\"{wall:.3}\"", tallies.len());
+    let counts = format!("tests=\"{}\" failures=\"{failed}\" errors=\"{errors}\" time=\"{wall:.3}\"", tallies.len());
     let cases: String = tallies.iter().map(test_case).collect();
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites {counts}>\n  <testsuite name=\"stormproof\" {counts}>\n\
          {cases}  </testsuite>\n</testsuites>\n"
     )
+}
+
+/// Whose fault it is that a scenario failed, if none of its failures is the program's.
+fn other_culprit(tally: &Tally) -> Option<Blame> {
+    Digest::of(tally).failure().map(|(blame, _)| blame).filter(|blame| *blame != Blame::Program)
+}
+
+/// Describes the failures with one signature, and ends with the command that repeats the first.
+fn failure_lines(tally: &Tally, signature: &str) -> Vec<String> {
+    [Digest::of(tally).failure_lines(signature), vec![tally.first_failure(signature).replay()]].concat()
 }
 
 fn test_case(tally: &Tally) -> String {
@@ -76,20 +92,21 @@ fn test_case(tally: &Tally) -> String {
     if tally.is_skipped() {
         case += "      <skipped/>\n";
     } else if exit != Exit::Passed {
-        let headline =
-            tally.failures().first().map_or_else(|| why.join("; "), |(signature, _)| (*signature).to_owned());
+        let mut signatures: Vec<&str> = tally.failures().into_iter().map(|(signature, _)| signature).collect();
+        signatures.sort_by_cached_key(|signature| tally.first_failure(signature).blame != Some(Blame::Program));
+        let headline = signatures.first().map_or_else(|| why.join("; "), |signature| (*signature).to_owned());
         let mut details = why;
-        for (signature, group) in tally.failures() {
+        for signature in signatures {
             details.push(signature.to_owned());
-            details
-                .extend(group.lines().chain([tally.first_failure(signature).replay()]).map(|line| format!("  {line}")));
+            details.extend(failure_lines(tally, signature).iter().map(|line| format!("  {line}")));
         }
         let headline = xml(&headline);
         let details = xml(&details.join("\n"));
-        let kind = exit.word();
-        case += &format!("      <failure type=\"{kind}\" message=\"{headline}\">{details}\n      </failure>\n");
+        // JUnit has `error` for a test that could not reach a verdict.
+        let (tag, kind) = other_culprit(tally).map_or(("failure", exit.word()), |blame| ("error", blame.word()));
+        case += &format!("      <{tag} type=\"{kind}\" message=\"{headline}\">{details}\n      </{tag}>\n");
     }
-    let notes: Vec<String> = std::iter::once(tally.summary()).chain(tally.warnings()).collect();
+    let notes: Vec<String> = std::iter::once(tally.summary()).chain(Digest::of(tally).notices(Detail::Brief)).collect();
     case + &format!("      <system-out>{}</system-out>\n    </testcase>\n", xml(&notes.join("\n")))
 }
 
@@ -108,9 +125,8 @@ pub fn github_annotations(tallies: &[Tally]) -> Vec<String> {
             continue;
         }
         lines.extend(why.iter().map(|reason| annotation(&tally.path, exit.word(), reason)));
-        for (signature, group) in tally.failures() {
-            let text: Vec<String> = group.lines().chain([tally.first_failure(signature).replay()]).collect();
-            lines.push(annotation(&tally.path, signature, &text.join("\n")));
+        for (signature, _) in tally.failures() {
+            lines.push(annotation(&tally.path, signature, &failure_lines(tally, signature).join("\n")));
         }
     }
     lines
@@ -124,16 +140,19 @@ fn annotation(path: &str, title: &str, text: &str) -> String {
 
 /// The summary of a job on GitHub, as Markdown.
 pub fn github_summary(tallies: &[Tally]) -> String {
-    let mut lines =
-        vec!["## Stormproof\n\n| scenario | result | runs | vacuous | events |\n|---|---|---|---|---|".to_owned()];
+    let mut lines = vec![
+        "## Stormproof\n\n| scenario | result | runs | vacuous | excused | events |\n|---|---|---|---|---|---|"
+            .to_owned(),
+    ];
     for tally in tallies {
         let Counts { runs, events, .. } = &tally.counts;
         let path = code(&tally.path).replace('|', "\\|");
-        let result = if tally.is_skipped() { "skipped" } else { tally.outcome().0.word() };
-        lines.push(format!("| {path} | {result} | {runs} | {} | {events} |", tally.vacuous));
+        let result = other_culprit(tally).and_then(Blame::label).unwrap_or(Digest::of(tally).word());
+        lines
+            .push(format!("| {path} | {result} | {runs} | {} | {} | {events} |", tally.vacuous, tally.notices.excused));
     }
     for tally in tallies {
-        for warning in tally.warnings() {
+        for warning in Digest::of(tally).notices(Detail::Brief) {
             lines.push(format!("\n{}: {}", code(&tally.path), markdown(&warning)));
         }
     }
@@ -142,8 +161,10 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         lines.extend(tally.outcome().1.iter().map(|reason| format!("- {}", markdown(reason))));
         for (signature, group) in tally.failures() {
             let runs = counted(group.count, "run");
-            lines.push(format!("- {}: {runs}, first seed {}\n", markdown(signature), group.first.seed));
-            let replay = tally.first_failure(signature).replay();
+            let first = tally.first_failure(signature);
+            let blame = first.blame.map_or(String::new(), |blame| format!("; {}", blame.line()));
+            lines.push(format!("- {}: {runs}, first seed {}{blame}\n", markdown(signature), first.seed));
+            let replay = first.replay();
             lines.push(format!("{fence}sh\n{replay}\n{fence}", fence = fence(&replay, 3)));
         }
     }

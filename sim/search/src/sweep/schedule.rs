@@ -52,6 +52,9 @@ pub struct Schedule {
     round: Vec<usize>,
     /// When to stop.
     deadline: Option<Instant>,
+    /// The number of chunks that run even after the deadline. A sweep for a change proves nothing without its saved
+    /// failures and one turn of the search.
+    owed: u64,
 }
 
 /// The `nth` chunk of the scenario with this index.
@@ -86,6 +89,10 @@ impl Schedule {
                 None => Vec::new(),
             },
             deadline: options.time.map(|time| Instant::now() + time),
+            owed: match options.changed {
+                Some(_) => scenarios.iter().filter(|scenario| options.runs_once(scenario)).count() as u64 + 1,
+                None => 0,
+            },
         }
     }
 
@@ -100,8 +107,8 @@ impl Schedule {
 
     /// Whether the sweep's time limit has passed. Checked before a chunk's number is taken, so that every number that
     /// was taken has a chunk.
-    pub fn time_is_up(&self) -> bool {
-        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    pub fn is_too_late_for(&self, chunk: u64) -> bool {
+        chunk >= self.owed && self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
     /// Whether this shard has any seed of the scenario with this index.
@@ -167,6 +174,7 @@ mod tests {
             chunk: CHUNK,
             round: Vec::new(),
             deadline: None,
+            owed: 0,
         };
         let mut seen = [Vec::new(), Vec::new()];
         for (file, seeds) in (0..).map_while(|number| schedule.chunk(number)) {
@@ -185,6 +193,7 @@ mod tests {
             chunk: CHUNK,
             round: vec![0, 1],
             deadline: None,
+            owed: 0,
         };
         let chunks: Vec<(usize, Vec<u64>)> =
             (0..).map_while(|number| schedule.chunk(number)).map(|(file, seeds)| (file, seeds.collect())).collect();

@@ -2,6 +2,7 @@
 
 use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
+use crate::sweep::notices::Notices;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
@@ -15,13 +16,16 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{RunResult, how_to_decide};
+use scenario::internal::{Blame, RunResult, how_to_decide};
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
 const GROUPS_MAX: usize = 1_000;
+
+/// The most distinct warnings of runs in a brief report.
+const WARNINGS_SHOWN: usize = 3;
 
 const NOT_RUN: &str = "no seed was run: let the sweep go on for longer, or give it more seeds than shards";
 
@@ -47,9 +51,9 @@ pub struct Tally {
     pub title: String,
     /// Over all runs so far.
     pub counts: Counts,
-    /// Runs that passed, vacuous ones included.
+    /// Runs that did not fail, vacuous and excused ones included.
     pub passed: u64,
-    /// Runs in which a requested fault never took effect, or an oracle judged nothing or left facts undecided.
+    /// Runs that tested nothing, in which no fault took effect, or in which a scripted fault missed.
     pub vacuous: u64,
     /// Runs that passed with a warning.
     pub warned: u64,
@@ -81,6 +85,7 @@ pub struct Tally {
     demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
     pub(super) amounts: Amounts,
+    pub(super) notices: Notices,
     /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
     undecided: BTreeMap<Name, Undecided>,
@@ -230,6 +235,7 @@ impl Tally {
         self.novelty.add(verdict);
         self.pressure.add(verdict);
         self.amounts.add(verdict);
+        self.notices.add(verdict);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         for mark in verdict.coverage.keys() {
@@ -278,12 +284,20 @@ impl Tally {
         if self.vacuous > 0 {
             line += &format!(", {} vacuous", self.vacuous);
         }
+        if self.notices.excused > 0 {
+            line += &format!(", {} excused", self.notices.excused);
+        }
         let seconds = self.virtual_time / 1_000_000_000;
         line += &format!(", {}, {seconds} s of virtual time", counted(self.counts.events, "event"));
         if self.has_faults() {
             line += &format!(", {:.1} faults a run, {}", self.faults_per_run(), self.pressure.summary());
         }
         line
+    }
+
+    /// The runs that passed, and were neither inconclusive nor excused.
+    pub(super) fn conclusive(&self) -> u64 {
+        self.passed.saturating_sub(self.vacuous + self.notices.excused)
     }
 
     /// Whether the scenario asks for any fault.
@@ -344,11 +358,12 @@ impl Tally {
 
     /// Sentences on what the result does not prove.
     pub fn warnings(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        if let Some((seed, warning)) = &self.warning {
-            let share = format!("{} of {}", self.warned, counted(self.counts.runs, "run"));
-            lines.push(format!("{share} passed with a warning, the first with seed {seed}: {warning}"));
-        }
+        self.warnings_up_to(WARNINGS_SHOWN)
+    }
+
+    /// Like [`Tally::warnings`], with at most `most` of those that single runs gave.
+    pub(super) fn warnings_up_to(&self, most: usize) -> Vec<String> {
+        let mut lines = self.notices.warnings.lines(self.counts.runs, "passed with a warning", most);
         // Failures end their runs early, and show that the faults were enough.
         if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {
             lines.extend(self.pressure.warning(self.obstacle));
@@ -451,6 +466,11 @@ impl Tally {
             let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
+        if why.is_empty() && self.conclusive() == 0 && !self.is_regression && !self.is_brief {
+            why.push("every run was inconclusive, or excused as unrecoverable".to_owned());
+            let reasons = [&self.notices.doubts, &self.notices.excuses].map(|kind| kind.list().first().copied());
+            why.extend(reasons.into_iter().flatten().map(|it| format!("seed {}: {}", it.first_seed, it.message)));
+        }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
 
@@ -481,6 +501,10 @@ impl Negative {
         let Some(found) = &self.found else {
             return (Exit::Violated, vec![format!("defect {defect} was missed by {caught_by} in {seeds}")]);
         };
+        // A planted loop may well end at a limit, but neither a gap nor a slow or broken machine catches a defect.
+        if found.is_late() || matches!(found.blame, Some(Blame::Simulator | Blame::Machine)) {
+            return (found.exit, vec![format!("the search for defect {defect} was stopped at seed {}", found.seed)]);
+        }
         let by = found.oracle.as_deref().unwrap_or(found.exit.word());
         if self.caught_by.is_none_or(|caught_by| caught_by == by) {
             return (Exit::Passed, vec![format!("defect {defect} caught by {by} after {seeds} (seed {})", found.seed)]);

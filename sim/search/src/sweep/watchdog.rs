@@ -5,7 +5,7 @@
 
 use super::changed;
 use contract::time::Duration;
-use scenario::internal::{ChildTime, Model, RunResult};
+use scenario::internal::{Blame, ChildTime, Model, RunResult};
 use scenario::{Exit, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -46,7 +46,7 @@ impl Thread {
     }
 }
 
-/// Watches the runs of one sweep. Its thread ends after the last clone is dropped.
+/// Watches the runs of one command. Its thread ends after the last clone is dropped.
 #[derive(Clone)]
 pub(super) struct Watchdog {
     limit: Duration,
@@ -150,6 +150,7 @@ impl State {
         let culprit = if job.may_block { "a program, a handler" } else { "a handler" };
         lines.push(format!("error: time limit: {culprit} or an oracle does not return; given up after {seconds} s"));
         lines.push(format!("stuck: {}", job.description));
+        lines.push(Blame::Limit.line());
         lines.push("help: a debugger shows where it is stuck; if it is only slow, raise --run-limit".to_owned());
         Some(lines.join("\n"))
     }

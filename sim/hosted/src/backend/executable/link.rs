@@ -10,8 +10,9 @@ use super::context::Context;
 use crate::abi::remote::Remote;
 use crate::abi::{Errno, PAGE, Registers};
 use crate::backend::region::{self, Content, WRITABLE};
+use crate::shortage::{NO_MEMORY, Needed};
 use libc::*;
-use scenario::internal::ChildTime;
+use scenario::internal::{ChildTime, check_alarm};
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::mem::offset_of;
@@ -159,7 +160,7 @@ impl Link {
     pub fn spawn() -> io::Result<Link> {
         static FILE: LazyLock<File> = LazyLock::new(|| {
             let mut file = region::memory_file();
-            file.write_all(&STORMPROOF_STUB).expect("there is memory for two pages");
+            file.write_all(&STORMPROOF_STUB).or_blame_machine(NO_MEMORY);
             file
         });
         let file = region::memory_file();
@@ -281,7 +282,7 @@ impl Link {
     fn exchange(&mut self, calls: usize) {
         self.control().count.store(calls, Relaxed);
         let answered = self.orders.write_all(&[0]).and_then(|()| self.answers.read_exact(&mut [0]));
-        assert!(answered.is_ok(), "{DIED}");
+        answered.or_blame_machine(DIED);
     }
 
     /// Runs a thread up to its next signal.
@@ -297,6 +298,9 @@ impl Link {
         control.thread_pointer.store(context.thread_pointer, Relaxed);
         self.exchange(0);
         self.save(context);
+        if context.cause().signal == SIGPROF {
+            check_alarm();
+        }
     }
 
     /// Counts the processor time that the child has used since the last call toward the limit of its run.

@@ -10,6 +10,7 @@ use crate::linux::Os;
 use crate::linux::call::{Stop, errno};
 use crate::linux::mounted::Contents;
 use crate::setup::Command;
+use crate::shortage::{NO_MEMORY, Needed};
 use std::ffi::CString;
 use std::io::Write;
 use std::path::PathBuf;
@@ -60,7 +61,7 @@ fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
         Contents::Mounted(file) => (file.source.clone(), None),
         Contents::Stored(bytes) => {
             let mut copy = region::memory_file();
-            copy.write_all(&bytes).expect("there is memory for a copy of the file");
+            copy.write_all(&bytes).or_blame_machine(NO_MEMORY);
             (link::path_of(&copy), Some(copy))
         }
     };

@@ -19,6 +19,7 @@ use contract::Time;
 use contract::time::nanos;
 use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
 use scenario::foreign::Caller;
+use scenario::internal::Blame;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -120,12 +121,12 @@ impl Node {
             Err(Stop::Refused(refusal)) => _ = self.os.refuse(&refusal),
             // A fault of the node's disk, after which it starts again.
             Err(Stop::Errno(libc::EIO | libc::EMFILE)) => {
-                self.os.end = Some(crate::linux::End::Failed(format!("cannot read {}", command.path)));
+                self.os.end_with_error(format!("cannot read {}", command.path));
             }
             Err(stop) => {
                 let error = std::io::Error::from_raw_os_error(if let Stop::Errno(number) = stop { number } else { 0 });
                 let remedy = "install it, or add its folder to `mounts`";
-                self.os.fail_here(format!("the program needs {:?}: {error}; {remedy}", command.path));
+                self.os.fail_as(Blame::Machine, format!("the program needs {:?}: {error}; {remedy}", command.path));
             }
         }
     }

@@ -7,6 +7,7 @@ use super::space::{Source, Space};
 use crate::abi::{Errno, HEAP_BYTES, PAGE, Registers};
 use crate::backend::layout::span;
 use crate::backend::region::{self, WRITABLE};
+use crate::shortage::{NO_MEMORY, Needed};
 use libc::{EINVAL, IPC_CREAT, IPC_EXCL, IPC_PRIVATE};
 use std::collections::BTreeMap;
 use std::mem::offset_of;
@@ -68,7 +69,7 @@ impl Segments {
             }
             None => {
                 let file = region::memory_file();
-                file.set_len(len.next_multiple_of(PAGE) as u64).expect("a hole takes no memory");
+                file.set_len(len.next_multiple_of(PAGE) as u64).or_blame_machine(NO_MEMORY);
                 self.created += 1;
                 self.by_id.insert(self.created, Segment { key, len, file });
                 Ok(self.created)

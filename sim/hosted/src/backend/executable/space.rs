@@ -11,6 +11,7 @@ use crate::backend::region::WRITABLE;
 use crate::backend::x86::TRAP;
 use crate::linux::mapped::Extent;
 use crate::linux::robust::Place;
+use crate::shortage::Needed;
 use libc::{
     MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, O_RDONLY, O_RDWR, SYS_mmap, SYS_mprotect,
 };
@@ -69,7 +70,7 @@ pub(super) struct Space {
 impl Space {
     pub fn new() -> Space {
         Space {
-            link: Link::spawn().expect(NO_CHILD),
+            link: Link::spawn().or_blame_machine(NO_CHILD),
             layout: Layout::default(),
             code: Arc::default(),
             heap_end: HEAP_START,
@@ -82,7 +83,7 @@ impl Space {
     pub fn fork(&mut self) -> Space {
         assert!(self.dirty.is_empty(), "each call first takes the dirty pages");
         Space {
-            link: self.link.fork().expect(NO_CHILD),
+            link: self.link.fork().or_blame_machine(NO_CHILD),
             layout: self.layout.clone(),
             code: Arc::clone(&self.code),
             heap_end: self.heap_end,

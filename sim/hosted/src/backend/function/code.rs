@@ -4,6 +4,7 @@
 
 use crate::backend::region;
 use crate::backend::x86::{self, Instruction, LOCK, Lengths, TRAP, find_opcodes};
+use crate::shortage::{NO_MEMORY, Needed};
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -123,7 +124,7 @@ impl Code {
             }
         }
         let file = region::memory_file();
-        file.write_all_at(&bytes, 0).expect("there is memory for a copy of the code");
+        file.write_all_at(&bytes, 0).or_blame_machine(NO_MEMORY);
         file
     }
 

@@ -9,6 +9,7 @@ use crate::backend::mapping::{backing, sync};
 use crate::backend::region::{self, Content, WRITABLE, checked};
 use crate::linux::Os;
 use crate::linux::mapped::Extent;
+use crate::shortage;
 use libc::{EINVAL, ENOMEM, PROT_NONE, PROT_WRITE, c_void};
 use std::ops::Range;
 
@@ -126,7 +127,9 @@ impl Pages {
         // SAFETY: it replaces only pages of the process.
         let start = unsafe { region::map(at, mapping.len, mapping.real_protection(), content) }?;
         let is_among_spaces = start < SPACES_END && start + mapping.len > scenario::program::COPIES.start as usize;
-        assert!(at != 0 || !is_among_spaces, "the programs have reserved all addresses: use fewer `--jobs`");
+        if at == 0 && is_among_spaces {
+            shortage::fail("the programs have reserved all addresses: use fewer `--jobs`");
+        }
         if mapping.shared().is_some() {
             self.dirty.reserve(DIRTY_MAX + 2 * MAPPINGS_MAX);
         }

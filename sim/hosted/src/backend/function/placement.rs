@@ -8,6 +8,7 @@ use super::elf::Program;
 use super::image::{Image, SPACE_BYTES};
 use super::pages::Pages;
 use crate::backend::region::{self, checked};
+use crate::shortage;
 use contract::ProcessId;
 use scenario::program::COPIES;
 use std::collections::VecDeque;
@@ -139,7 +140,9 @@ impl Pool {
     fn take_aside(&mut self) -> usize {
         let mut all = ASIDE.into_iter().flat_map(|range| range.step_by(SPACE_BYTES));
         let base = all.find(|base| !self.aside.contains(base));
-        let base = base.expect("too many hosted processes at once: use fewer nodes, or fewer `--jobs`");
+        let Some(base) = base else {
+            shortage::fail("too many hosted processes at once: use fewer nodes, or fewer `--jobs`")
+        };
         self.aside.push(base);
         base
     }

@@ -14,6 +14,7 @@ use crate::linux::Os;
 use crate::linux::tasks::{Task, Tasks};
 use crate::linux::threads::ThreadId;
 use crate::setup::{Entry, Setup};
+use crate::shortage;
 use std::sync::Arc;
 
 pub struct Process {
@@ -84,7 +85,7 @@ impl Process {
             self.fibers[index] = Some(Fiber::new(&space.image, &mut space.pages, gate, number, &start));
         }
         let fiber = self.fibers[index].as_mut().expect("a thread that has ended is not run");
-        let watch = trap::enable().unwrap_or_else(|why| panic!("{}", why.0));
+        let watch = trap::enable().unwrap_or_else(|why| shortage::fail(why.0));
         // SAFETY: the fiber is suspended at `resume`, and no reference to the port or the `Os` is alive.
         let has_ended = unsafe {
             ((*port).thread_pointer, (*port).watch) = (fiber::thread_pointer(), watch);

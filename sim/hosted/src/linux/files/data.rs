@@ -6,7 +6,7 @@ use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
 use crate::linux::Os;
-use crate::linux::call::{Reply, Stop, errno, refuse};
+use crate::linux::call::{Reply, Stop, errno, exceed};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
@@ -264,5 +264,5 @@ fn check_len(len: u64) -> Result<(), Stop> {
     if len <= FILE_BYTES_MAX {
         return Ok(());
     }
-    refuse(format!("a file of {len} bytes"), "configure smaller files: the limit is 1 GiB, and holes count")
+    exceed(format!("a file of {len} bytes"), "configure smaller files: the limit is 1 GiB, and holes count")
 }

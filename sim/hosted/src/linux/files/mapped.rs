@@ -12,6 +12,7 @@ use crate::linux::call::{Call, Stop};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::Handle;
 use crate::outside::{Change, Touched};
+use crate::shortage::{NO_MEMORY, Needed};
 use contract::DiskError;
 use contract::disk::Storage;
 use contract::machine::DiskTiming;
@@ -20,7 +21,6 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 const CHUNK: u64 = 256 << 10;
-const IN_MEMORY: &str = "a file in memory can be read and written";
 
 /// What one call of `mmap` has mapped.
 pub struct View {
@@ -98,9 +98,9 @@ impl Os {
 
     /// Reads from the disk what has changed, because a call that fails may have done any part of its work.
     pub(super) fn load(&mut self, view: &View, change: &Change) -> Result<(), DiskError> {
-        let (old_len, len) = (view.cache.metadata().expect(IN_MEMORY).len(), self.outside.len(view.file)?);
+        let (old_len, len) = (view.cache.metadata().or_blame_machine(NO_MEMORY).len(), self.outside.len(view.file)?);
         if len != old_len {
-            view.cache.set_len(len).expect(IN_MEMORY);
+            view.cache.set_len(len).or_blame_machine(NO_MEMORY);
         }
         let Range { mut start, end } = match change {
             Change::Written(range) => range.start..range.end.min(len),
@@ -111,7 +111,7 @@ impl Os {
             let mut bytes = vec![0; CHUNK.min(end - start) as usize];
             let count @ 1.. = self.outside.read_at(view.file, start, &mut bytes)? else { return Err(DiskError::Io) };
             if start < old_len || !crate::outside::is_zeros(&bytes) {
-                view.cache.write_all_at(&bytes[..count], start).expect(IN_MEMORY);
+                view.cache.write_all_at(&bytes[..count], start).or_blame_machine(NO_MEMORY);
             }
             start += count as u64;
         }
@@ -152,7 +152,7 @@ impl Os {
         let (mut start, end) = (range.start, range.end.min(self.outside.len(view.file)?));
         while start < end {
             let mut bytes = vec![0; CHUNK.min(end - start) as usize];
-            view.cache.read_exact_at(&mut bytes, start).expect(IN_MEMORY);
+            view.cache.read_exact_at(&mut bytes, start).or_blame_machine(NO_MEMORY);
             start += self.outside.write_at(view.file, start, &bytes)? as u64;
         }
         Ok(())

@@ -151,6 +151,7 @@ impl Os {
                 let mut attributes = *self.attributes(inode);
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
                     attributes.permissions = Some(file.metadata.mode() & 0o555);
+                    scenario::internal::Aspect::Size.note_as(&file.source, || len);
                     // Python uses its compiled modules only if they have the time of their source.
                     if file.source.extension() == Some("py".as_ref()) {
                         attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);

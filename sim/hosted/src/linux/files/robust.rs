@@ -10,6 +10,7 @@ use crate::outside::Change;
 use crate::volume::RECORDS;
 use contract::disk::Storage;
 use contract::{DiskError, Open};
+use scenario::internal::Blame;
 
 // From linux/futex.h.
 const WAITERS: u32 = 1 << 31;
@@ -55,7 +56,10 @@ impl Os {
         held.retain(|it| it.owner != owner);
         held.extend(places.iter().map(|&place| Held { place, owner }));
         if self.write_record().is_err() {
-            self.fail_here("/dev/shm is too full to keep track of robust mutexes: store less in it".to_owned());
+            self.fail_as(
+                Blame::Limit,
+                "/dev/shm is too full to keep track of robust mutexes: store less in it".to_owned(),
+            );
         }
     }
 

@@ -5,7 +5,7 @@
 //! a link. They also keep the inode from being reused, and are never removed: a power loss may undo an `unlink`.
 
 use crate::linux::Os;
-use crate::linux::call::{Stop, refuse};
+use crate::linux::call::{Stop, exceed};
 use crate::volume::{RECORDS, Volume};
 use contract::disk::Storage;
 use contract::{DiskError, Open};
@@ -118,7 +118,7 @@ impl Os {
         if serial == SERIALS_MAX {
             let what =
                 format!("creating more than {SERIALS_MAX} symbolic links, named pipes and socket files on one disk");
-            return refuse(what, "shorten the workload: removed ones count too");
+            return exceed(what, "shorten the workload: removed ones count too");
         } else if serial == 0 || self.outside.has_tmpfs && self.outside.stat(register).is_err() {
             if self.outside.stat(register).is_err() {
                 self.outside.mkdir(register)?;

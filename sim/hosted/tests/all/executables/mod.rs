@@ -3,6 +3,7 @@
 mod ipc;
 pub mod linux;
 mod tools;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

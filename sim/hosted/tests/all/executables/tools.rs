@@ -13,7 +13,7 @@ use tempfile::TempDir;
 static STORE: LazyLock<PathBuf> = LazyLock::new(|| super::build("store", &[]));
 
 /// A folder with a copy of the store, and the scenario `test.toml`.
-struct Project(TempDir);
+pub(super) struct Project(pub TempDir);
 
 impl Project {
     fn new(mode: &str, faults: &[&str]) -> Project {
@@ -37,7 +37,7 @@ impl Project {
 
     /// Returns all output. `@` stands for the folder.
     #[track_caller]
-    fn expect(&self, exit: Exit, line: &str) -> String {
+    pub fn expect(&self, exit: Exit, line: &str) -> String {
         let args = ["stormproof"].into_iter().chain(line.split(' '));
         let args = args.map(|word| word.replace('@', self.0.path().to_str().unwrap()).into());
         let (mut out, mut err) = (Vec::new(), Vec::new());
@@ -154,7 +154,7 @@ fn a_sweep_is_not_resumed_after_a_change_of_a_mounted_file_that_any_seed_has_rea
     project.expect(Exit::Passed, sweep);
     write("rare.sh", "exit");
     let said = project.expect(Exit::Usage, sweep);
-    assert!(said.contains("no longer runs as it did") && !said.contains("seed 0 "), "{said}");
+    assert!(said.contains("rare.sh has changed") && !said.contains("seed 0 "), "{said}");
 }
 
 #[test]
@@ -218,5 +218,5 @@ fn no_fault_hides_a_server_that_cannot_start() {
     let said = sweep("sleep 0.05; exit 3", "1ms");
     assert!(said.contains("server-0 kept failing until the run ended, with exit code 3"), "{said}");
     let said = sweep("sleep 0.05; for n in 1 2 3; do mkdir $n && exit 3; done; sleep 999", "1ms");
-    assert!(!said.contains("exit code"), "{said}");
+    assert!(!said.contains("warning") && said.contains("had an error exit"), "{said}");
 }

@@ -112,7 +112,7 @@ pub fn certificate(
         for line in crashes {
             console.say(format!("  {line}"));
         }
-        show::end(console, "  ", verdict);
+        show::released_end(console, verdict);
     } else {
         summary(console, base, certificate, variants);
     }

@@ -1,0 +1,101 @@
+//! Words the results of one scenario, so that the terminal and the reports for CI say the same.
+
+use super::tally::Tally;
+use scenario::Exit;
+use scenario::internal::Blame;
+use scenario::units::counted;
+
+/// The most distinct error exits of one scenario in a brief report.
+const EXITS_SHOWN: usize = 20;
+
+/// How much a report says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Detail {
+    /// Only what needs attention.
+    Brief,
+    /// Also why single runs were excused or inconclusive.
+    Full,
+}
+
+/// A view of a tally for reports.
+#[derive(Clone, Copy)]
+pub struct Digest<'t>(&'t Tally);
+
+impl<'t> Digest<'t> {
+    /// The view of this tally.
+    pub fn of(tally: &'t Tally) -> Digest<'t> {
+        Digest(tally)
+    }
+
+    /// The result as JSON names it.
+    pub fn word(self) -> &'static str {
+        if self.0.is_skipped() { "skipped" } else { self.0.outcome().0.word() }
+    }
+
+    /// Whether it is a negative scenario whose planted defect was caught.
+    pub fn has_found_defect(self) -> bool {
+        self.0.is_negative() && !self.0.is_skipped() && self.0.outcome().0 == Exit::Passed
+    }
+
+    /// Whose fault the scenario's failure is, and how it ended; `None` if it has not failed.
+    pub fn failure(self) -> Option<(Blame, Exit)> {
+        let (exit, _) = self.0.outcome();
+        if matches!(exit, Exit::Passed | Exit::Vacuous) {
+            return None;
+        }
+        let runs = self.0.groups.keys().map(|signature| self.0.first_failure(signature));
+        match Digest::foremost(runs.map(|run| (run.blame.unwrap_or(Blame::Program), run.exit))) {
+            Some(failure) if !self.0.is_negative() => Some(failure),
+            // A negative scenario also fails if no run does, or if the wrong oracle objects.
+            failure => Some((failure.map_or(Blame::Program, |(blame, _)| blame), exit)),
+        }
+    }
+
+    /// The failure that gives several their headline. A bug comes first, so that no gap or limit can hide one.
+    pub fn foremost(failures: impl Iterator<Item = (Blame, Exit)>) -> Option<(Blame, Exit)> {
+        let (bugs, others): (Vec<_>, Vec<_>) = failures.partition(|(blame, _)| *blame == Blame::Program);
+        let candidates = if bugs.is_empty() { others } else { bugs };
+        let gravest = candidates.iter().map(|(_, exit)| *exit).reduce(Exit::or_graver)?;
+        candidates.into_iter().find(|(_, exit)| *exit == gravest)
+    }
+
+    /// How the runs ended, as in `12 runs, 9 passed, 2 excused, 1 failed`.
+    pub fn runs(self) -> String {
+        let tally = self.0;
+        let is_stopped = |signature: &str| tally.first_failure(signature).blame.is_some_and(|it| it != Blame::Program);
+        let stopped = tally.groups.iter().filter(|(signature, _)| is_stopped(signature)).map(|(_, it)| it.count).sum();
+        let mut parts = vec![counted(tally.counts.runs, "run")];
+        for (count, word) in [
+            (tally.conclusive(), "passed"),
+            (tally.notices.excused, "excused"),
+            (tally.vacuous, "inconclusive"),
+            (tally.counts.runs.saturating_sub(tally.passed + stopped), "failed"),
+            (stopped, "stopped"),
+        ] {
+            if count > 0 {
+                parts.push(format!("{count} {word}"));
+            }
+        }
+        parts.join(", ")
+    }
+
+    /// What deserves a look although it fails no run.
+    pub fn notices(self, detail: Detail) -> Vec<String> {
+        let Tally { notices, counts, .. } = self.0;
+        let exits = |most| notices.error_exits.lines(counts.runs, "had an error exit", most);
+        match detail {
+            Detail::Brief => [self.0.warnings(), exits(EXITS_SHOWN)].concat(),
+            Detail::Full => {
+                let excuses = notices.excuses.lines(counts.runs, "had a check excused", usize::MAX);
+                let doubts = notices.doubts.lines(counts.runs, "proved nothing", usize::MAX);
+                [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), excuses, doubts].concat()
+            }
+        }
+    }
+
+    /// How many runs failed with this signature, the facts of the first, and whose fault it is.
+    pub fn failure_lines(self, signature: &str) -> Vec<String> {
+        self.0.groups[signature].lines().chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
+    }
+}

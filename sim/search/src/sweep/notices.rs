@@ -1,0 +1,86 @@
+//! Groups what the runs of a scenario report without failing: warnings, excuses and the error exits of servers.
+
+use scenario::Exit;
+use scenario::internal::RunResult;
+use scenario::panics::without_numbers;
+use scenario::units::counted;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// The most distinct notices of one kind that are kept, to bound memory.
+const DISTINCT_MAX: usize = 1_000;
+
+/// The notices of one scenario.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Notices {
+    /// The runs that were excused as unrecoverable, and are not inconclusive.
+    pub excused: u64,
+    pub warnings: Distinct,
+    pub excuses: Distinct,
+    /// Why single runs were inconclusive.
+    pub doubts: Distinct,
+    pub error_exits: Distinct,
+}
+
+/// Notices of one kind, by their signatures.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Distinct(BTreeMap<String, Notice>);
+
+/// What several runs have reported, in the words of the first.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Notice {
+    pub message: String,
+    pub runs: u64,
+    pub first_seed: u64,
+}
+
+impl Notices {
+    pub fn add(&mut self, run: &RunResult) {
+        for exit in &run.error_exits {
+            self.error_exits.add(exit.signature(), &exit.to_string(), run.seed);
+        }
+        if run.failed() {
+            return;
+        }
+        self.excused += u64::from(run.excused && run.exit == Exit::Passed);
+        for (kind, message) in [
+            (&mut self.warnings, run.warnings.iter().find(|warning| !run.excuses.contains(warning))),
+            (&mut self.excuses, run.excuses.first()),
+            (&mut self.doubts, run.facts.first().filter(|_| run.exit == Exit::Vacuous)),
+        ] {
+            if let Some(message) = message {
+                kind.add(without_numbers(message), message, run.seed);
+            }
+        }
+    }
+}
+
+impl Distinct {
+    fn add(&mut self, signature: String, message: &str, seed: u64) {
+        if let Some(notice) = self.0.get_mut(&signature) {
+            notice.runs += 1;
+        } else if self.0.len() < DISTINCT_MAX {
+            self.0.insert(signature, Notice { message: message.to_owned(), runs: 1, first_seed: seed });
+        }
+    }
+
+    /// The notices, ordered by their first seed.
+    pub fn list(&self) -> Vec<&Notice> {
+        let mut list = Vec::from_iter(self.0.values());
+        list.sort_by_key(|notice| notice.first_seed);
+        list
+    }
+
+    /// A line for each of the first `most` notices, which says that some of `total` runs `did` something.
+    pub fn lines(&self, total: u64, did: &str, most: usize) -> Vec<String> {
+        let total = counted(total, "run");
+        let line = |Notice { message, runs, first_seed }: &Notice| {
+            format!("{runs} of {total} {did}, the first with seed {first_seed}: {message}")
+        };
+        let mut lines: Vec<String> = self.list().into_iter().take(most).map(line).collect();
+        if self.0.len() > most {
+            lines.push(format!("and {} more, which --verbose lists", self.0.len() - most));
+        }
+        lines
+    }
+}

@@ -1,0 +1,51 @@
+//! Enforces `--run-limit`, for every command that has it.
+
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
+
+use super::watchdog::{Guard, Watchdog};
+use contract::time::Duration;
+use scenario::engine::Alarm;
+use scenario::internal::Model;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// The system counts the processor time of a running thread with about this precision.
+const TICK: Duration = Duration::from_millis(10);
+
+/// The processor time that one run may take.
+#[derive(Clone)]
+pub struct RunLimit {
+    limit: Duration,
+    watchdog: Watchdog,
+}
+
+impl RunLimit {
+    /// Zero allows any time.
+    pub fn new(limit: Duration) -> RunLimit {
+        RunLimit { limit, watchdog: Watchdog::start(limit) }
+    }
+
+    /// Calls `work` with the alarm for a run that starts now. If a handler never returns, the process names `what` and
+    /// exits with code 3, once the time of `runs` runs is up.
+    pub fn watch<T>(&self, scenario: &Model, runs: u32, what: &str, work: impl FnOnce(Option<Alarm>) -> T) -> T {
+        if self.limit.is_zero() {
+            return work(None);
+        }
+        let guard = self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path));
+        work(Some(alarm(self.limit, &guard)))
+    }
+}
+
+/// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
+/// does not turn slow runs into failures.
+pub(super) fn alarm(limit: Duration, guard: &Guard<'_>) -> Alarm {
+    let start = Instant::now();
+    let thread = Arc::clone(&guard.thread);
+    let worked = thread.processor_time();
+    Arc::new(move || {
+        thread.note_progress();
+        let is_waiting =
+            || thread.processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit);
+        start.elapsed() > limit && !is_waiting()
+    })
+}
