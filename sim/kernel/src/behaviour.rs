@@ -26,7 +26,12 @@ impl Behaviour {
         self.0
     }
 
-    /// The version of a run. If its file states none, the switches of `[swarm]` select it, as they did before the key existed.
+    /// The version with this number, if this build knows it.
+    pub fn numbered(number: u32) -> Option<Behaviour> {
+        Some(Behaviour(number)).filter(|it| (Behaviour::FIRST..=Behaviour::LATEST).contains(it))
+    }
+
+    /// The version of a run. If its conditions have none, the switches of `[swarm]` select it, as they did before the key existed.
     pub fn of(conditions: Conditions) -> Behaviour {
         if let Some(stated) = conditions.behaviour {
             Behaviour(stated)

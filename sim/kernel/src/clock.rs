@@ -9,6 +9,7 @@ use crate::slot::Fault;
 use contract::time::nanos;
 use contract::{Time, Wall};
 use rand_core::Rng;
+use std::collections::BTreeMap;
 
 /// The default date at true time zero: 2026-01-01T00:00:00Z, in nanoseconds since the epoch.
 const WALL_EPOCH: i64 = 1_767_225_600_000_000_000;
@@ -31,6 +32,8 @@ pub struct Clock {
     since: u64,
     /// Drift of both clocks, in parts per million.
     drift_ppm: i64,
+    /// The parts of that drift by fault slot.
+    drifts: BTreeMap<usize, i64>,
     /// Error of the wall clock from drift in earlier boots.
     carried: i64,
     /// The errors of the wall clock by fault slot, in the order in which they began.
@@ -171,6 +174,12 @@ impl Clock {
         self.drift_ppm = ppm.clamp(-499_999, 499_999);
     }
 
+    /// Sets one slot's part of the drift. The parts of all slots add up.
+    pub(crate) fn set_drift_of(&mut self, slot: usize, truth: u64, ppm: i64) {
+        self.drifts.insert(slot, ppm);
+        self.set_drift(truth, self.drifts.values().sum());
+    }
+
     /// Adds an error to the wall clock until the slot is healed.
     pub fn falsify(&mut self, slot: usize, error: Error) {
         self.errors.push(SlotError { slot, error });
@@ -184,6 +193,7 @@ impl Clock {
     /// Ends drift and all errors, and sets the wall clock to the correct date.
     pub fn heal(&mut self, truth: u64) {
         self.set_drift(truth, 0);
+        self.drifts.clear();
         self.errors.clear();
         self.carried = -self.gathered;
     }

@@ -75,6 +75,8 @@ pub(crate) enum Event {
     GraceOver { process: ProcessId, incarnation: u32 },
     /// The operator looks at the cluster.
     Poll,
+    /// A pending crash of this process has waited long enough for an effect.
+    CrashDeadline(ProcessId),
     /// A deferred crash happens, between two effects of the current span.
     DeferredCrash {
         /// The victim.

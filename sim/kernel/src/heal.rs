@@ -20,14 +20,13 @@ impl World {
     /// Ends all faults for good. Among the nodes of `core`, links, clocks and disks are repaired,
     /// paused and stopped processes run again, and latencies are at their minimum. Whatever is now
     /// broken outside the core stays broken forever, so that the system cannot rely on it: links
-    /// stay cut or slow, disks stay faulty, and processes stay down or paused. Nothing new breaks.
+    /// stay cut or slow, disks stay faulty, and processes stay down or paused. A crash that is
+    /// still pending happens first, and nothing breaks after that.
     pub fn heal_core(&mut self, core: &[NodeId]) {
         let in_core: Vec<bool> = self.node_ids().map(|node| core.contains(&node)).collect();
+        self.run_all_pending_crashes();
         self.faults.heal(&in_core);
         self.net.heal(&in_core, self.now);
-        for process in self.processes.iter_mut() {
-            process.deferred_crash = None;
-        }
         self.make_faults_permanent(&in_core);
         for node in core {
             self.repair(*node);
@@ -39,7 +38,7 @@ impl World {
         let now = self.now;
         let is_whole = |node: &Node| {
             let is_on = !node.absent && node.off_until <= now && node.paused_until <= now;
-            let is_faulty = !node.disk_faults.is_empty() || node.users.is_some() || node.skewed_by.is_some();
+            let is_faulty = !node.disk_faults.is_empty() || !node.users.is_empty() || node.skewed_by.is_some();
             is_on && !is_faulty && node.clock.is_right()
         };
         let runs = |process: &Process| process.is_up() && process.hung_until <= now;
@@ -94,7 +93,7 @@ impl World {
         let processes = Arc::clone(self.topology.on(target));
         let node = &mut self.nodes[target];
         node.disk_faults.end_all();
-        node.users = None;
+        node.users.clear();
         node.absent = false;
         node.off_until = self.now;
         let now = self.now;

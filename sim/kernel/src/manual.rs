@@ -51,9 +51,7 @@ impl World {
         for slot in 0..self.slots.len() {
             self.end_occurrence(slot);
         }
-        for process in self.processes.iter_mut() {
-            process.deferred_crash = None;
-        }
+        self.cancel_pending_crashes();
         for node in self.node_ids() {
             self.repair(node);
         }

@@ -40,6 +40,8 @@ pub(crate) enum LinkEffect {
     /// Delays it by the window's `amount`.
     Delay,
     Lose,
+    /// Loses it, and closes the window.
+    LoseOne,
     /// Delivers a copy soon afterwards.
     Duplicate,
     /// Delivers a copy after the window's `amount`.
@@ -56,7 +58,7 @@ impl LinkEffect {
     /// Whether it affects every message, whatever the window's probability.
     fn is_certain(self) -> bool {
         match self {
-            LinkEffect::Hold | LinkEffect::HalfOpen { .. } => true,
+            LinkEffect::LoseOne | LinkEffect::Hold | LinkEffect::HalfOpen { .. } => true,
             LinkEffect::Delay | LinkEffect::Lose | LinkEffect::Duplicate | LinkEffect::Replay => false,
         }
     }
@@ -120,10 +122,25 @@ impl Latency {
 pub(crate) struct Delivery {
     /// Delay of the message; `None` if it is lost.
     pub arrives: Option<u64>,
-    /// Delay of a second copy, if there is one.
-    pub again: Option<u64>,
+    pub copies: Vec<ExtraCopy>,
     /// The slots of the faults that affected it.
     pub slots: Vec<usize>,
+}
+
+/// A copy of a message that the fault in `slot` makes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExtraCopy {
+    pub slot: usize,
+    pub delay: u64,
+}
+
+impl Delivery {
+    /// Before behaviour 4, a message has only its last copy, which counts as a late replay if any of them is one.
+    pub fn keep_last_copy(&mut self, is_replay: impl Fn(&usize) -> bool) {
+        let Some(&last) = self.copies.last() else { return };
+        let slot = self.copies.iter().map(|copy| copy.slot).rfind(is_replay).unwrap_or(last.slot);
+        self.copies = vec![ExtraCopy { slot, ..last }];
+    }
 }
 
 impl Window {
@@ -254,11 +271,16 @@ impl Net {
 
     /// The slot of a cut between the nodes, in that direction.
     pub fn cut_between(&self, from: NodeId, to: NodeId) -> Option<usize> {
-        let cut = self.cuts.iter().find(|cut| {
+        self.cuts_between(from, to).next()
+    }
+
+    /// The slots of all cuts between the nodes, in that direction.
+    pub fn cuts_between(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = usize> {
+        let cuts = self.cuts.iter().filter(move |cut| {
             let with = |other: NodeId| cut.peers.as_ref().is_none_or(|peers| peers.contains(&other));
             (cut.outward && cut.target == from && with(to)) || (cut.inward && cut.target == to && with(from))
         });
-        cut.map(|cut| cut.slot)
+        cuts.map(|cut| cut.slot)
     }
 
     /// Draws what happens to a message between two nodes while faults are active.
@@ -281,16 +303,21 @@ impl Net {
             delivery.slots.push(window.slot);
             let amount_bits = crate::draw::fold(bits | 1, 0x9fb2_1c65_1e98_df25 ^ message.0);
             let amount = window.amount.draw(amount_bits);
+            let copy_after = |extra| ExtraCopy { slot: window.slot, delay: delay + extra };
             match &mut window.effect {
                 LinkEffect::Delay => delay = (delay + amount).min(FOREVER),
                 LinkEffect::Lose => return delivery,
-                LinkEffect::Duplicate => delivery.again = Some(delay + within(amount_bits, 0, self.latency.most)),
-                LinkEffect::Replay => delivery.again = Some(delay + amount),
+                LinkEffect::LoseOne => {
+                    window.until = window.from;
+                    return delivery;
+                }
+                LinkEffect::Duplicate => delivery.copies.push(copy_after(within(amount_bits, 0, self.latency.most))),
+                LinkEffect::Replay => delivery.copies.push(copy_after(amount)),
                 // Two clogs on one link both end when the later one does.
                 LinkEffect::Hold | LinkEffect::HalfOpen { room: 0 } => held = held.max(window.until - sent),
                 LinkEffect::HalfOpen { room } => {
                     *room -= 1;
-                    return Delivery { again: None, ..delivery };
+                    return Delivery { copies: Vec::new(), ..delivery };
                 }
             }
         }

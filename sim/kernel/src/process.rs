@@ -104,6 +104,19 @@ pub(crate) struct Lifecycle {
     pub notices: u32,
     /// When the last hung disk call of a single thread returns.
     pub thread_hung_until: u64,
+    /// The crashes that have yet to happen, oldest first.
+    pub pending_crashes: Vec<PendingCrash>,
+    /// When the crash that has ended it is over.
+    pub down_until: u64,
+}
+
+/// A crash that waits for an effect of its victim. Times are in nanoseconds.
+#[derive(Clone, Copy)]
+pub(crate) struct PendingCrash {
+    pub crash: DeferredCrash,
+    /// How long it waits in one incarnation.
+    pub deferral_max: u64,
+    pub deadline: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -150,8 +163,8 @@ pub(crate) struct Node {
     pub off_until: u64,
     /// The fault slot that switched its processes to their other build, if one did.
     pub skewed_by: Option<usize>,
-    /// Set while its processes belong to two users.
-    pub users: Option<Users>,
+    /// The active faults that split its processes between users.
+    pub users: Vec<Users>,
 }
 
 /// How the fault in `slot` splits the processes of a node between two users.
@@ -160,6 +173,13 @@ pub(crate) struct Users {
     pub slot: usize,
     /// One bit per process, which names its user.
     pub bits: u64,
+}
+
+impl Users {
+    /// The user of a process: 0 or 1.
+    pub fn of(self, process: ProcessId) -> u64 {
+        self.bits >> (process.0 % u64::BITS) & 1
+    }
 }
 
 impl Node {
@@ -179,7 +199,7 @@ impl Node {
             held: false,
             off_until: 0,
             skewed_by: None,
-            users: None,
+            users: Vec::new(),
         }
     }
 

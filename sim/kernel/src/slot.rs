@@ -86,6 +86,11 @@ impl Slot {
         self.fault().is_some_and(|fault| fault.kind == kind)
     }
 
+    /// Whether it occurs once, at a fixed time, as a fault with `at` does.
+    pub(crate) fn is_timed(&self) -> bool {
+        self.limit == 1 && self.every.least == self.every.most
+    }
+
     pub fn awaited_mark(&self) -> Option<&str> {
         self.fault()?.after.as_deref()
     }

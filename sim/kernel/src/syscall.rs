@@ -111,13 +111,19 @@ impl<'w> ProcessHost<'w> {
     /// Counts the faults that the handler has met in its readings. Few handlers meet any.
     #[inline(never)]
     fn count_faults(&mut self) {
+        let drifts_max = if self.world.has_faithful_faults() { usize::MAX } else { 1 };
         let World { nodes, slots, faults, .. } = &mut *self.world;
-        let drifts =
-            |slot: &usize| slots[*slot].injects(FaultKind::ClockDrift) && faults.victims(*slot).contains(&self.node);
-        if self.read_drifting.get()
-            && let Some(slot) = (0..slots.len()).find(drifts)
-        {
-            faults.fired(slot);
+        if self.read_drifting.get() {
+            let mut drifts = 0;
+            for (slot, spec) in slots.iter().enumerate() {
+                if drifts < drifts_max
+                    && spec.injects(FaultKind::ClockDrift)
+                    && faults.victims(slot).contains(&self.node)
+                {
+                    faults.fired(slot);
+                    drifts += 1;
+                }
+            }
         }
         if let Some(at) = self.read_date.get() {
             for slot in nodes[self.node].clock.falsified(at) {

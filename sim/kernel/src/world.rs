@@ -239,6 +239,7 @@ impl World {
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Notice { process, notice } => self.notify(process, notice),
             Event::GraceOver { process, incarnation } => self.end_grace(process, incarnation),
+            Event::CrashDeadline(process) => self.run_overdue_crashes(process),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
                 self.run_deferred_crash(process, incarnation, crash);
@@ -469,6 +470,7 @@ impl World {
         state.last_now = 0;
         state.busy_until = self.now;
         let incarnation = state.incarnation;
+        self.meet_faults_at_boot(process);
         let reseeded = self.steps.next_boot(process);
         let identity = reseeded.unwrap_or(Identity::boot(process.0, incarnation));
         self.streams[process.0 as usize] = match reseeded {
@@ -543,22 +545,24 @@ impl World {
     /// Apart from [`World::send`], which then needs few registers.
     #[inline(never)]
     fn send_under_faults(&mut self, message: Message, from: NodeId, to: NodeId) {
-        let delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
-        let mut replayed_by = None;
+        let mut delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
+        let is_replay = |slot: &usize| self.slots[*slot].injects(FaultKind::LateReplay);
         for &slot in &delivery.slots {
             // A late replay counts as fired when the copy arrives.
-            if self.slots[slot].injects(FaultKind::LateReplay) {
-                replayed_by = Some(slot as u32);
+            if is_replay(&slot) {
                 self.faults.record_decision(self.now, slot, from, message.identity);
             } else {
                 self.faults.fired_on_message(self.now, slot, from, message.identity);
             }
         }
-        if let Some(delay) = delivery.again {
+        if delivery.copies.len() > 1 && !self.has_faithful_faults() {
+            delivery.keep_last_copy(is_replay);
+        }
+        for (nth, extra) in (0..).zip(delivery.copies.iter().rev()) {
             let mut copy = message.clone();
-            copy.identity = copy.identity.then(Step::Copy, 0, 0);
-            copy.copied_by = replayed_by;
-            self.queue.push(message.sent + delay, Event::Message(copy));
+            copy.identity = copy.identity.then(Step::Copy, 0, nth);
+            copy.copied_by = is_replay(&extra.slot).then_some(extra.slot as u32);
+            self.queue.push(message.sent + extra.delay, Event::Message(copy));
         }
         match delivery.arrives {
             Some(delay) => self.queue.push(message.sent + delay, Event::Message(message)),

@@ -6,12 +6,14 @@
 //!
 //! Stored tokens depend on the order of the random draws, so some values are drawn even where they are not used.
 
+mod crash;
 pub mod disk;
 mod network;
 mod pace;
 mod process;
 mod version_skew;
 
+use crate::behaviour::Behaviour;
 use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
@@ -20,7 +22,7 @@ use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
-use crate::process::{GRACE, Users};
+use crate::process::GRACE;
 use crate::slot::{Fault, SlotKind};
 use crate::trace::{Record, What};
 use crate::world::World;
@@ -131,6 +133,12 @@ impl World {
     }
 
     fn begin_fault(&mut self, fault: &Fault, mut occurrence: Occurrence) {
+        let is_eligible = |node: NodeId| match fault.kind {
+            FaultKind::NodeJoin => self.nodes[node].absent,
+            FaultKind::NodeLeave => self.topology.on(node).iter().any(|process| !self.processes[*process].lost),
+            _ => true,
+        };
+        occurrence.target = self.or_next(occurrence.target, &self.slots[occurrence.slot].targets, is_eligible);
         let victims = match fault.kind {
             FaultKind::Swizzle => self.swizzle(fault, &mut occurrence),
             _ => self.victims(&occurrence),
@@ -185,7 +193,7 @@ impl World {
             F::ChildCrash => self.crash_child(occurrence),
             F::NodeJoin => self.join(slot, target),
             F::NodeLeave => self.leave(slot, target),
-            F::OtherUsers => self.nodes[target].users = Some(Users { slot, bits: occurrence.rng.next_u64() }),
+            F::OtherUsers => self.split_users(occurrence),
             F::SlowMachine => {
                 self.slow_receiver(fault, occurrence);
                 self.affect_disk(DiskEffect::Slow, fault, occurrence);
@@ -218,20 +226,35 @@ impl World {
             F::PhantomWrite => self.affect_disk(DiskEffect::PhantomWrite, fault, occurrence),
             F::BitRot | F::LatentError => self.corrupt_at_rest(fault, occurrence),
 
-            F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
-                let error = self.nodes[target].clock.error_of(fault, self.now, lasts, &mut occurrence.rng);
-                self.change_clock(target, |clock| clock.falsify(slot, error));
-                if let clock::Error::Repeated(at) = error
-                    && (self.now + 1..self.now + lasts).contains(&at)
-                {
-                    self.announce_jump(target, at);
-                }
-            }
+            F::ClockSkew | F::ClockJump | F::ClockFreeze | F::LeapSecond => self.falsify_date(fault, occurrence),
             F::ClockDrift => {
                 let most = i64::from(fault.chance_ppm);
                 let drift = within(occurrence.rng.next_u64(), 0, 2 * most as u64) as i64 - most;
-                self.nodes[target].clock.set_drift(self.now, if drift == 0 { most } else { drift });
+                self.set_drift(slot, target, if drift == 0 { most } else { drift });
             }
+        }
+    }
+
+    fn falsify_date(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, lasts, .. } = *occurrence;
+        let mut error = self.nodes[target].clock.error_of(fault, self.now, lasts, &mut occurrence.rng);
+        // A leap second must not wait for a whole second that comes only after the occurrence.
+        if self.has_faithful_faults() && matches!(error, clock::Error::Repeated(at) if at >= self.now + lasts) {
+            error = clock::Error::Repeated(self.now);
+        }
+        self.change_clock(target, |clock| clock.falsify(slot, error));
+        if let clock::Error::Repeated(at) = error
+            && (self.now + 1..self.now + lasts).contains(&at)
+        {
+            self.announce_jump(target, at);
+        }
+    }
+
+    fn set_drift(&mut self, slot: usize, target: NodeId, ppm: i64) {
+        if self.has_faithful_faults() {
+            self.nodes[target].clock.set_drift_of(slot, self.now, ppm);
+        } else {
+            self.nodes[target].clock.set_drift(self.now, ppm);
         }
     }
 
@@ -242,7 +265,7 @@ impl World {
                 self.partition(fault, occurrence);
             }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
-            FaultVariant::Sigterm => self.terminate(occurrence),
+            FaultVariant::Sigterm => self.inject_crash(fault, occurrence),
         }
     }
 
@@ -261,9 +284,9 @@ impl World {
             self.change_clock(victim, |clock| clock.relieve(slot));
             let node = &mut self.nodes[victim];
             node.disk_faults.end(slot);
-            node.users.take_if(|users| users.slot == slot);
+            node.users.retain(|users| users.slot != slot);
             if self.slots[slot].injects(FaultKind::ClockDrift) {
-                node.clock.set_drift(self.now, 0);
+                self.set_drift(slot, victim, 0);
             }
         }
     }
@@ -285,6 +308,26 @@ impl World {
             let delay = within(rng.next_u64(), 1, 1 << octave);
             self.schedule_occurrence(slot, at.max(self.now) + delay);
         }
+    }
+
+    /// Whether requested faults happen and overlapping ones compose. Stored runs of earlier behaviours lack that.
+    pub(crate) fn has_faithful_faults(&self) -> bool {
+        Behaviour::of(self.conditions) >= Behaviour::FAITHFUL_RUNS
+    }
+
+    /// Applies the faults that began while a process was down to the incarnation that starts now.
+    pub(crate) fn meet_faults_at_boot(&mut self, process: ProcessId) {
+        if self.has_faithful_faults() {
+            self.lifecycles[process].down_until = 0;
+            self.renew_pending_crashes(process);
+            self.count_first_skew(process);
+        }
+    }
+
+    /// The drawn victim if a fault can affect it, and otherwise the next of `all` that it can. This takes no draw.
+    fn or_next<T: Copy + PartialEq>(&self, drawn: T, all: &[T], is_eligible: impl Fn(T) -> bool) -> T {
+        let mut from_drawn = all.iter().skip_while(|it| **it != drawn).chain(all).copied();
+        from_drawn.find(|it| is_eligible(*it)).filter(|_| self.has_faithful_faults()).unwrap_or(drawn)
     }
 
     /// The nodes that an occurrence affects, including the drawn target.

@@ -124,6 +124,9 @@ impl World {
             if self.trace.narrates() {
                 self.remark(format!("the connection broke after {cut} of the frame's {whole} bytes"));
             }
+        } else if self.has_faithful_faults() && self.slots[slot].is_timed() {
+            // A timed fault gets no second chance, and links are idle most of the time.
+            self.affect_links(LinkEffect::LoseOne, fault, occurrence);
         }
     }
 

@@ -2,12 +2,10 @@
 
 use super::Occurrence;
 use crate::draw::{Identity, Step, StreamFor};
-use crate::event::{DeferredCrash, Event, Message};
-use crate::fault::{FaultKind, Scope};
+use crate::event::{Event, Message};
 use crate::narration::Narrated;
-use crate::process::{GRACE, KILLED, PlannedStop};
+use crate::process::{GRACE, KILLED, PlannedStop, Users};
 use crate::queue::Revision;
-use crate::slot::Fault;
 use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
@@ -20,8 +18,6 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
-/// A deferred crash happens before one of this many next effects.
-const DEFERRED_EFFECTS_MAX: u64 = 12;
 /// Marks the random stream that decides what a power loss leaves.
 const LOSS_STREAM: u32 = 1 << 31;
 
@@ -38,51 +34,13 @@ impl World {
         self.switch_off(node, nanos(down_for).min(FOREVER), &mut rng);
     }
 
-    /// Half of the crashes happen now; the others are deferred to one of the victim's next effects.
-    pub(super) fn inject_crash(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
-        let Occurrence { slot, target, lasts, .. } = *occurrence;
-        let on_node = self.topology.on(target);
-        let Some(drawn) = occurrence.pick(on_node) else { return };
-        // If the fault waited for a mark, the process that made it is in the middle of what follows,
-        // such as its recovery.
-        let victim = self.faults.triggered_by(slot).filter(|process| on_node.contains(process)).unwrap_or(drawn);
-        // A fault on many nodes must hit them all in the same instant, and one that waited for a mark right after it.
-        let may_defer = self.slots[slot].scope == Scope::Node && fault.after.is_none();
-        let is_deferred = occurrence.coin() && may_defer;
-        let power = fault.kind == FaultKind::PowerLoss;
-        if is_deferred {
-            let effects_left = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
-            let crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
-            self.processes[victim].deferred_crash = Some(crash);
-        } else if power {
-            self.lose_power(slot, target, lasts);
-        } else {
-            self.kill(slot, victim, lasts);
-        }
-    }
-
-    /// Asks one of the target's processes to stop. One that does not listen dies at once, as it does of `SIGTERM`.
-    pub(super) fn terminate(&mut self, occurrence: &mut Occurrence) {
-        let Occurrence { slot, target, lasts, .. } = *occurrence;
-        let on_node = self.topology.on(target);
-        let Some(drawn) = occurrence.pick(on_node) else { return };
-        let victim = self.faults.triggered_by(slot).filter(|process| on_node.contains(process)).unwrap_or(drawn);
+    /// Asks a process to stop. One that does not listen dies at once, as it does of `SIGTERM`.
+    pub(super) fn terminate(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
         if self.ask_to_stop(victim, slot, PlannedStop { reason: "stop", grace: GRACE, down_for: Some(lasts) }) {
             self.note_crash(slot, victim);
+            self.keep_down(victim, lasts);
         } else {
             self.kill(slot, victim, lasts);
-        }
-    }
-
-    /// Carries out a crash that waited for an effect.
-    pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, crash: DeferredCrash) {
-        if !self.faults.is_active() || self.processes[victim].incarnation != incarnation {
-            return;
-        }
-        if crash.power {
-            self.lose_power(crash.slot as usize, self.topology.node_of(victim), crash.down_for);
-        } else {
-            self.kill(crash.slot as usize, victim, crash.down_for);
         }
     }
 
@@ -151,17 +109,40 @@ impl World {
 
     /// The fault slot that puts two processes of a node under different users, if one does.
     pub(crate) fn keeps_apart(&self, node: NodeId, one: ProcessId, other: ProcessId) -> Option<usize> {
-        let users = self.nodes[node].users?;
-        let user = |process: ProcessId| users.bits >> (process.0 % u64::BITS) & 1;
-        (user(one) != user(other)).then_some(users.slot)
+        let mut splits = self.nodes[node].users.iter();
+        splits.find(|users| users.of(one) != users.of(other)).map(|users| users.slot)
+    }
+
+    /// Splits the target's processes between two users.
+    pub(super) fn split_users(&mut self, occurrence: &mut Occurrence) {
+        let Occurrence { slot, target, .. } = *occurrence;
+        let mut users = Users { slot, bits: occurrence.rng.next_u64() };
+        let on_node = self.topology.on(target);
+        if !self.has_faithful_faults() {
+            self.nodes[target].users.clear();
+        } else if let Some(one) = occurrence.pick(on_node)
+            && on_node.iter().all(|other| users.of(*other) == users.of(one))
+        {
+            users.bits ^= 1 << (one.0 % u64::BITS);
+        }
+        self.nodes[target].users.push(users);
     }
 
     /// Kills one process; it starts again after `lasts`.
-    fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
+    pub(super) fn kill(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
         if self.processes[victim].is_up() {
             self.faults.fired(slot);
             self.note_crash(slot, victim);
+            self.keep_down(victim, lasts);
             self.end(victim, KILLED, lasts);
+        }
+    }
+
+    /// Notes how long a fault keeps a process down, so that a shorter power loss does not restart it early.
+    fn keep_down(&mut self, victim: ProcessId, lasts: u64) {
+        if self.has_faithful_faults() {
+            let until = &mut self.lifecycles[victim].down_until;
+            *until = (self.now + lasts).max(*until);
         }
     }
 
@@ -232,15 +213,30 @@ impl World {
 
     /// Cuts the node's power and replaces its disk with an empty one.
     pub(super) fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
+        let fired_before = self.faults.counts()[slot].fired;
         self.lose_power(slot, target, lasts);
         let fresh = self.empty_disk();
         let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
         if !gone.is_new() {
+            // A node that is already off loses its data all the same.
+            if self.has_faithful_faults() && self.faults.counts()[slot].fired == fired_before {
+                self.faults.fired(slot);
+            }
             self.faults.record_damage(target);
         }
     }
 
-    fn lose_power(&mut self, slot: usize, target: NodeId, lasts: u64) {
+    /// Whether a node is switched on and in use, even if its processes are down for the moment.
+    pub(super) fn is_powered(&self, node: NodeId) -> bool {
+        let mut processes = self.topology.on(node).iter().map(|process| &self.processes[*process]);
+        !self.nodes[node].off && processes.any(|process| process.incarnation > 0 && !process.lost)
+    }
+
+    pub(super) fn lose_power(&mut self, slot: usize, target: NodeId, mut lasts: u64) {
+        let reboots = self.has_faithful_faults() && self.is_powered(target);
+        if self.has_faithful_faults() {
+            lasts = lasts.max(self.nodes[target].off_until.saturating_sub(self.now));
+        }
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
         let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);
@@ -249,7 +245,7 @@ impl World {
                 self.note_crash(slot, process);
             }
         }
-        if self.switch_off(target, lasts, &mut rng) {
+        if self.switch_off(target, lasts, &mut rng) || reboots {
             self.faults.fired(slot);
         }
     }
@@ -259,7 +255,8 @@ impl World {
         let all = Arc::clone(self.topology.on(target));
         let anyone_up = all.iter().any(|process| self.processes[*process].is_up());
         for &process in all.iter() {
-            self.end(process, "power", lasts);
+            let still_down_for = self.lifecycles[process].down_until.saturating_sub(self.now);
+            self.end(process, "power", lasts.max(still_down_for));
         }
         let node = &mut self.nodes[target];
         node.off = true;

@@ -1,5 +1,6 @@
 //! Version skew: a node whose processes run their other build for a while.
 
+use crate::fault::FaultKind;
 use crate::process::{GRACE, PlannedStop};
 use crate::world::World;
 use contract::cell::Blueprint;
@@ -11,11 +12,17 @@ impl World {
     /// are down will start in it. Does nothing if no process of the node has another build.
     pub(crate) fn change_builds(&mut self, slot: usize, target: NodeId) {
         let has_others = self.topology.on(target).iter().any(|it| self.plan.other_builds.contains_key(it));
-        let node = &mut self.nodes[target];
-        if !has_others || node.skewed_by.is_some() {
+        if !has_others {
             return;
         }
-        node.skewed_by = Some(slot);
+        if self.nodes[target].skewed_by.is_some() {
+            // The node already runs what this occurrence asks for, and `roll_back` will wait for both.
+            if self.has_faithful_faults() {
+                self.faults.fired(slot);
+            }
+            return;
+        }
+        self.nodes[target].skewed_by = Some(slot);
         // Two builds share only the wire format, and a message may arrive long after its sender's
         // build has ended. So from now on every message travels as bytes.
         self.codec_mask = 0;
@@ -25,8 +32,22 @@ impl World {
     /// Restarts the processes of a node in their first build if `slot` switched them; `None` matches any slot.
     pub(crate) fn roll_back(&mut self, slot: Option<usize>, target: NodeId) {
         let node = &mut self.nodes[target];
-        if let Some(by) = node.skewed_by.take_if(|by| slot.is_none_or(|slot| *by == slot)) {
-            self.restart_changed(by, target, "rollback");
+        let Some(by) = node.skewed_by.take_if(|by| slot.is_none_or(|slot| *by == slot)) else { return };
+        let still_skews = |other: &usize| {
+            self.slots[*other].injects(FaultKind::VersionSkew) && self.faults.victims(*other).contains(&target)
+        };
+        match (0..self.slots.len()).find(still_skews) {
+            Some(other) if slot.is_some() && self.has_faithful_faults() => self.nodes[target].skewed_by = Some(other),
+            _ => self.restart_changed(by, target, "rollback"),
+        }
+    }
+
+    /// Counts a start in the other build as the effect of a fault that has found no process to restart.
+    pub(super) fn count_first_skew(&mut self, process: ProcessId) {
+        let skewed_by = self.nodes[self.topology.node_of(process)].skewed_by;
+        if let Some(slot) = skewed_by.filter(|slot| self.runs_other(process) && self.faults.counts()[*slot].fired == 0)
+        {
+            self.faults.fired(slot);
         }
     }
 

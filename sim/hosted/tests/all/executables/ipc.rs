@@ -18,14 +18,14 @@ fn passes_here_and_on_linux(test: &str) {
     }
 }
 
-/// What a server says that meets one fault. With this scope, a crash does not wait for an effect.
+/// What a server says that meets one fault.
 #[track_caller]
 fn said_under(fault: &str, args: &[&str]) -> Vec<String> {
     let chance = if fault == "disk_error" { ", chance = 1.0" } else { "" };
     let keys = format!(
         "swarm.faults = false
         disk.sync = '1ms'
-        fault = [{{ kind = '{fault}', scope = 'all', at = '100ms', lasts = '100ms'{chance} }}]
+        fault = [{{ kind = '{fault}', at = '100ms', lasts = '100ms'{chance} }}]
         workload = [{{ name = 'client' }}]
         program.client = {{ path = '/bin/sleep', args = ['2'] }}"
     );
