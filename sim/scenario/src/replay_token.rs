@@ -1,6 +1,10 @@
 //! A replay token of any version.
 
-use crate::token::{FILES, PREFIX, Token, WITH_FILES};
+use crate::file::Model;
+use crate::registry::Registry;
+use crate::run::Keep;
+use crate::token::{BEHAVIOUR, FILES, PREFIX, Token, WITH_BEHAVIOUR, WITH_FILES};
+use kernel::internal::Behaviour;
 use std::fmt;
 
 /// Identifies one run, its inputs and its result.
@@ -9,27 +13,84 @@ use std::fmt;
 pub struct ReplayToken {
     /// The fields that every version has.
     pub run: Token,
+    /// The behaviour of the run. Tokens state it from version 4 on.
+    pub behaviour: Option<Behaviour>,
     /// The digests of this machine's files that the run's executables have read.
     pub host_files: Option<String>,
 }
 
 impl ReplayToken {
+    /// The token of a run that has read no file of this machine.
+    pub fn new(run: Token, behaviour: Behaviour) -> ReplayToken {
+        let behaviour = Some(behaviour).filter(|it| *it >= Behaviour::FAITHFUL_RUNS);
+        ReplayToken { run, behaviour, host_files: None }
+    }
+
     /// Parses a token; an error says what is wrong with it.
     pub fn parse(text: &str) -> Result<ReplayToken, String> {
-        if let Some(rest) = text.trim().strip_prefix(WITH_FILES) {
-            let (fields, digests) = rest.rsplit_once(FILES).ok_or("the token lacks `files`: was it cut?")?;
-            return Ok(ReplayToken { run: Token::parse_fields(fields)?, host_files: Some(digests.to_owned()) });
-        }
-        let fields = text.trim().strip_prefix(PREFIX).ok_or_else(|| format!("a replay token begins with {PREFIX}"))?;
-        Ok(ReplayToken { run: Token::parse_fields(fields)?, host_files: None })
+        let (text, digests) = split_files(text);
+        let (fields, behaviour) = if let Some(rest) = text.strip_prefix(WITH_BEHAVIOUR) {
+            let (fields, number) = rest.rsplit_once(BEHAVIOUR).ok_or("the token lacks `behaviour`: was it cut?")?;
+            (fields, Some(parse_behaviour(number)?))
+        } else if let Some(fields) = text.strip_prefix(WITH_FILES) {
+            digests.ok_or("the token lacks `files`: was it cut?")?;
+            (fields, None)
+        } else {
+            let unknown = || format!("a replay token begins with {PREFIX}, {WITH_FILES} or {WITH_BEHAVIOUR}");
+            (text.strip_prefix(PREFIX).ok_or_else(unknown)?, None)
+        };
+        Ok(ReplayToken { run: Token::parse_fields(fields)?, behaviour, host_files: digests.map(str::to_owned) })
     }
+
+    /// The scenario of this token's run: that of its `file`, with the token's behaviour, strategy and forks.
+    pub fn scenario(&self, file: &Model, registry: &Registry) -> Result<Model, String> {
+        let Token { seed, strategy, ref aim, ref forks, fingerprint, .. } = self.run;
+        let plan = |scenario: &Model| {
+            scenario.explored_again(registry, seed, strategy, aim.as_deref(), forks).map_err(|why| why.to_string())
+        };
+        let mut stored = file.clone();
+        stored.assume_behaviour(self.behaviour);
+        // The released `Token` has no field for a behaviour, so programs still write `SP1` for today's runs. Only the
+        // fingerprint tells those from a release's. The token of a run that never ended has none.
+        let is_ambiguous = self.behaviour.is_none() && stored.behaviour() != file.behaviour() && fingerprint != 0;
+        if is_ambiguous
+            && let Ok(latest) = plan(file)
+            && let Ok(finished) = latest.run(registry, seed, Keep::LITTLE)
+            && let Token { fingerprint: found, signature, .. } = finished.verdict.token().run
+            && (found, signature) == (fingerprint, self.run.signature)
+        {
+            return Ok(latest);
+        }
+        plan(&stored)
+    }
+}
+
+/// Separates the digests of host files from the rest of a token.
+pub(crate) fn split_files(text: &str) -> (&str, Option<&str>) {
+    let text = text.trim();
+    match text.rsplit_once(FILES) {
+        Some((rest, digests)) if !text.starts_with(PREFIX) && !digests.contains(':') => (rest, Some(digests)),
+        _ => (text, None),
+    }
+}
+
+fn parse_behaviour(text: &str) -> Result<Behaviour, String> {
+    let number = text.parse().map_err(|_| format!("the token's behaviour `{text}` is not a number"))?;
+    Behaviour::numbered(number)
+        .ok_or_else(|| format!("this build lacks the token's behaviour {number}: upgrade Stormproof"))
 }
 
 /// Writes the oldest version that holds all fields, so that older builds read as many tokens as possible.
 impl fmt::Display for ReplayToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(digests) = &self.host_files else { return self.run.write_fields(PREFIX, f) };
-        self.run.write_fields(WITH_FILES, f)?;
-        write!(f, "{FILES}{digests}")
+        match self.behaviour {
+            Some(behaviour) => {
+                self.run.write_fields(WITH_BEHAVIOUR, f)?;
+                write!(f, "{BEHAVIOUR}{}", behaviour.number())?;
+            }
+            None if self.host_files.is_some() => self.run.write_fields(WITH_FILES, f)?,
+            None => self.run.write_fields(PREFIX, f)?,
+        }
+        self.host_files.as_ref().map_or(Ok(()), |digests| write!(f, "{FILES}{digests}"))
     }
 }

@@ -9,6 +9,7 @@ use crate::verdict::Verdict;
 use crate::{host_files, program};
 use contract::plan::Plan;
 use kernel::World;
+use kernel::internal::Behaviour;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::ops::{Deref, DerefMut};
@@ -22,6 +23,9 @@ pub struct RunResult {
     /// The digests of this machine's files that the run's executables have read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) host_files: Option<String>,
+    /// The number of the run's behaviour, unless it is this build's latest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) behaviour: Option<u32>,
 }
 
 /// A finished run.
@@ -40,7 +44,8 @@ impl RunResult {
     pub fn judged(measured: Verdict, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> RunResult {
         let mut verdict = measured.completed(scenario, seed, end, judge);
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
-        RunResult { verdict, host_files }
+        let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
+        RunResult { verdict, host_files, behaviour }
     }
 
     /// The same result with readable facts: see `legible`.
@@ -60,7 +65,8 @@ impl RunResult {
 
     /// The token that replays this run.
     pub fn token(&self) -> ReplayToken {
-        ReplayToken { run: self.verdict.token(), host_files: self.host_files.clone() }
+        let behaviour = self.behaviour.and_then(Behaviour::numbered).unwrap_or(Behaviour::LATEST);
+        ReplayToken { host_files: self.host_files.clone(), ..ReplayToken::new(self.verdict.token(), behaviour) }
     }
 
     /// Parses the [record](RunResult::record) of this seed of the scenario; an error says what is wrong with it.
@@ -89,7 +95,7 @@ impl RunResult {
     /// The verdict as a JSON object, without details that only a sweep needs.
     pub fn object(&self) -> Value {
         let mut object = self.record();
-        let details = ["facts", "evidence", "idle", "coverage", "explored", "host_files"];
+        let details = ["facts", "evidence", "idle", "coverage", "explored", "host_files", "behaviour"];
         if let Some(object) = object.as_object_mut() {
             object.retain(|key, _| !details.contains(&&**key));
         }

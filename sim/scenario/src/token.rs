@@ -1,6 +1,7 @@
 //! The token that replays a failure: `SP1:PATH:hash=H:seed=N:sig=S:fp=F`. The token of an explored run also has
 //! `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless they are the defaults.
 //! That of a run with executables begins with `SP2` instead, and ends with `:files=DIGESTS`.
+//! From behaviour 4 on, a token begins with `SP3`, has `:behaviour=N` after the fingerprint, and then any `:files=DIGESTS`.
 
 use crate::file::{Fork, Strategy, fork};
 use clap::ValueEnum;
@@ -25,6 +26,8 @@ pub struct Token {
 
 pub(crate) const PREFIX: &str = "SP1:";
 pub(crate) const WITH_FILES: &str = "SP2:";
+pub(crate) const WITH_BEHAVIOUR: &str = "SP3:";
+pub(crate) const BEHAVIOUR: &str = ":behaviour=";
 pub(crate) const FILES: &str = ":files=";
 
 impl Token {
@@ -35,7 +38,7 @@ impl Token {
 
     /// Whether this is a token rather than a file.
     pub fn is_one(text: &str) -> bool {
-        text.starts_with(PREFIX) || text.starts_with(WITH_FILES)
+        [PREFIX, WITH_FILES, WITH_BEHAVIOUR].iter().any(|prefix| text.starts_with(prefix))
     }
 
     /// Parses the fields that follow the prefix.
@@ -117,10 +120,13 @@ mod tests {
     use super::*;
     use crate::replay_token::ReplayToken;
     use contract::Time;
+    use kernel::internal::Behaviour;
 
     #[test]
     fn a_token_reads_back_even_when_its_path_has_colons() {
-        for (path, signature) in [("scenarios/fast/a.toml", Some(0xab12)), ("C:/odd dir/it's.toml", None)] {
+        for (path, signature) in
+            [("scenarios/fast/a.toml", Some(0xab12)), ("C:/odd:files=:behaviour= dir/it's.toml", None)]
+        {
             for (strategy, forks) in [
                 (Strategy::Uniform, Vec::new()),
                 (Strategy::Pct, Vec::new()),
@@ -129,11 +135,15 @@ mod tests {
                 let (path, hash, seed, fingerprint) = (path.to_owned(), 7, u64::MAX, 0xfeed);
                 let aim = signature.map(|_| "edge.acked".to_owned());
                 let token = Token { path, hash, seed, strategy, aim, forks, signature, fingerprint };
-                let whole = ReplayToken { run: token.clone(), host_files: Some("a-3Zz_".to_owned()) };
-                let with_files = whole.to_string();
-                assert_eq!(ReplayToken::parse(&with_files), Ok(whole));
-                assert_eq!(Token::host_files(&with_files), Some("a-3Zz_"));
-                assert_eq!(Token::parse(&with_files).as_ref(), Ok(&token));
+                for behaviour in [None, Some(Behaviour::LATEST)] {
+                    for files in [None, Some("a-3Zz_")] {
+                        let whole = ReplayToken { run: token.clone(), behaviour, host_files: files.map(str::to_owned) };
+                        let text = whole.to_string();
+                        assert_eq!(ReplayToken::parse(&text), Ok(whole));
+                        assert_eq!(Token::host_files(&text), files);
+                        assert_eq!(Token::parse(&text).as_ref(), Ok(&token));
+                    }
+                }
                 assert_eq!(Token::parse(&token.to_string()), Ok(token));
             }
         }
@@ -148,6 +158,9 @@ mod tests {
             ("SP1:a.toml:hash=0:seed=1:by=luck:sig=passed:fp=0", "strategy `luck`"),
             ("SP1:a.toml:hash=0:seed=1:forks=7:sig=passed:fp=0", "`7` is not a fork"),
             ("SP2:a.toml:hash=0:seed=1:sig=passed:fp=0", "lacks `files`"),
+            ("SP3:a.toml:hash=0:seed=1:sig=passed:fp=0", "lacks `behaviour`"),
+            ("SP3:a.toml:hash=0:seed=1:sig=passed:fp=0:behaviour=", "is not a number"),
+            ("SP3:a.toml:hash=0:seed=1:sig=passed:fp=0:behaviour=999", "upgrade Stormproof"),
             ("SP1:fp=0", "was it cut?"),
         ] {
             let error = Token::parse(text).unwrap_err();

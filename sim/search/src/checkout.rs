@@ -198,14 +198,17 @@ impl Checkout {
         lock.try_lock().map_err(|_| {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
-        fs::write(folder.join("scenario.toml"), text_of(scenario)?).map_err(broken)?;
+        let text = text_of(scenario)?;
+        let versioned = scenario.with_stated_behaviour(&text);
+        let unversioned = if versioned == text { without_behaviour(scenario) } else { Some(text) };
+        fs::write(folder.join("scenario.toml"), versioned).map_err(broken)?;
         let root = folder.join("clone");
         if !root.join(".git").exists() {
             let origin = git(&["rev-parse", "--show-toplevel"])?.concat();
             git(&["clone", "--quiet", "--shared", "--no-checkout", &origin, &root.to_string_lossy()])?;
         }
         let here = root.join(git(&["rev-parse", "--show-prefix"])?.concat());
-        Ok(Checkout { root, here, cargo: cargo.to_vec(), unversioned: without_behaviour(scenario), _lock: lock })
+        Ok(Checkout { root, here, cargo: cargo.to_vec(), unversioned, _lock: lock })
     }
 
     /// Switches to a commit.

@@ -4,6 +4,7 @@ use super::child::{self, End, Ended};
 use super::{Judgement, Kind, Mutant, Reading};
 use anyhow::{Context, Result, bail};
 use scenario::panics::without_numbers;
+use scenario::token::Token;
 use search::sweep::{changed, ran};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -118,8 +119,8 @@ impl Trials<'_> {
             End::Printed(failure) if failure["signature"].is_string() => {
                 // A path may have spaces and quotes, which the command has escaped.
                 let replay = failure["replay"].as_str().unwrap_or_default();
-                let token =
-                    replay.find("SP1:").map_or("", |at| replay[at..].trim_end_matches('\'')).replace(r"'\''", "'");
+                let start = replay.char_indices().map(|(at, _)| at).find(|at| Token::is_one(&replay[*at..]));
+                let token = start.map_or("", |at| replay[at..].trim_end_matches('\'')).replace(r"'\''", "'");
                 self.check_control(&token)?;
                 if let Some(subject) = self.shrunk(mutant, token)? {
                     reading = self.reading(mutant, &subject)?;

@@ -34,7 +34,7 @@ pub const SUFFIX: &str = ".recording";
 pub struct Recording {
     /// The scenario's path when it was recorded.
     pub path: String,
-    /// The scenario's text: the file at the path may have changed.
+    /// The scenario's text, with its `behaviour`: the file at the path may have changed.
     pub text: String,
     /// The seed.
     pub seed: u64,
@@ -58,7 +58,7 @@ impl Recording {
         let kept = world.happenings().count() as u64;
         Ok(Recording {
             path: scenario.path.clone(),
-            text: text.to_owned(),
+            text: scenario.with_stated_behaviour(text),
             seed,
             signature: verdict.signature.clone(),
             fingerprint: world.fingerprint(),

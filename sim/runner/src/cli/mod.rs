@@ -298,9 +298,7 @@ impl Session<'_, '_> {
         if scenario.hash as u32 != token.run.hash {
             self.console.note(format!("warning: {} has changed since the token was made", token.run.path));
         }
-        let Token { seed, strategy, ref aim, ref forks, .. } = token.run;
-        let planned =
-            scenario.explored_again(self.registry, seed, strategy, aim.as_deref(), forks).map_err(Error::usage)?;
+        let planned = token.scenario(&scenario, self.registry).map_err(Error::usage)?;
         Ok((planned, token))
     }
 

@@ -141,9 +141,14 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 /// The scenario of a recording, parsed from the recorded text.
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
-    let scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
-    if input::source(path).map(|text| xxh3_64(text.as_bytes())).ok() != Some(scenario.hash) {
-        session.console.note(format!("{path} has changed or is missing; running the text in the recording"));
+    let mut scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
+    // Only the text in a recording of a release may lack its behaviour.
+    scenario.assume_behaviour(None);
+    let is_recorded = |source: &String| source == text || scenario.with_stated_behaviour(source) == *text;
+    match input::source(path).ok().filter(is_recorded) {
+        Some(source) if !scenario.needs_other_files() => scenario.hash = xxh3_64(source.as_bytes()),
+        Some(_) => {}
+        None => session.console.note(format!("{path} has changed or is missing; running the text in the recording")),
     }
     let signature = signature.as_deref().map(Token::digest);
     Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint), host_files: None })

@@ -13,7 +13,7 @@ fn a_run_that_passes_shows_its_plan_first_and_its_replay_line_last() {
     let lines: Vec<&str> = printed.out.lines().collect();
     assert!(lines[0].starts_with("scenario") && lines[0].contains("numbers are kept"), "{}", printed.out);
     assert!(printed.out.contains("\nPASSED\n"), "{}", printed.out);
-    assert!(lines[lines.len() - 1].starts_with("replay: stormproof replay SP1:"), "{}", printed.out);
+    assert!(lines[lines.len() - 1].starts_with("replay: stormproof replay SP3:"), "{}", printed.out);
     let replayed = command(&registry(), &["replay", lines[lines.len() - 1].split(' ').next_back().unwrap()]);
     assert_eq!(replayed.exit, Exit::Passed);
     assert!(replayed.out.contains("it passes, as before\nthe fingerprint is equal"), "{}", replayed.out);

@@ -79,7 +79,7 @@ fn a_run_that_takes_too_long_is_a_failure() {
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..8", "--run-limit", "1ns", "--out", &out]);
     assert_eq!(printed.exit, Exit::NotConverged, "{}", printed.out);
     assert!(printed.out.contains("time limit: the run took longer than it may"), "{}", printed.out);
-    assert!(printed.out.contains("8 runs, first seed 0") && printed.out.contains("replay: stormproof replay SP1:"));
+    assert!(printed.out.contains("8 runs, first seed 0") && printed.out.contains("replay: stormproof replay SP3:"));
     let found = entries(&format!("{out}/failures"));
     assert!(read(&found[0].join("facts.txt")).contains("not shrunk: the failure is not reproducible"));
     let unlimited = command(&registry(), &["sweep", &file, "--seeds", "0..30", "--run-limit", "0"]);

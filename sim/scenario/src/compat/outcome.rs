@@ -5,9 +5,9 @@ use super::scenario::{Scenario, forward};
 use crate::draw::setup::RunSetup;
 use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
-use crate::replay_token::ReplayToken;
+use crate::replay_token::{ReplayToken, split_files};
 use crate::result::{FinishedRun, RunResult};
-use crate::token::{FILES, Token, WITH_FILES};
+use crate::token::Token;
 use crate::verdict::Verdict;
 use contract::Duration;
 use contract::knobs::Knobs;
@@ -91,7 +91,7 @@ impl From<FinishedRun> for Finished {
 }
 
 impl From<RunResult> for Verdict {
-    fn from(RunResult { mut verdict, host_files }: RunResult) -> Verdict {
+    fn from(RunResult { mut verdict, host_files, .. }: RunResult) -> Verdict {
         verdict.coverage.extend(host_files.map(|digests| (format!("{HOST_FILES}{digests}").into(), 1)));
         verdict
     }
@@ -102,7 +102,7 @@ impl From<&Verdict> for RunResult {
         let host_files = released.coverage.keys().find_map(|kind| kind.strip_prefix(HOST_FILES)).map(str::to_owned);
         let mut verdict = released.clone();
         verdict.coverage.retain(|kind, _| !kind.starts_with(HOST_FILES));
-        RunResult { verdict, host_files }
+        RunResult { verdict, host_files, ..RunResult::default() }
     }
 }
 
@@ -150,6 +150,6 @@ impl Token {
 
     /// The digests of this machine's files in the text of a token, if it has any.
     pub fn host_files(text: &str) -> Option<&str> {
-        Some(text.trim().strip_prefix(WITH_FILES)?.rsplit_once(FILES)?.1)
+        split_files(text).1
     }
 }

@@ -73,6 +73,9 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     check_host(top, &scenario);
     super::program::read(top, &mut scenario);
     super::steps::read(top, &mut scenario);
+    if scenario.stores_a_run() {
+        scenario.assume_behaviour(None);
+    }
     scenario
 }
 

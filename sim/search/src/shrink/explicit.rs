@@ -33,8 +33,8 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     switches.threads = scenario.options.swarm.threads;
     if has_programs {
         explicit.set_conditions(scenario.conditions());
-        explicit.pin_behaviour();
     }
+    explicit.pin_behaviour();
     explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.slots).enumerate() {

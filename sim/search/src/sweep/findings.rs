@@ -195,7 +195,7 @@ impl FirstFailure<'_> {
         let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
         let subject = match read {
             Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
-            None => self.verdict.token().run.to_string(),
+            None => self.verdict.token().to_string(),
         };
         let mut report = Report::of_run(scenario, registry, &drawn, |_| {});
         if guesses() {

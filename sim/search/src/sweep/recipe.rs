@@ -16,10 +16,10 @@ use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::Strategy;
-use scenario::internal::{FinishedRun, Model, RunResult};
+use scenario::internal::{FinishedRun, Model, ReplayToken, RunResult};
 use scenario::program;
 use scenario::run::{self, Keep};
-use scenario::token::Token;
+use scenario::token::{Token, quoted_for_shell};
 use scenario::verdict::{Explored, TOO_LONG};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -181,5 +181,6 @@ fn describe(scenario: &Model, seed: u64) -> String {
         signature: Some(Token::digest(TOO_LONG)),
         fingerprint: 0,
     };
-    format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {}", run.quoted())))
+    let token = quoted_for_shell(&ReplayToken::new(run, scenario.behaviour()).to_string());
+    format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {token}")))
 }

@@ -68,7 +68,7 @@ fn a_store_that_syncs_survives_faults_and_repeats_on_any_number_of_jobs() {
 fn a_missing_sync_is_found_shrunk_and_explained_and_a_replay_names_a_changed_file() {
     let project = Project::new("lazy", &["power_loss"]);
     let found = project.expect(Exit::Violated, "sweep @/test.toml --seeds 0..8");
-    let token = found.split_whitespace().find(|word| word.starts_with("SP2:")).unwrap();
+    let token = found.split_whitespace().find(|word| word.starts_with("SP3:")).unwrap();
     project.expect(Exit::Passed, &format!("shrink {token} --effort 0 --out @/small.toml"));
     assert!(project.expect(Exit::Violated, "replay @/small.toml").contains("it still fails the same way"));
     let story = project.expect(Exit::Violated, "explain @/small.toml --out @/page.html");

@@ -16,6 +16,31 @@ impl Model {
         self.options.top.behaviour = Some(Version(self.behaviour().number()));
     }
 
+    /// Sets the behaviour of a stored run, unless the scenario states one. `None` stands for a release that stored
+    /// no version, in which the switches of `[swarm]` selected it.
+    pub fn assume_behaviour(&mut self, stored: Option<Behaviour>) {
+        let mut conditions = self.conditions();
+        conditions.behaviour = stored.map(Behaviour::number);
+        let assumed = Behaviour::of(conditions);
+        if assumed != Behaviour::LATEST {
+            self.options.top.behaviour.get_or_insert(Version(assumed.number()));
+        }
+    }
+
+    /// Whether the file stores one run: it is a shrunk file, or a regression test that says what its seed reaches.
+    pub(crate) fn stores_a_run(&self) -> bool {
+        self.seed.is_some() && (self.expect.signature.is_some() || !self.expect.reached.is_empty())
+    }
+
+    /// Adds this scenario's behaviour to its source, unless that states one or takes it from another file.
+    pub fn with_stated_behaviour(&self, source: &str) -> String {
+        let table = toml::de::DeTable::parse_recoverable(source).0;
+        if ["behaviour", "like"].iter().any(|key| table.get_ref().contains_key(*key)) {
+            return source.to_owned();
+        }
+        format!("behaviour = {}\n{}", self.behaviour().number(), source.trim_start_matches('\u{feff}'))
+    }
+
     /// `behaviour`, `swarm.preempt`, `swarm.quirks`, `swarm.overlap` and the guarantees of `[disk]`, without a seed.
     pub fn conditions(&self) -> Conditions {
         let swarm = &self.options.swarm;
@@ -24,11 +49,7 @@ impl Model {
         conditions.preemptions = if swarm.threads == Some(false) { 0 } else { listed };
         conditions.has_quirks = swarm.quirks.unwrap_or(conditions.has_quirks);
         conditions.overlaps_disk_calls = swarm.overlap.unwrap_or(conditions.overlaps_disk_calls);
-        conditions.behaviour = match self.options.top.behaviour {
-            Some(Version(stated)) => Some(stated),
-            None if self.expect.signature.is_some() => None,
-            None => Some(Behaviour::LATEST.number()),
-        };
+        conditions.behaviour = Some(self.options.top.behaviour.map_or(Behaviour::LATEST.number(), |Version(it)| it));
         conditions.disk.syncs_new_names = self.options.disk.sync_new_names == Some(true);
         conditions.disk.has_atomic_sectors = self.options.disk.atomic_sectors == Some(true);
         conditions
