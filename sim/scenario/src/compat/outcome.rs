@@ -5,9 +5,9 @@ use super::scenario::{Scenario, forward};
 use crate::draw::setup::RunSetup;
 use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
-use crate::replay_token::ReplayToken;
+use crate::replay_token::{ReplayToken, split_files};
 use crate::result::{FinishedRun, RunResult};
-use crate::token::{FILES, Token, WITH_FILES};
+use crate::token::Token;
 use crate::verdict::Verdict;
 use contract::Duration;
 use contract::knobs::Knobs;
@@ -165,6 +165,6 @@ impl Token {
 
     /// The digests of this machine's files in the text of a token, if it has any.
     pub fn host_files(text: &str) -> Option<&str> {
-        Some(text.trim().strip_prefix(WITH_FILES)?.rsplit_once(FILES)?.1)
+        split_files(text).1
     }
 }
