@@ -4,6 +4,7 @@ mod ipc;
 pub mod linux;
 mod slips;
 mod tools;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
