@@ -43,7 +43,12 @@ impl Judge for Leadership {
 
     fn promises(&self) -> Option<Promises> {
         let groups = Vec::from_iter(self.0.keys().map(|(group, _)| group));
-        let compared = groups.chunk_by(|one, other| one == other).map(<[_]>::len).filter(|count| *count > 1).sum();
+        // If all elections are in one group, a rival would have shown up there.
+        let compared = groups
+            .chunk_by(|one, other| one == other)
+            .map(<[_]>::len)
+            .filter(|count| *count > 1 || *count == groups.len())
+            .sum();
         let promises = Promises::new(groups.len(), "elected", compared, "compared");
         Some(promises.with_advice("let all replicas name the same `group`, and add faults that depose a leader"))
     }

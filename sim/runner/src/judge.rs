@@ -130,7 +130,9 @@ impl Judgement {
         for (oracle, _) in self.panel.judged().into_iter().filter(|(_, count)| *count == 0) {
             doubts.push(format!("{oracle} judged nothing: check that the history has its facts, and reads data back"));
         }
-        doubts.extend(self.tested.sweep_findings().0);
+        if !self.tested.is_trivial() {
+            doubts.extend(self.tested.sweep_findings().0);
+        }
         doubts
     }
 
@@ -168,7 +170,7 @@ impl Judgement {
             "marks": self.marks,
             "judged": BTreeMap::from_iter(self.panel.judged()),
             "undecided": BTreeMap::from_iter(self.panel.undecided()),
-            "tested": self.tested,
+            "tested": self.tested.to_json(),
             "warnings": self.warnings,
             "inconclusive": self.doubts(),
             "signature": violation.map(Violation::signature),

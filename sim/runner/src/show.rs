@@ -112,6 +112,12 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
     if let Some(blame) = verdict.blame {
         console.say(format!("  {}", blame.line()));
     }
+    console.say_all(verdict.tested.lines().iter().map(|line| format!("  {line}")));
+    if verdict.exit == Exit::Passed && !verdict.excused {
+        for note in verdict.tested.run_notes() {
+            console.say_as(Tone::Doubtful, format!("  note: {note}"));
+        }
+    }
     evidence(console, verdict, trace);
     console.say("");
     counts(console, verdict.faults.iter().copied(), &verdict.coverage);

@@ -9,6 +9,7 @@ use crate::judge::Judge;
 use crate::panics::Interruption;
 use crate::replay_token::ReplayToken;
 use crate::running::ErrorExit;
+use crate::tested::Tested;
 use crate::token::quoted_for_shell;
 use crate::verdict::Verdict;
 use crate::{host_files, program};
@@ -46,6 +47,9 @@ pub struct RunResult {
     /// In a sweep, what it was the first run to learn about this machine's files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<HostInput>,
+    /// What its oracles tested. A sweep needs all details, and the key `tested` has those that are stable.
+    #[serde(default, rename = "promises", skip_serializing_if = "Tested::is_empty")]
+    pub tested: Tested,
 }
 
 /// A finished run.
@@ -62,13 +66,19 @@ pub struct FinishedRun {
 impl RunResult {
     /// Completes the measurements of a run with how it ended and what its oracles found.
     pub fn judged(measured: Verdict, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> RunResult {
-        let mut verdict = measured.completed(scenario, seed, end, judge);
+        let (tested, warnings) = judge.tested();
+        let mut verdict = measured.completed(scenario, seed, end, judge, &tested);
+        if *end == End::Converged {
+            let outstanding = judge.outstanding().filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
+            verdict.warnings.extend(warnings.into_iter().chain(outstanding));
+        }
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         RunResult {
             verdict,
             host_files,
             behaviour,
+            tested,
             blame: blame(end, judge),
             excused: *end == End::Hopeless,
             error_exits: judge.error_exits.clone(),
@@ -135,6 +145,9 @@ impl RunResult {
         if let Some(entry) = self.released_entry() {
             object["coverage"][entry] = 1.into();
         }
+        if !self.tested.is_empty() {
+            object["tested"] = self.tested.to_json();
+        }
         object["exit"] = self.exit.code().into();
         object["replay"] = self.replay().into();
         object
@@ -143,8 +156,18 @@ impl RunResult {
     /// The verdict as a JSON object, without details that only a sweep needs.
     pub fn object(&self) -> Value {
         let mut object = self.record();
-        let details =
-            ["facts", "evidence", "idle", "coverage", "explored", "host_files", "behaviour", "excuses", "inputs"];
+        let details = [
+            "facts",
+            "evidence",
+            "idle",
+            "coverage",
+            "explored",
+            "promises",
+            "host_files",
+            "behaviour",
+            "excuses",
+            "inputs",
+        ];
         if let Some(object) = object.as_object_mut() {
             object.retain(|key, _| !details.contains(&&**key));
         }

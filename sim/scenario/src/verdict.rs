@@ -7,6 +7,7 @@ use crate::file::{Fork, Model, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
 use crate::panics::{Caught, Interruption, without_numbers};
+use crate::tested::Tested;
 use crate::token::Token;
 use crate::undecided::how_to_decide;
 use crate::units::counted;
@@ -93,7 +94,7 @@ pub struct Explored {
 
 impl Verdict {
     /// Completes a measured verdict with how the run ended and what its oracles found.
-    pub(crate) fn completed(self, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> Verdict {
+    pub(crate) fn completed(self, scenario: &Model, seed: u64, end: &End, judge: &Judge, tested: &Tested) -> Verdict {
         let mut verdict = Verdict {
             scenario: scenario.path.clone(),
             hash: scenario.hash,
@@ -129,7 +130,9 @@ impl Verdict {
             }
             End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
-                verdict.vacuous(scenario, judge);
+                // A saved failure was shrunk to what its bug needs, and an unrecoverable run ends before its last reads.
+                let is_exempt = scenario.saved_seed() == Some(seed) || *end == End::Hopeless;
+                verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
         }
@@ -227,9 +230,9 @@ impl Verdict {
         self.facts = pending.into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")).collect();
     }
 
-    /// Marks a run that passed as vacuous if none of its faults took effect, a scripted fault missed, an oracle judged
+    /// Marks a run that passed as vacuous if none of its faults took effect, a scripted fault missed, an oracle tested
     /// nothing or left something undecided, or no operation succeeded although nothing was in its way.
-    fn vacuous(&mut self, scenario: &Model, judge: &Judge) {
+    fn vacuous(&mut self, scenario: &Model, judge: &Judge, tested: Option<&Tested>) {
         // A file that names its seed has scripted all faults of that run.
         let needs_all = self.is_undisturbed() || scenario.seed == Some(self.seed);
         let is_needed = |kind| needs_all || scenario.scripted_faults().any(|(_, scripted)| scripted == kind);
@@ -238,7 +241,9 @@ impl Verdict {
             format!("fault {} was requested {} and never took effect", kind.name(), counted(count.asked, "time"))
         });
         let idle = judge.idle_oracles();
-        self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        let unexplained = idle.iter().filter(|oracle| !tested.is_some_and(|tested| tested.explains(oracle)));
+        self.facts = unmet.chain(unexplained.map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        self.facts.extend(tested.into_iter().flat_map(Tested::run_gaps));
         for (oracle, count) in &self.undecided {
             self.facts.push(format!(
                 "oracle {oracle} left {} undecided: {}",

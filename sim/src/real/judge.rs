@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
 use contract::{Duration, Observed, Time};
 use oracles::{OracleKind, Panel, Violation};
-use runner::internal::{is_history, judge_history, oracles_named};
+use runner::internal::{Tested, is_history, judge_history, oracles_named};
 use runner::{Exit, Registry};
 use serde_json::json;
 use service::{Catalog, Cluster, recordings};
@@ -88,7 +88,9 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
         match violation {
             Some(_) => return Ok(Exit::Violated),
             None if arguments.follow && can_print => {}
-            None if judged.values().any(|count| *count == 0) => return Ok(Exit::Vacuous),
+            None if !has_tested(&reading.panel) || judged.values().any(|count| *count == 0) => {
+                return Ok(Exit::Vacuous);
+            }
             None if reading.panel.undecided().is_empty() => return Ok(Exit::Passed),
             None => {
                 eprintln!("inconclusive: some operations are undecided; spread the clients over more keys");
@@ -96,6 +98,16 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
             }
         }
     }
+}
+
+/// Prints the counts of promises, and returns whether they allow a pass. The cluster is still at work, so no share is due.
+fn has_tested(panel: &Panel) -> bool {
+    let (tested, _) = Tested::of_history(panel);
+    let gaps = tested.run_gaps();
+    for line in tested.lines().iter().chain(&gaps) {
+        eprintln!("{line}");
+    }
+    gaps.is_empty()
 }
 
 fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) -> io::Result<()> {

@@ -247,7 +247,7 @@ impl Lessons {
 impl Verdict {
     /// Completes a measured verdict with how the run ended and what its oracles found.
     pub fn judged(self, scenario: &Scenario, seed: u64, end: &End, judge: &Judge) -> Verdict {
-        self.completed(&scenario.into(), seed, end, judge)
+        self.completed(&scenario.into(), seed, end, judge, &judge.tested().0)
     }
 }
 

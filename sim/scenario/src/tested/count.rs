@@ -25,7 +25,7 @@ pub(super) struct Count {
     #[serde(skip_serializing_if = "is_default")]
     pub expects_some: bool,
     #[serde(skip_serializing_if = "is_default")]
-    expects_all: bool,
+    pub expects_all: bool,
     /// The promises that the workload should have tested at some time.
     #[serde(skip_serializing_if = "is_default")]
     due: Share,

@@ -14,6 +14,7 @@ use count::{Count, is_default};
 use oracles::Panel;
 use oracles::internal::reports;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// These oracles run without being named, and wait for an accident rather than test a promise.
@@ -109,6 +110,12 @@ impl Tested {
         all.map(|(oracle, count)| format!("{oracle}: {}", count.text())).collect()
     }
 
+    /// The two numbers of each oracle, for the key `tested`.
+    pub fn to_json(&self) -> Value {
+        let numbers = |count: &Count| json!({ "promised": count.promised, "tested": count.tested });
+        self.oracles.iter().map(|(oracle, count)| (&**oracle, numbers(count))).collect()
+    }
+
     /// The sum over all oracles in a few words, unless nothing was promised.
     pub fn brief(&self) -> Option<String> {
         let mut sum = Count::default();
@@ -125,18 +132,29 @@ impl Tested {
 
     /// The reasons why a single run is inconclusive.
     pub fn run_gaps(&self) -> Vec<String> {
-        split(self.omissions()).0
+        if self.is_trivial() { Vec::new() } else { split(self.omissions()).0 }
     }
 
     /// What a sweep would object to if all of its runs were like this one, besides the [gaps](Tested::run_gaps).
     pub fn run_notes(&self) -> Vec<String> {
-        let (gaps, warnings) = split(self.shortfalls());
-        [gaps, split(self.omissions()).1, warnings].concat()
+        let own = self.run_gaps();
+        let (gaps, warnings) = self.sweep_findings();
+        gaps.into_iter().filter(|gap| !own.contains(gap)).chain(warnings).collect()
     }
 
     /// The reasons why a sweep is inconclusive, and its warnings.
     pub fn sweep_findings(&self) -> (Vec<String>, Vec<String>) {
         split([self.omissions(), self.shortfalls()].concat())
+    }
+
+    /// Whether this is a history without faults that holds a single promise, for an oracle that samples its promises.
+    /// Knossos calls a lone write valid, and so does one run. A sweep of such runs is still inconclusive.
+    pub fn is_trivial(&self) -> bool {
+        let is_lone = |count: &Count| count.promised == 1 && count.expects_some && !count.expects_all;
+        self.after_fault.is_none()
+            && self.unread.is_empty()
+            && !self.is_idle()
+            && self.counts().all(|(_, count)| is_lone(count))
     }
 
     fn counts(&self) -> impl Iterator<Item = (&Name, &Count)> {

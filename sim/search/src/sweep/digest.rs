@@ -2,7 +2,7 @@
 
 use super::tally::Tally;
 use scenario::Exit;
-use scenario::internal::Blame;
+use scenario::internal::{Blame, Tested};
 use scenario::units::counted;
 
 /// The most distinct error exits of one scenario in a brief report.
@@ -78,6 +78,11 @@ impl<'t> Digest<'t> {
             }
         }
         parts.join(", ")
+    }
+
+    /// What the oracles tested in all runs.
+    pub fn tested(self) -> &'t Tested {
+        &self.0.tested
     }
 
     /// What deserves a look although it fails no run.

@@ -16,7 +16,7 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{Blame, RunResult, how_to_decide};
+use scenario::internal::{Blame, RunResult, Tested, how_to_decide};
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +86,7 @@ pub struct Tally {
     usual: BTreeMap<String, Share>,
     pub(super) amounts: Amounts,
     pub(super) notices: Notices,
+    pub(super) tested: Tested,
     /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
     undecided: BTreeMap<Name, Undecided>,
@@ -236,6 +237,7 @@ impl Tally {
         self.pressure.add(verdict);
         self.amounts.add(verdict);
         self.notices.add(verdict);
+        self.tested.add(&verdict.tested);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         for mark in verdict.coverage.keys() {
@@ -368,6 +370,9 @@ impl Tally {
         if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {
             lines.extend(self.pressure.warning(self.obstacle));
         }
+        if self.is_typical() && !self.is_brief {
+            lines.extend(self.tested.sweep_findings().1.iter().map(|warning| format!("warning: {warning}")));
+        }
         lines.extend(self.amounts.warnings());
         for (oracle, &idle) in &self.idle {
             // An oracle that was idle in all runs makes the result vacuous instead.
@@ -440,9 +445,12 @@ impl Tally {
             let name = action.name();
             lines.push(format!("action {name} was never done in {runs}: ask for it earlier, or run more seeds"));
         }
-        for (oracle, idle) in self.idle.iter().filter(|(_, idle)| **idle == self.passed) {
+        for (oracle, idle) in
+            self.idle.iter().filter(|(oracle, idle)| **idle == self.passed && !self.tested.explains(oracle))
+        {
             lines.push(format!("oracle {oracle} judged nothing in {}", counted(idle, "run")));
         }
+        lines.extend(self.tested.sweep_findings().0);
         lines.extend(demanded::missed(&self.demanded, &self.reached, self.counts.runs));
         lines
     }

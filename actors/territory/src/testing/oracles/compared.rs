@@ -1,6 +1,6 @@
 //! Counts the logged changes that an oracle has compared with a later state.
 
-use super::logs::Logs;
+use super::fold::Logs;
 use component::oracle::Promises;
 use std::collections::BTreeMap;
 

@@ -91,3 +91,11 @@ fn an_exported_history_shows_a_loss_after_healing() {
         assert_eq!(panel.finish().unwrap_err().invariant, "LOST");
     }
 }
+
+#[test]
+fn only_a_lone_write_passes_a_run_unread() {
+    for (story, exit) in [("write [x 1] -> ok []", Exit::Passed), ("write [x N] -> ok []", Exit::Vacuous)] {
+        let said = sweep("linearizability", story, Exit::Vacuous).0.expect(exit, "run @/test.toml --seed 0");
+        assert!(said.contains("oracle linearizability tested nothing"), "{said}");
+    }
+}

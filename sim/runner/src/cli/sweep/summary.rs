@@ -69,7 +69,7 @@ impl Summary<'_, '_> {
             let text = match tally.outcome() {
                 (_, why) if self.is_mere_find(tally) => why.join("; "),
                 (_, why) if tally.is_skipped() => format!("{runs}, {}", why.join("; ")),
-                _ => runs,
+                _ => Digest::of(tally).tested().brief().map_or(runs.clone(), |tested| format!("{runs}; {tested}")),
             };
             self.status(tally, width, &text);
         }
@@ -95,6 +95,9 @@ impl Summary<'_, '_> {
             for line in lines.iter().flat_map(|text| text.lines()) {
                 self.console.say(format!("    {line}"));
             }
+        }
+        if !self.is_mere_find(tally) {
+            self.console.say_all(digest.tested().lines().iter().map(|line| format!("  {line}")));
         }
         for notice in digest.notices(self.detail) {
             self.console.say_as(Tone::Doubtful, format!("  {notice}"));
