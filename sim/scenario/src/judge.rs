@@ -12,11 +12,13 @@ use crate::running::ErrorExit;
 use crate::setup_warnings::SetupWarnings;
 use crate::tested::{Exposure, Finding, Tested, unread};
 use crate::work::Work;
+use contract::history::INVOKE;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
+use oracles::convergence::BEGAN;
 use oracles::internal::{announce_healing, check_spelling, outstanding};
 use oracles::{Oracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,6 +56,8 @@ pub struct Judge {
     named: bool,
     clients: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
+    /// The clients that have begun work and are not done. Others only watch, and may never say that they are done.
+    working: BTreeSet<ProcessId>,
     /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
     kinds: Vec<Kind>,
     violation: Option<Violation>,
@@ -69,6 +73,8 @@ struct Kind {
     /// See [`Panel::readers`].
     readers: Arc<[usize]>,
     is_history: bool,
+    /// Whether it shows that a client has work to finish.
+    is_work: bool,
     /// See [`Alarms::reads_undeclared`].
     concerns_alarms: bool,
 }
@@ -112,6 +118,7 @@ impl Judge {
             named,
             clients,
             done: BTreeSet::new(),
+            working: BTreeSet::new(),
             kinds: Vec::new(),
             violation: None,
             still_waits: false,
@@ -136,7 +143,8 @@ impl Judge {
         let kind = self.count(&seen.mark.kind);
         if seen.mark.kind == DONE {
             self.done.insert(seen.process);
-            if !self.clients.is_empty() && self.are_clients_done() {
+            self.working.remove(&seen.process);
+            if self.working.is_empty() {
                 self.exposure.note_clients_done(seen.at);
             }
         } else if seen.mark.kind == BOOT {
@@ -149,6 +157,9 @@ impl Judge {
         }
         self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
+        if kind.is_work && self.clients.contains(&seen.process) && !self.done.contains(&seen.process) {
+            self.working.insert(seen.process);
+        }
         if kind.is_history {
             self.work.see(&seen.mark);
         } else if kind.concerns_alarms || seen.mark.meaning().is_some() {
@@ -170,6 +181,7 @@ impl Judge {
                 count: 1,
                 readers: self.panel.readers(name).into(),
                 is_history: Work::reads(name),
+                is_work: matches!(&**name, BEGAN | INVOKE | "log.acked" | "delivery.acked"),
                 concerns_alarms: Alarms::reads_undeclared(name),
             });
             return self.kinds.len() - 1;
@@ -193,6 +205,7 @@ impl Judge {
     /// Excuses a process that stays broken for good: nothing waits for it any more.
     pub fn excuse(&mut self, process: ProcessId) {
         self.clients.remove(&process);
+        self.working.remove(&process);
         self.panel.excuse(process);
         self.still_waits = false;
     }
@@ -219,12 +232,16 @@ impl Judge {
         !self.panel.is_waiting()
     }
 
+    pub(crate) fn has_working_client(&self) -> bool {
+        !self.working.is_empty()
+    }
+
     /// What a healed run should still wait for, although no oracle demands it.
     ///
     /// Internal.
     #[doc(hidden)]
     pub fn outstanding(&self) -> Option<String> {
-        if self.are_clients_done() { outstanding(&self.panel) } else { Some(CLIENT_AT_WORK.to_owned()) }
+        if self.working.is_empty() { outstanding(&self.panel) } else { Some(CLIENT_AT_WORK.to_owned()) }
     }
 
     /// What the oracles have tested, and their own warnings.

@@ -23,7 +23,7 @@ impl Engine {
     pub(super) fn end_overtime(&mut self) -> Option<Phase> {
         let rested = self.rested.take().filter(|_| self.judge.outstanding().is_some())?;
         if !self.judge.converged() {
-            if self.judge.are_clients_done() {
+            if !self.judge.has_working_client() {
                 return None;
             }
             // An endless client keeps the oracles busy, and their final checks need a moment of rest.

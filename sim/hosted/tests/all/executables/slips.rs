@@ -9,7 +9,7 @@ use std::fs;
 fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
     let mut script = String::new();
     let mut faults = Vec::new();
-    for step in story.split("; ") {
+    for (index, step) in story.split("; ").enumerate() {
         if matches!(step, "process_crash" | "pause") {
             faults.push(format!("{{ kind = '{step}', at = '{}s', lasts = '10ms' }}", 4 * faults.len() + 1));
             script += "sleep 4\n";
@@ -17,7 +17,7 @@ fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
             script += &format!("{step}\n");
         } else {
             for number in 0..if step.contains('N') { 20 } else { 1 } {
-                script += &report(&step.replace('N', &number.to_string()));
+                script += &report(&step.replace('N', &number.to_string()), 20 * index + number);
             }
         }
     }
@@ -43,12 +43,12 @@ fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
 }
 
 /// The shell commands that report one step.
-fn report(step: &str) -> String {
+fn report(step: &str, id: usize) -> String {
     let step = step.replace("ALL", &format!("{:?}", Vec::from_iter(0..20)));
     let facts = match step.split_once(" -> ") {
         Some((request, reply)) => {
             let (request, reply) = (request.replacen(' ', " input=", 1), reply.replacen(' ', " output=", 1));
-            format!("a history.invoke id=1 action={request}\na history.complete id=1 outcome={reply}")
+            format!("a history.invoke id={id} action={request}\na history.complete id={id} outcome={reply}")
         }
         None => format!("a {step}"),
     };
