@@ -68,8 +68,8 @@ pub struct Engine {
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
-    /// The oracles when the run went into overtime, if it did.
-    rested: Option<Panel>,
+    /// The oracles at a moment of rest in overtime, and the number of clients that were at work then.
+    rested: Option<(Panel, usize)>,
     /// The knob that the seed has set to a far end of its range, if any.
     far_knob: Option<String>,
     warnings: Vec<String>,

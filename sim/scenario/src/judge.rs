@@ -31,8 +31,8 @@ const BOOT: &str = "system.boot";
 
 const ONLY_CONVERGENCE: &str = "no oracle tested a promise, so only crashes and stalls could fail: report the facts of \
     an oracle, or set `expect.oracles = [\"convergence\"]` if the programs check themselves";
-const CLIENT_AT_WORK: &str = "a client was not done; raise `limits.liveness`, or add \"convergence\" to `expect.oracles` \
-    to make that a failure";
+const CLIENT_AT_WORK: &str = "a client was not done within `limits.liveness` and `limits.events`: raise them, \
+    or add \"convergence\" to `expect.oracles` to make that a failure";
 
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
@@ -232,8 +232,8 @@ impl Judge {
         !self.panel.is_waiting()
     }
 
-    pub(crate) fn has_working_client(&self) -> bool {
-        !self.working.is_empty()
+    pub(crate) fn working_clients(&self) -> usize {
+        self.working.len()
     }
 
     /// What a healed run should still wait for, although no oracle demands it.

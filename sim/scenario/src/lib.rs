@@ -54,8 +54,8 @@ mod setup_warnings;
 pub mod stalls;
 #[doc(hidden)]
 pub mod template;
-#[doc(hidden)]
 mod tested;
+#[doc(hidden)]
 pub mod token;
 mod undecided;
 pub mod units;

@@ -66,7 +66,10 @@ pub struct FinishedRun {
 impl RunResult {
     /// Completes the measurements of a run with how it ended and what its oracles found.
     pub fn judged(measured: Verdict, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> RunResult {
-        let (tested, warnings) = judge.tested();
+        let (mut tested, warnings) = judge.tested();
+        if *end == End::Hopeless {
+            tested.excuse();
+        }
         let mut verdict = measured.completed(scenario, seed, end, judge, &tested);
         if *end == End::Converged {
             let outstanding = judge.outstanding().filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);

@@ -30,8 +30,8 @@ component::facts! {
 }
 
 /// The oracle `delivery`: no consumer gets a message twice (E1) or one that nobody sent (E2), and each gets all that
-/// were acknowledged before it began to drain the queue (E3). If consumers never drain it, a healed run does not
-/// converge until each acknowledged message has reached one of them.
+/// were acknowledged before it began to drain the queue (E3). If a consumer takes messages outside a drain, a healed
+/// run does not converge until each acknowledged message has reached some consumer.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Delivery {
@@ -52,6 +52,9 @@ struct Consumer {
     received: BTreeMap<Value, u64>,
     /// How many messages had been acknowledged when it began to drain the queue.
     due: Option<usize>,
+    is_draining: bool,
+    /// Whether it takes messages as they come: it has received one since its last drain ended, or without any drain.
+    is_listening: bool,
 }
 
 impl Judge for Delivery {
@@ -75,17 +78,25 @@ impl Judge for Delivery {
                     return Err(never_sent(Self::NAME, &consumer, &message));
                 }
                 self.undelivered.remove(&message);
-                let received = &mut self.consumers.entry(consumer.clone()).or_default().received;
-                if let Some(first) = received.insert(message.clone(), seen.event) {
+                let known = self.consumers.entry(consumer.clone()).or_default();
+                known.is_listening = !known.is_draining;
+                if let Some(first) = known.received.insert(message.clone(), seen.event) {
                     let facts = format!("consumer {consumer} got message {message} twice");
                     return Err(Self::broken("E1", "message delivered twice", facts).seen_in(&[first]));
                 }
             }
-            Fact::Draining { consumer } => self.consumers.entry(consumer).or_default().due = Some(self.acked.len()),
+            Fact::Draining { consumer } => {
+                let known = self.consumers.entry(consumer).or_default();
+                known.due = Some(self.acked.len());
+                known.is_draining = true;
+                known.is_listening = false;
+            }
             Fact::Drained { consumer } => {
-                let Some(Consumer { received, due: Some(due) }) = self.consumers.get(&consumer) else {
+                let Some(Consumer { received, due: Some(due), is_draining, .. }) = self.consumers.get_mut(&consumer)
+                else {
                     return Err(Self::invalid_mark(seen, "`delivery.draining` must come first"));
                 };
+                *is_draining = false;
                 if let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) {
                     let facts = format!("message {message} was acknowledged, and consumer {consumer} never got it");
                     return Err(Self::broken("E3", "acknowledged message lost", facts).of_loss().seen_in(&[*event]));
@@ -101,10 +112,8 @@ impl Judge for Delivery {
 
     fn waits_for(&self) -> Option<String> {
         // A consumer that drains the queue says itself which messages are due.
-        let is_due = self.is_healed
-            && !self.is_excused
-            && !self.consumers.is_empty()
-            && self.consumers.values().all(|consumer| consumer.due.is_none());
+        let is_due =
+            self.is_healed && !self.is_excused && self.consumers.values().any(|consumer| consumer.is_listening);
         let first = self.undelivered.first().filter(|_| is_due)?;
         Some(format!(
             "an acknowledged message has reached no consumer; {first} is missing, {} in all",
@@ -119,13 +128,10 @@ impl Judge for Delivery {
     }
 
     fn outstanding(&self) -> Option<String> {
-        if self.is_excused {
-            return None;
-        }
         if let Some(message) = self.undelivered.first() {
             return Some(format!("nobody received message {message}; drain the queue after the last acknowledgement"));
         }
-        self.consumers.iter().filter(|(_, consumer)| consumer.due.is_none()).find_map(|(name, consumer)| {
+        self.consumers.iter().filter(|(_, consumer)| consumer.is_listening).find_map(|(name, consumer)| {
             let (message, _) = self.acked.iter().find(|(message, _)| !consumer.received.contains_key(message))?;
             let advice = "let it drain the queue, or give one name to consumers that share the work";
             Some(format!("consumer {name} never got message {message}; {advice}"))

@@ -13,17 +13,19 @@ impl Engine {
             && self.judge.outstanding().is_some()
             && self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS
             && !self.is_beyond_budget();
-        if is_needed && self.rested.is_none() {
-            self.rested = Some(self.judge.panel.clone());
+        // A client that has finished may have added its last read.
+        let working = self.judge.working_clients();
+        if is_needed && self.rested.as_ref().is_none_or(|(_, before)| *before != working) {
+            self.rested = Some((self.judge.panel.clone(), working));
         }
         is_needed
     }
 
     /// Ends a run that has reached a limit, if it is in overtime.
     pub(super) fn end_overtime(&mut self) -> Option<Phase> {
-        let rested = self.rested.take().filter(|_| self.judge.outstanding().is_some())?;
+        let (rested, _) = self.rested.take().filter(|_| self.judge.outstanding().is_some())?;
         if !self.judge.converged() {
-            if !self.judge.has_working_client() {
+            if self.judge.working_clients() == 0 {
                 return None;
             }
             // An endless client keeps the oracles busy, and their final checks need a moment of rest.

@@ -108,6 +108,12 @@ impl Count {
         self.met_crash |= other.met_crash;
     }
 
+    pub fn excuse(&mut self) {
+        self.due = Share::default();
+        self.exposed = Share::default();
+        self.met_crash = false;
+    }
+
     pub fn text(&self) -> String {
         match &self.labels {
             Some([promised, tested]) => format!("{} {promised}, {} {tested}", self.promised, self.tested),

@@ -88,6 +88,18 @@ impl Tested {
         }
     }
 
+    /// Demands no share of a run that was unrecoverable, and so may have ended before its last reads.
+    pub(crate) fn excuse(&mut self) {
+        for count in self.oracles.values_mut() {
+            count.excuse();
+        }
+    }
+
+    /// The gaps that no number of runs would close.
+    pub fn setup_gaps(&self) -> Vec<String> {
+        split(self.unread.iter().cloned().collect()).0
+    }
+
     /// Adds another run of the same scenario.
     pub fn add(&mut self, run: &Tested) {
         for (oracle, count) in &run.oracles {

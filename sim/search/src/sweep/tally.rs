@@ -488,7 +488,7 @@ impl Tally {
         if self.is_regression {
             return missed();
         }
-        let mut why = if self.is_brief { missed() } else { self.unmet_requests() };
+        let mut why = if self.is_brief { [missed(), self.tested.setup_gaps()].concat() } else { self.unmet_requests() };
         let runs = self.counts.runs;
         for (mark, share) in &self.usual {
             if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {

@@ -152,6 +152,9 @@ impl Oracle for Topology {
     }
 
     fn promises(&self) -> Option<Promises> {
-        Some(Promises::new(self.surveyed, "surveyed", self.compared, "compared with the graph"))
+        Some(
+            Promises::new(self.surveyed, "surveyed", self.compared, "compared with the graph")
+                .with_advice("leave the graph and its hosts unchanged for a while"),
+        )
     }
 }

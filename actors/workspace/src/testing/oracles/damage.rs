@@ -41,6 +41,9 @@ impl Oracle for Damage {
     }
 
     fn promises(&self) -> Option<Promises> {
-        Some(Promises::new(self.refused, "refused for damage", self.refused, "checked for a report"))
+        Some(
+            Promises::new(self.refused, "refused for damage", self.refused, "checked for a report")
+                .with_advice("add faults that damage a ledger"),
+        )
     }
 }
