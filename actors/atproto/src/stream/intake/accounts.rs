@@ -10,12 +10,13 @@
 #[cfg(test)]
 mod tests;
 
+use super::gaps::Gaps;
 use super::omissions::Omissions;
 use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
 use crate::stream::store::Store;
 use crate::stream::store::keys::{self, Keys};
-use crate::stream::store::records::{Account, Record, Server, Trust};
+use crate::stream::store::records::{Account, GapsAtLookup, Record, Server, Trust};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, limit, mark};
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,7 @@ pub(super) struct Accounts {
     cached: BTreeMap<String, Box<Known>>,
     pub(super) store: Option<Store>,
     keys: Keys,
+    pub(super) gaps: Gaps,
     /// Accounts whose identity is not durable yet.
     resolved: BTreeSet<String>,
     /// By server, the accounts whose status there is in neither the log nor a checkpoint.
@@ -59,15 +61,18 @@ struct Known {
     is_dirty: bool,
     /// Key and server, as the directory said; `None` if they may have changed.
     identity: Option<(String, String)>,
+    /// How many gaps that server's stream had at the lookup; `None` if the stream was not read throughout the lookup.
+    gaps_at_lookup: Option<u64>,
     /// Set once the identity is durable.
     expires: Option<i64>,
     last_use: u64,
 }
 
 impl Known {
-    fn read(did: &str, store: &Store, keys: &Keys, disk: &mut Disk<'_>) -> Result<Known, Halt> {
+    fn read(did: &str, store: &Store, keys: &Keys, gaps: &Gaps, disk: &mut Disk<'_>) -> Result<Known, Halt> {
         let mut known = Known { account: Account::get(did, store, disk)?.unwrap_or_default(), ..Known::default() };
         if let Some(Trust { home: Some(home), expires, .. }) = Trust::get(did, store, disk)? {
+            known.gaps_at_lookup = Some(gaps.at_lookup(did, &home.server, store, disk)?);
             known.identity = keys.get(did, home.fingerprint, disk).map(|key| (key, home.server));
             known.expires = Some(expires);
         }
@@ -105,8 +110,16 @@ impl Accounts {
         range.map(|(did, known)| (did, &known.account))
     }
 
+    /// Whether the account has an identity, and no gap in its server's stream can have hidden a change of it.
+    pub(super) fn has_current_identity(&self, did: &str) -> bool {
+        let Some(Known { identity: Some((_, server)), gaps_at_lookup, .. }) = self.known(did) else { return false };
+        *gaps_at_lookup == Some(self.gaps.count(server))
+    }
+
     fn identify(&mut self, did: &str, identity: Option<(String, String)>) {
+        let gaps = identity.as_ref().map(|(_, server)| self.gaps.count(server));
         let known = self.known_mut(did);
+        known.gaps_at_lookup = gaps;
         known.identity = identity;
         known.expires = None;
         if self.store.is_some() {
@@ -151,6 +164,11 @@ impl Intake {
         self.accounts.identify(did, Some(identity));
     }
 
+    /// Limits the identity that was just set to the events that waited for its lookup. It is not stored.
+    pub(super) fn doubt_identity(&mut self, did: &str) {
+        self.accounts.known_mut(did).gaps_at_lookup = None;
+    }
+
     pub(super) fn forget_identity(&mut self, did: &str) {
         self.accounts.identify(did, None);
     }
@@ -176,6 +194,7 @@ impl Intake {
             self.accounts.servers.push(server);
             true
         })?;
+        self.accounts.gaps = Gaps::read(&store, disk)?;
         self.accounts.store = Some(store);
         self.accounts.keys = Keys::open(disk);
         Ok(())
@@ -245,10 +264,12 @@ impl Intake {
 
     /// Brings an account into memory, where it stays until the next [`Self::trim`].
     pub(crate) fn fetch<S: Service>(&mut self, did: &str, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
-        let Accounts { cached, store: Some(store), keys, uses, .. } = &mut self.accounts else { return Ok(()) };
+        let Accounts { cached, store: Some(store), keys, gaps, uses, .. } = &mut self.accounts else { return Ok(()) };
         let known = match cached.get_mut(did) {
             Some(known) => known,
-            None => cached.entry(did.to_owned()).or_insert(Box::new(Known::read(did, store, keys, &mut ctx.disk())?)),
+            None => {
+                cached.entry(did.to_owned()).or_insert(Box::new(Known::read(did, store, keys, gaps, &mut ctx.disk())?))
+            }
         };
         *uses += 1;
         known.last_use = *uses;
@@ -258,7 +279,7 @@ impl Intake {
         Ok(())
     }
 
-    /// Makes changed identities and omissions durable. The owner calls it before it writes events.
+    /// Makes changed identities, gaps and omissions durable. The owner calls it before it writes events.
     pub(crate) fn before_write<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         if let Some(failure) = &self.accounts.failure {
             return Err(failure.clone());
@@ -268,9 +289,11 @@ impl Intake {
             _ => Vec::new(),
         };
         rows.extend(self.marked_rows());
+        rows.extend(self.accounts.gaps.take_rows());
         for did in std::mem::take(&mut self.accounts.resolved) {
             let known = self.accounts.known_mut(&did);
-            let trust = Trust::new(known.identity.as_ref(), ctx.wall());
+            let gaps = known.gaps_at_lookup;
+            let trust = Trust::new(gaps.and(known.identity.as_ref()), ctx.wall());
             known.expires = Some(trust.expires);
             if let Some((key, _)) = known.identity.clone().filter(|_| trust.home.is_some()) {
                 let expires = contract::Wall(trust.expires);
@@ -280,6 +303,10 @@ impl Intake {
                 }
             }
             rows.push(trust.row(&did));
+            // The count follows the key, so that a crash between the two rows cannot confirm the previous key.
+            if let (Some(home), Some(gaps @ 1..)) = (&trust.home, gaps) {
+                rows.push(GapsAtLookup(gaps).row(&GapsAtLookup::name(&did, &home.server)));
+            }
         }
         self.accounts.store.as_mut().map_or(Ok(()), |store| store.put_durably(rows, &mut ctx.disk()))
     }

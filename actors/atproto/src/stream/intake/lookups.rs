@@ -158,6 +158,9 @@ impl Intake {
             } else {
                 self.set_identity(did, (key.clone(), server.clone()));
             }
+            if !self.is_unbroken_since(&server, lookup.number) {
+                self.doubt_identity(did);
+            }
             Resolved::Home { key, server }
         } else if let Some(retry) = lookup.retry(self.config.again.longest, self.lookups.replied, ctx.now()) {
             self.lookups.identities.insert(did.to_owned(), lookup);

@@ -53,7 +53,8 @@ enum Finding {
 }
 
 impl Source {
-    fn anchor(&self) -> u64 {
+    /// The number of the last event that was read, or 0.
+    pub(super) fn anchor(&self) -> u64 {
         self.queued.max(self.seq)
     }
 

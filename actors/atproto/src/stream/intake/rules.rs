@@ -284,13 +284,14 @@ impl Intake {
     }
 
     /// Whether an account is on the server that speaks for it. What is known may be out of date, so the directory is asked
-    /// again before the reply is no.
+    /// again before the reply is no, and after a gap in the stream.
     fn home<S: Owner>(&mut self, server: usize, event: &Event, ctx: &mut Ctx<'_, S>) -> Home {
         let (key, home) = match (self.identity(&event.did), &event.resolved) {
             (Some((key, server)), _) | (None, Some(Resolved::Home { key, server })) => (&**key, &**server),
             _ => ("", ""),
         };
-        if !key.is_empty() && is_same_server(home, &self.sources[server].address) {
+        let is_current = event.resolved.is_some() || self.accounts.has_current_identity(&event.did);
+        if is_current && !key.is_empty() && is_same_server(home, &self.sources[server].address) {
             Home::Here(key.to_owned())
         } else if event.resolved.is_none() {
             self.resolve(server, &event.did, ctx);

@@ -46,6 +46,8 @@ pub(super) struct Source {
     pub(super) is_at_end: bool,
     /// Whether the last reply has shown that events are missing.
     pub(super) has_gap: bool,
+    /// How many lookups had begun at the last gap, or at the first event if there was no gap.
+    pub(super) lookups_before_gap: u64,
     /// The last event that was processed or is held.
     pub(super) seq: u64,
     /// The latest event up to there.

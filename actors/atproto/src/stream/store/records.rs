@@ -3,7 +3,7 @@
 use super::progress::{Head, Progress};
 use super::spans::Spans;
 use super::{Row, Store, keys};
-use crate::identity::document::ADDRESS_BYTES_MAX;
+use crate::identity::document::{ADDRESS_BYTES_MAX, without_default_port};
 use crate::message::Repo;
 use contract::{Disk, Halt, Wall, codec};
 use serde::de::DeserializeOwned;
@@ -198,6 +198,28 @@ impl Trust {
 
 impl Record for Trust {
     const TAG: u8 = b'k';
+}
+
+/// How many gaps a server's stream has had. The key is its address without a default port.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct GapCount(pub u64);
+
+impl Record for GapCount {
+    const TAG: u8 = b'n';
+}
+
+/// The [`GapCount`] of an account's server when its [`Trust`] was looked up. A count of 0 has no row.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct GapsAtLookup(pub u64);
+
+impl GapsAtLookup {
+    pub(crate) fn name(did: &str, server: &str) -> String {
+        format!("{did} {}", without_default_port(server))
+    }
+}
+
+impl Record for GapsAtLookup {
+    const TAG: u8 = b'l';
 }
 
 /// How far a server has been read.

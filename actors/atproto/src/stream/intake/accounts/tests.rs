@@ -103,6 +103,54 @@ fn a_key_survives_a_kill_unless_it_is_rotated_revoked_or_expired() {
     }
 }
 
+fn find_gap(intake: &mut Intake, address: &str, was_read: bool) {
+    let server = intake.number(address) as usize;
+    intake.sources[server].seq = 1;
+    intake.sources[server].has_gap = true;
+    intake.handle_gap(server, was_read);
+}
+
+#[test]
+fn a_gap_outdates_the_keys_of_its_server_until_their_next_lookup_even_across_kills() {
+    let host = &mut FakeHost::default();
+    run(host, |intake, _| {
+        intake.set_identity(DID, identity(1));
+        find_gap(intake, SERVER, false);
+        find_gap(intake, "https://b.test", true);
+        assert!(intake.accounts.has_current_identity(DID));
+        find_gap(intake, SERVER, true);
+        assert!(!intake.accounts.has_current_identity(DID));
+        Ok(())
+    });
+    run(host, |intake, _| {
+        assert!(!intake.accounts.has_current_identity(DID));
+        intake.set_identity(DID, identity(1));
+        Ok(())
+    });
+    run(host, |intake, _| {
+        assert!(intake.accounts.has_current_identity(DID));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_lookup_that_began_before_a_gap_confirms_no_key() {
+    let host = &mut FakeHost::default();
+    run(host, |intake, _| {
+        assert!(!intake.is_unbroken_since(SERVER, 0), "the server has not been read");
+        intake.lookups.begun = 1;
+        find_gap(intake, SERVER, true);
+        assert_eq!([0, 1].map(|lookup| intake.is_unbroken_since(SERVER, lookup)), [false, true]);
+        intake.set_identity(DID, identity(1));
+        intake.doubt_identity(DID);
+        Ok(())
+    });
+    run(host, |intake, _| {
+        assert!(!intake.accounts.has_current_identity(DID));
+        Ok(())
+    });
+}
+
 /// The account at revision 1, as 0.1.0 logged it after a move away and back.
 fn released() -> Recalled {
     let places = vec![(SERVER, true, None), ("https://b.test", true, Some("deactivated"))];
