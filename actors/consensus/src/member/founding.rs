@@ -134,6 +134,8 @@ impl MemberV2 {
     pub(super) fn broadcast_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
         if let Phase::Serving(serving) = &mut self.phase {
             serving.check_versions(ctx);
+            // A follower that hears its leader never ticks, so this is its only periodic timer.
+            serving.forget_abandoned(ctx.now());
         }
         for slot in (0..self.config.peers.len() as u32).filter(|slot| *slot != self.config.me) {
             let hello = match &self.phase {

@@ -133,7 +133,7 @@ impl Raft {
     /// When [`Raft::tick`] must be called next.
     pub fn deadline(&self) -> Time {
         match &self.role {
-            Role::Leader(leadership) => leadership.deadline(),
+            Role::Leader(leadership) => leadership.deadline(self.tuning.election),
             _ => self.election_at,
         }
     }

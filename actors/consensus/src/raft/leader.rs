@@ -165,6 +165,7 @@ impl Raft {
     /// Handles a leader's timeouts: the next round, the end of a transfer, and the loss of its majority.
     pub(super) fn tick_leader(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leadership) = &mut self.role else { return };
+        leadership.ticked_at = io.now;
         if leadership.transfer.is_some_and(|transfer| io.now >= transfer.until) {
             leadership.transfer = None;
             io.mark(mark!("raft.transfer_failed"));

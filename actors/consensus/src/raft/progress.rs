@@ -20,6 +20,8 @@ pub struct LeaderState {
     round_starts: VecDeque<Time>,
     /// When the next round is due.
     pub(super) heartbeat_at: Time,
+    /// When the leader last handled its timeouts.
+    pub(super) ticked_at: Time,
     pub(super) reads: VecDeque<PendingRead>,
     pub(super) transfer: Option<Transfer>,
     /// When the leader last committed an entry, completed a write of its own, or had nothing to commit.
@@ -132,11 +134,20 @@ impl Progress {
 impl LeaderState {
     /// Tracks no follower until the first entry is appended.
     pub(super) fn new(term_start: u64, now: Time) -> Self {
-        LeaderState { term_start, progressed_at: now, prompt_majority_at: now, ..LeaderState::default() }
+        LeaderState {
+            term_start,
+            ticked_at: now,
+            progressed_at: now,
+            prompt_majority_at: now,
+            ..LeaderState::default()
+        }
     }
 
-    pub(super) fn deadline(&self) -> Time {
-        self.transfer.map_or(self.heartbeat_at, |transfer| self.heartbeat_at.min(transfer.until))
+    /// When the next tick is due. Each read begins a round and so postpones the heartbeat. Without `interval_max`,
+    /// steady reads would keep the leader from ever checking its disk, its majority and its configuration.
+    pub(super) fn deadline(&self, interval_max: Duration) -> Time {
+        let tick_at = self.heartbeat_at.min(self.ticked_at + interval_max);
+        self.transfer.map_or(tick_at, |transfer| tick_at.min(transfer.until))
     }
 
     pub(super) fn followers(&self) -> Vec<MemberId> {

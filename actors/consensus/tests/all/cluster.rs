@@ -2,13 +2,15 @@
 
 use component::config::Place;
 use component::operator::{RESTORED, restore_record};
-use component::{Ctx, Service, Serving, Settings};
+use component::{Call, Ctx, Request, Service, Serving, Settings};
 use consensus::member::{Config, Input, MemberV2, Timer};
+use consensus::rcs::bulk::Step;
 use consensus::wal;
 use contract::cell::{Blueprint, blueprint};
 use contract::plan::{PlanError, Site};
-use contract::{Duration, Halt, NodeId, Open, Wall};
+use contract::{Duration, Halt, NodeId, Open, Time, Wall, mark};
 use kit::Rig;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 fn rig(members: usize) -> Rig {
@@ -114,6 +116,61 @@ fn with_old_member(site: &Site<'_>) -> Result<Arc<dyn Blueprint>, PlanError> {
     let mut config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
     config.tuning.election_spread = Duration::from_secs(3_600);
     Ok(blueprint::<Serving<OldMember>>(Arc::new(config)))
+}
+
+/// A member that loses all requests for the rest of a reply, and is asked for that reply again ten seconds later.
+#[derive(Clone, Debug)]
+struct LateFetch {
+    member: MemberV2,
+    delayed: Option<(Time, Call<Step>, Step)>,
+}
+
+impl Service for LateFetch {
+    type Config = Config;
+    type Heard = Input;
+    type Timer = Timer;
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Ok(LateFetch { member: MemberV2::boot(config, &mut ctx.lend())?, delayed: None })
+    }
+
+    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if let Input::Bulk(Request { call, question: Step::Fetch { reply, offset: 1.. } }) = heard {
+            self.delayed.get_or_insert((ctx.now() + Duration::from_secs(10), call, Step::Fetch { reply, offset: 0 }));
+            return Ok(());
+        }
+        self.member.hear(heard, &mut ctx.lend())
+    }
+
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if let Some((_, call, question)) = self.delayed.take_if(|(due, ..)| *due <= ctx.now()) {
+            ctx.mark(mark!("test.late_fetch"));
+            self.member.hear(Input::Bulk(Request { call, question }), &mut ctx.lend())?;
+        }
+        self.member.wake(timer, &mut ctx.lend())
+    }
+}
+
+#[test]
+fn followers_forget_abandoned_replies_too() {
+    let mut rig = Rig { counts: vec![("rcs", 3), ("rcs_bulk", 1)], choices: Vec::new(), ..rig(3) };
+    rig.roles[0].build = |site| {
+        if site.process != "member" {
+            return (consensus::roles()[0].build)(site);
+        }
+        let config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
+        Ok(blueprint::<Serving<LateFetch>>(Arc::new(config)))
+    };
+    let mut run = rig.quiet(1);
+    run.run(30, true).unwrap();
+    let marks = |kind: &'static str| run.marks.iter().filter(move |seen| seen.mark.kind == kind);
+    let members: BTreeSet<_> = marks("test.late_fetch").map(|seen| seen.process).collect();
+    assert!(members.len() > 1, "a follower has begun a reply");
+    for late in marks("test.late_fetch") {
+        // A follower forwards the request for an unknown reply, so the leader reports it a moment later.
+        let soon = late.at..late.at + Duration::from_millis(50);
+        assert!(marks("member.reply_forgotten").any(|seen| soon.contains(&seen.at)), "{late:?}");
+    }
 }
 
 /// An append process that finds its disk restored, or else its log overwritten, when it starts again.

@@ -32,6 +32,19 @@ fn a_round_that_began_before_a_read_does_not_confirm_it() {
 }
 
 #[test]
+fn steady_reads_do_not_keep_a_leader_that_cannot_commit() {
+    let mut net = Net::led(3);
+    net.isolate(2, true);
+    net.nodes[0].disk.hangs = true;
+    net.propose(0).unwrap();
+    for _ in 0..500 {
+        net.read(0);
+        net.run(10);
+    }
+    assert!(net.marked("raft.limping_leader_gave_up") > 0);
+}
+
+#[test]
 fn a_new_leader_reads_from_its_first_entry() {
     let mut net = Net::led(3);
     net.propose(0).unwrap();
@@ -58,7 +71,7 @@ fn a_stale_leader_answers_no_read() {
     net.settle();
     assert_eq!(net.leaders(), [0, 1], "the first one does not know yet");
     let context = net.read(0);
-    net.run(10);
+    net.settle();
     assert!(!net.reads.contains_key(&context));
     net.run(400);
     assert_eq!(net.reads[&context], None, "it has learnt that nobody answers");
