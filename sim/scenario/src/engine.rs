@@ -60,7 +60,9 @@ pub struct Engine {
     follows: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
-    /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
+    /// The world shortly before the deadline, so that the explanation need not repeat the whole liveness phase.
+    checkpoint: Option<Box<World>>,
+    /// Whether to explain why the run did not converge. That repeats its end, so searches leave it out.
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
@@ -178,6 +180,7 @@ impl Engine {
             check: None,
             follows: None,
             healed: None,
+            checkpoint: None,
             explains: true,
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             warnings: Vec::new(),
@@ -210,12 +213,14 @@ impl Engine {
         let setting = self.setting();
         let core = self.core();
         let healed_at = self.healed_at();
-        let Engine { world, judge, phase, healed, explains, warnings, history, .. } = self;
+        let Engine { world, judge, phase, healed, checkpoint, explains, warnings, history, .. } = self;
         let Phase::Over(end) = phase else { unreachable!("the run is over") };
-        let waits = match (&end, healed) {
-            (End::NotConverged, Some(healed)) if explains => {
+        // A world that falls idle ends before its deadline, and then the checkpoint may be too late.
+        let checkpoint = checkpoint.filter(|it| it.now() + stalls::LOOK_BACK <= world.now());
+        let waits = match (&end, checkpoint.or(healed)) {
+            (End::NotConverged, Some(earlier)) if explains => {
                 // The handlers run again, and so do the panics that the scenario expects of children.
-                panics::caught(|| stalls::explain(*healed, &world, &core)).unwrap_or_default()
+                panics::caught(|| stalls::explain(*earlier, &world, &core)).unwrap_or_default()
             }
             _ => Vec::new(),
         };
@@ -232,7 +237,17 @@ impl Engine {
         // First the forks and liveness checks that are due in this slice.
         while self.perform_next_stop(limit) {}
         let Some(progress) = self.run_to(limit) else { return };
+        if self.is_checkpoint_due() {
+            self.checkpoint = Some(Box::new(self.world.clone()));
+        }
         self.end_slice(progress);
+    }
+
+    /// Whether the next slice enters the time that the explanation of a missed deadline analyses.
+    fn is_checkpoint_due(&self) -> bool {
+        let Phase::Calm(deadline) = self.phase else { return false };
+        let horizon = self.world.now() + stalls::LOOK_BACK;
+        self.explains && (horizon..horizon + SLICE).contains(&deadline)
     }
 
     /// Runs to `limit` within the current phase, for callers that inject faults themselves. `None` once it is over.

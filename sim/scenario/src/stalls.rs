@@ -1,6 +1,6 @@
 //! Explains why a run did not converge: finds the processes that keep sending without getting a reply.
 //!
-//! Repeats the last phase of the run with a full trace, and analyses that.
+//! Repeats the end of the run with a full trace, and analyses that.
 
 use crate::units::counted;
 use contract::time::Duration;
@@ -9,7 +9,7 @@ use kernel::{Progress, Traffic, World};
 use std::collections::BTreeSet;
 
 /// How much of the run's end is analysed.
-const LOOK_BACK: Duration = Duration::from_secs(10);
+pub(crate) const LOOK_BACK: Duration = Duration::from_secs(10);
 /// Virtual time between two checks of the number of events.
 const SLICE: Duration = Duration::from_millis(100);
 /// The trace keeps about this many events at most.
@@ -17,7 +17,7 @@ const EVENTS_MAX: u64 = 1 << 19;
 /// The most pairs of processes, and the most processes that are down, in a report.
 const LINES_MAX: usize = 8;
 
-/// Sentences about who waits for whom. `healed` is the world at the start of the last phase, `end` the one at its end.
+/// Sentences about who waits for whom. `healed` is the world earlier in the last phase, `end` the one at its end.
 pub fn explain(healed: World, end: &World, core: &BTreeSet<NodeId>) -> Vec<String> {
     let lines = last_unanswered(healed, end, core).unwrap_or_default();
     [lines, capped(end.waiting(), "that are not running normally")].concat()
