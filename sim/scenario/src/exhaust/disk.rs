@@ -37,6 +37,7 @@ pub struct TrialDisk {
     pub takers: u32,
     /// One crash point after each call that may have changed something.
     pub points: Vec<Point>,
+    records_points: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -57,7 +58,22 @@ impl TrialDisk {
         let clock = left.latest_stamp();
         let handles = Vec::new();
         let points = Vec::new();
-        TrialDisk { disk: left, handles, clock, refusal: None, refused: false, short: false, takers: 0, points }
+        TrialDisk {
+            disk: left,
+            handles,
+            clock,
+            refusal: None,
+            refused: false,
+            short: false,
+            takers: 0,
+            points,
+            records_points: true,
+        }
+    }
+
+    /// Stops recording crash points, each of which copies the disk. For calls that no crash will interrupt.
+    pub fn uninterrupted(self) -> TrialDisk {
+        TrialDisk { records_points: false, ..self }
     }
 
     /// Makes one call fail for lack of space: of the calls that need space from now on, number `after`, counted from 0;
@@ -106,8 +122,14 @@ impl TrialDisk {
     ) -> Result<T, DiskError> {
         let doer = self.doer();
         let changed = change(&mut self.disk, doer)?;
-        self.points.push(Point { call: call(&self.disk), disk: self.disk.clone() });
+        self.record_point(call);
         Ok(changed)
+    }
+
+    fn record_point(&mut self, call: impl FnOnce(&FileSystem) -> String) {
+        if self.records_points {
+            self.points.push(Point { call: call(&self.disk), disk: self.disk.clone() });
+        }
     }
 
     fn doer(&mut self) -> Doer {
@@ -152,7 +174,7 @@ impl Storage for TrialDisk {
         let (ino, made) = self.disk.open(path, mode, doer)?;
         self.disk.pin(ino);
         if made {
-            self.points.push(Point { call: format!("create {path}"), disk: self.disk.clone() });
+            self.record_point(|_| format!("create {path}"));
         }
         self.handles.push(Some(Handle { ino, writable: mode != Open::Read }));
         Ok(File(self.handles.len() as u32 - 1))

@@ -78,20 +78,25 @@ impl<'p> Restarts<'p> {
     }
 
     /// The distinct states that a crash of `disk` in this boot may leave, likeliest first.
-    pub fn crash(&self, disk: &FileSystem, boot: u64, counts: &mut Counts) -> Vec<Left> {
-        let mut seen = BTreeSet::new();
+    pub fn crash(&mut self, disk: &FileSystem, boot: u64, counts: &mut Counts) -> Vec<Left> {
         let mut all = Vec::new();
+        counts.omitted += self.visit_states(disk, boot, &mut |_, left| all.push(left));
+        all
+    }
+
+    /// Visits the states of [`Restarts::crash`] one at a time. Returns how many were omitted.
+    fn visit_states(&mut self, disk: &FileSystem, boot: u64, visit: &mut dyn FnMut(&mut Self, Left)) -> u64 {
+        let next = if self.protocol.tells_boots_apart() { boot + 1 } else { 0 };
+        let states_max = self.options.states_max;
+        let mut seen = BTreeSet::new();
         let mut leave = |disk: FileSystem, boot: u64, fates: Option<&Fates>| {
             let digest = disk.digest() ^ u128::from(boot);
             if seen.insert(digest) {
-                all.push(Left { disk, digest, boot, fates: fates.cloned() });
+                visit(self, Left { disk, digest, boot, fates: fates.cloned() });
             }
         };
         leave(disk.after_death(), boot, None);
-        let next = if self.protocol.tells_boots_apart() { boot + 1 } else { 0 };
-        let mut visit = |fates: &Fates| leave(disk.after_power_loss(fates), next, Some(fates));
-        counts.omitted += disk.every_power_loss(self.options.states_max, &mut visit);
-        all
+        disk.every_power_loss(states_max, &mut |fates| leave(disk.after_power_loss(fates), next, Some(fates)))
     }
 
     /// Everything that can follow `left`.
@@ -118,7 +123,7 @@ impl<'p> Restarts<'p> {
         let end = self.crashes([(&disk.disk, "after the recovery".to_owned())], left.boot, counts);
         let mut more = Vec::new();
         for op in self.protocol.operations(self.options.length) {
-            let mut disk = disk.clone();
+            let mut disk = disk.clone().uninterrupted();
             let ack = self.protocol.apply(&state, &op, &mut disk).map(|(_, ack)| ack);
             let when = if ack.is_ok() { "after that was acknowledged" } else { "after the process ended" };
             let ends = self.crashes([(&disk.disk, when.to_owned())], left.boot, counts);
@@ -158,27 +163,27 @@ impl<'p> Restarts<'p> {
         if let Some(known) = self.aftermaths.get(&key) {
             return Rc::clone(known);
         }
-        let mut counts = Counts::default();
         let mut states = Vec::new();
         let mut nexts = Vec::<Next>::new();
-        for left in self.crash(disk, boot, &mut counts) {
+        let omitted = self.visit_states(disk, boot, &mut |restarts, mut left| {
             states.push(left.digest);
-            let outcome = self.outcome(&left);
+            let fates = left.fates.take();
+            let outcome = restarts.outcome(left);
             if nexts.iter().all(|next| next.outcome != outcome) {
-                nexts.push(Next { crash: Crash::new(disk, left.fates.as_ref(), ""), outcome });
+                nexts.push(Next { crash: Crash::new(disk, fates.as_ref(), ""), outcome });
             }
-        }
-        Rc::clone(self.aftermaths.entry(key).or_insert(Rc::new(Aftermath { states, omitted: counts.omitted, nexts })))
+        });
+        Rc::clone(self.aftermaths.entry(key).or_insert(Rc::new(Aftermath { states, omitted, nexts })))
     }
 
     /// The outcome of a recovery from a second crash.
-    fn outcome(&mut self, left: &Left) -> Outcome {
+    fn outcome(&mut self, left: Left) -> Outcome {
         if let Some(known) = self.first.get(&left.digest) {
             return known.outcome.clone();
         }
         let protocol = self.protocol;
         let known = self.second.entry(left.digest).or_insert_with(|| {
-            let mut disk = TrialDisk::after_crash(left.disk.clone());
+            let mut disk = TrialDisk::after_crash(left.disk).uninterrupted();
             protocol.recover(left.boot, &mut disk).map(|(_, found)| found)
         });
         known.clone()
