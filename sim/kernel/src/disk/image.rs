@@ -90,8 +90,15 @@ impl Image {
 
     /// The bytes of `offset..offset + len` that exist.
     pub fn slice(&self, offset: usize, len: usize) -> Vec<u8> {
-        let mut bytes = vec![0; len.min(self.len.saturating_sub(offset))];
-        self.read(offset, &mut bytes);
+        let count = len.min(self.len.saturating_sub(offset));
+        // Zeroing a buffer for `read` would take as long as the copy.
+        let mut bytes = Vec::with_capacity(count);
+        while bytes.len() < count {
+            let from = offset + bytes.len();
+            let page = self.pages[from / PAGE].as_deref().unwrap_or(&[0; PAGE]);
+            let rest = &page[from % PAGE..];
+            bytes.extend_from_slice(&rest[..rest.len().min(count - bytes.len())]);
+        }
         bytes
     }
 
@@ -165,6 +172,11 @@ mod tests {
                     prop_assert_eq!(copy.slice(0, copy.len()), before, "a copy does not change");
                 }
                 prop_assert_eq!(image.slice(0, image.len()), model.clone());
+                let mut read = vec![1; len];
+                let count = image.read(offset / 2, &mut read);
+                let expected: Vec<u8> = model.iter().copied().skip(offset / 2).take(len).collect();
+                prop_assert_eq!(&read[..count], &expected);
+                prop_assert_eq!(image.slice(offset / 2, len), expected);
                 prop_assert_eq!(image.holes, image.pages.iter().filter(|page| page.is_none()).count());
                 let tail = image.tail(0);
                 prop_assert!(model.starts_with(&tail) && model[tail.len()..].iter().all(|byte| *byte == 0));
