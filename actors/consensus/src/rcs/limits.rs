@@ -178,9 +178,11 @@ fn changed_once(branch: &[Step]) -> Result<(), Refusal> {
             _ => None,
         })
         .collect();
-    for step in branch {
-        let Step::Put { key, .. } = step else { continue };
-        if !written.insert(key) || deleted.iter().any(|keys| keys.contains(key)) {
+    let puts = branch.iter().filter_map(|step| if let Step::Put { key, .. } = step { Some(key) } else { None });
+    // Large batches usually come in key order, which rules out duplicates without building the set.
+    let is_ascending = puts.clone().is_sorted_by(|key, next| key < next);
+    for key in puts {
+        if (!is_ascending && !written.insert(key)) || deleted.iter().any(|keys| keys.contains(key)) {
             return Err(Refusal::duplicate_key(key));
         }
     }
