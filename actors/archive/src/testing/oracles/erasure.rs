@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Erasure {
     /// By contents, which several records may share.
     versions: BTreeMap<u64, Vec<Version>>,
+    /// For each account, the keys and positions in `versions` of the records that it has not deleted.
+    live: BTreeMap<String, Vec<(u64, usize)>>,
     trees: BTreeMap<String, u64>,
     /// Whether each account is active, from each message on.
     activity: BTreeMap<String, BTreeMap<u64, bool>>,
@@ -36,19 +38,20 @@ impl Erasure {
             self.activity.entry(did.to_owned()).or_default().insert(seq, kind == "on");
         }
         let changes: BTreeMap<&str, &str> = records.iter().filter_map(|it| it.rsplit_once(':')).collect();
-        for version in self.versions.values_mut().flatten().filter(|it| it.did == did && it.deleted.is_none()) {
+        let live = self.live.entry(did.to_owned()).or_default();
+        live.retain(|(cid, position)| {
+            let version = &mut self.versions.entry(*cid).or_default()[*position];
             if kind == "deleted" || kind == "sync" && is_new_tree || changes.contains_key(&*version.path) {
                 version.deleted = Some(seq);
                 self.last_deletion = seq;
             }
-        }
+            version.deleted.is_none()
+        });
         for (path, cid) in changes {
             if let Ok(cid @ 1..) = cid.parse() {
-                self.versions.entry(cid).or_default().push(Version {
-                    did: did.to_owned(),
-                    path: path.to_owned(),
-                    deleted: None,
-                });
+                let versions = self.versions.entry(cid).or_default();
+                live.push((cid, versions.len()));
+                versions.push(Version { did: did.to_owned(), path: path.to_owned(), deleted: None });
             }
         }
         self.last = seq;
