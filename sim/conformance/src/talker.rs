@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Ask {
     pub(crate) number: u64,
+    #[serde(with = "serde_bytes")]
     pub(crate) body: Vec<u8>,
     pub(crate) reply_to: Addr<Answer>,
 }
@@ -19,6 +20,7 @@ pub(crate) struct Answer {
     pub(crate) number: u64,
     /// How many questions the other process knows, if it counts them.
     pub(crate) known: Option<u64>,
+    #[serde(with = "serde_bytes")]
     pub(crate) body: Vec<u8>,
 }
 message!(Answer = "conformance.answer/1");
@@ -110,7 +112,11 @@ impl Talker {
 
     fn body(&self, number: u64) -> Vec<u8> {
         let size = self.questions.sizes[number as usize % self.questions.sizes.len()];
-        (0..size).map(|at| (at as u64 * 31 + number) as u8).collect()
+        // The bytes repeat after 256, and copying them is much faster in an unoptimised build.
+        let period: Vec<u8> = (0..size.min(256)).map(|at| (at as u64 * 31 + number) as u8).collect();
+        let mut body = period.repeat(size.div_ceil(256));
+        body.truncate(size);
+        body
     }
 
     fn check(&self, answer: &Answer, ctx: &mut Context<'_, Self>) {
