@@ -61,7 +61,7 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
             let fingerprint = FIRST_SEEDS
                 .fingerprint(&file, seed)
                 .or_else(|| Some(format!("{:016x}", known_verdict(&file, seed)?.fingerprint?)))
-                .unwrap_or_else(|| fingerprint(&registry, &file, seed));
+                .unwrap_or_else(|| runner::run::memoizing(seed, || fingerprint(&registry, &file, seed)));
             lines.push_str(&format!("{file} {seed} {fingerprint}\n"));
         }
     }
@@ -132,7 +132,8 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
 
 #[test]
 fn sweeps_on_one_and_on_eight_threads_are_equal_to_the_byte() {
-    let on_one = Sweep::of(&files("scenarios/fast"), 0..2, 1).results;
+    // The sweep on eight threads has already run seed 0 twice.
+    let on_one = Sweep::of(&files("scenarios/fast"), 0..2, 1, &["--recheck=0"]).results;
     let on_eight: Vec<_> = FIRST_SEEDS.results.iter().filter(|result| result.seed < 2).cloned().collect();
     assert!(on_one.len() >= 64);
     assert_eq!(on_one, on_eight);

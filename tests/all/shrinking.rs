@@ -37,7 +37,7 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
             if nth < runs {
                 let known = known_verdict(file, seed).cloned();
                 let before = known.unwrap_or_else(|| run::run_drawn(&scenario, &registry, &drawn).verdict);
-                let after = run::run_drawn(&written, &registry, &again).verdict;
+                let after = run::memoizing(seed, || run::run_drawn(&written, &registry, &again)).verdict;
                 assert_eq!(Verdict { hash: before.hash, ..after }, before, "{text}");
                 failures += u32::from(before.failed());
             }

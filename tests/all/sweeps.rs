@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 /// Seeds 0 to 3 of `scenarios/fast`, on eight threads.
-pub static FIRST_SEEDS: LazyLock<Sweep> = LazyLock::new(|| Sweep::of(&files("scenarios/fast"), 0..4, 8));
+pub static FIRST_SEEDS: LazyLock<Sweep> = LazyLock::new(|| Sweep::of(&files("scenarios/fast"), 0..4, 8, &[]));
 
 /// A sweep in which no run failed.
 pub struct Sweep {
@@ -32,10 +32,11 @@ pub struct RunResult {
 }
 
 impl Sweep {
-    pub fn of(files: &[String], seeds: Range<u64>, jobs: usize) -> Sweep {
+    pub fn of(files: &[String], seeds: Range<u64>, jobs: usize, flags: &[&str]) -> Sweep {
         let out = format!("{}/sweep-{}-{seeds:?}-{jobs}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
         let mut args = vec!["sweep".to_owned(), "--json".to_owned()];
         args.extend([format!("--seeds={seeds:?}"), format!("--jobs={jobs}"), format!("--out={out}")]);
+        args.extend(flags.iter().map(ToString::to_string));
         args.extend(files.iter().map(|file| root().join(file).display().to_string()));
         let (printed, exit) = stormproof(&scenarios::registry(), &args.iter().map(String::as_str).collect::<Vec<_>>());
         assert!([Exit::Passed.into(), Exit::Vacuous.into()].contains(&exit), "{printed}");
@@ -70,7 +71,7 @@ fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
             return;
         }
         assert!(first < 40, "{open:#?}");
-        let next = Sweep::of(&open.keys().cloned().collect::<Vec<_>>(), first..first + 4, 2);
+        let next = Sweep::of(&open.keys().cloned().collect::<Vec<_>>(), first..first + 4, 2, &[]);
         for (file, complaints) in &mut open {
             // A complaint is settled by any range that does not repeat it.
             complaints.retain(|why| next.complaints[file].contains(why));

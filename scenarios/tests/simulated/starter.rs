@@ -50,7 +50,10 @@ fn fail() {
     let mut registry = registry();
     registry.oracles.push(judge::<Small>());
     let text = std::fs::read_to_string(scenario("counter.toml")).unwrap();
-    Test::text(&registry, &text.replace("\"once\"", "\"small\"")).seeds(0..20).run();
+    Test::text(&registry, &text.replace("\"once\"", "\"small\""))
+        .seeds(0..20)
+        .shrink_time(std::time::Duration::from_millis(500))
+        .run();
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Each kind of breaking change, and the harmless changes that resemble them.
 
 use super::Library;
-use crate::interface;
+use crate::interface::{self, Interface};
 
 /// Compares two versions of `source`: where it has `«old|new»`, each takes its own part.
 #[track_caller]
@@ -13,8 +13,14 @@ fn assert_breaks(source: &str, expected: &[&str]) {
         new += after;
     }
     assert_ne!(old, new);
-    let old = Library::of(&[&old]).interface();
-    assert_eq!(interface::breaks(&old, &Library::of(&[&new]).interface()), expected);
+    // Both versions share one library, because rustdoc spends nearly all of its time on the standard library.
+    let mut both = Library::of(&[&format!("pub mod old {{ {old} }} pub mod new {{ {new} }}")]).interface();
+    let [old, new] = ["a::old::", "a::new::"].map(|module| {
+        let items = both.extract_if(.., |path, _| path.starts_with(module));
+        items.map(|(path, item)| (path.replacen(module, "a::", 1), item)).collect::<Interface>()
+    });
+    assert!(both.keys().all(|path| ["a", "a::old", "a::new"].contains(&&**path)), "not compared: {both:?}");
+    assert_eq!(interface::breaks(&old, &new), expected);
 }
 
 #[test]
@@ -168,7 +174,7 @@ fn harmless_changes_are_accepted() {
          pub trait T { fn f(&self)«;|{} fn g(&self) {}» }
          impl<A«: Copy|»> T for Vec<A> { fn f(&self) {} }
          pub «unsafe|const» fn f<A«: Copy + Send|»>() «|where A: Copy» {}
-         «mod m { pub trait Private {} impl Private for crate::S {} }|»
+         «mod m { pub trait Private {} impl Private for super::S {} }|»
          «struct Private; impl From<Vec<Private>> for S { fn from(_: Vec<Private>) -> S { loop {} } }|»",
         &[],
     );
