@@ -107,6 +107,23 @@ impl State {
         let State::Running(process) = self else { unreachable!("it has just been replayed") };
         &mut **process
     }
+
+    /// Replaces a process that has overrun with one that replays its tape, and then finishes the turn for `host`.
+    #[cold]
+    fn rewind(&mut self, boot: &Boot, host: &mut dyn Host) {
+        let tape = self.process(boot).os().outside.tape.clone();
+        let digest = tape.digest;
+        *self = State::Running(boot.process(tape));
+        let process = self.process(boot);
+        process.os().outside.begin_rewind(digest);
+        while process.os().outside.is_rewinding() && process.os().end.is_none() {
+            let Some((now, input)) = process.os().outside.next_turn() else { break };
+            process.turn(now, input, Some(host));
+        }
+        if process.os().outside.is_rewinding() && !matches!(process.os().end, Some(End::Unwound(_))) {
+            panic!("{DIVERGED}");
+        }
+    }
 }
 
 #[inline(never)]
@@ -153,10 +170,13 @@ struct Hosted {
 
 impl Hosted {
     fn turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
-        let process = self.state.get_mut().process(&self.boot);
+        let state = self.state.get_mut();
         let began = host.now();
-        process.turn(began, input, Some(host));
-        let os = process.os();
+        state.process(&self.boot).turn(began, input, Some(host));
+        while state.process(&self.boot).os().busy.wants_rewind {
+            state.rewind(&self.boot, host);
+        }
+        let os = state.process(&self.boot).os();
         let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;

@@ -54,3 +54,8 @@ fn support(level: Level) -> Support {
         Level::Refused => Support::Refused,
     }
 }
+
+/// Lowers the time for which the programs that this thread starts may compute without a call, so that tests are quick.
+pub fn limit_slices(ticks: u32) {
+    crate::linux::busy_wait::SLICE_TICKS.set(ticks);
+}

@@ -62,9 +62,22 @@ pub struct Tape {
     bytes: usize,
     /// See [`WATCH_DISK`].
     watches_disk: bool,
+    /// The numbers of the slices that have reached the time limit: see `linux::busy_wait`.
+    pub overruns: Vec<u64>,
+}
+
+/// A replay that goes on as the live incarnation from the last overrun of its tape.
+struct Rewind {
+    /// The host is withheld until then, because it has already seen the earlier effects of this turn.
+    host: Lent,
+    digest: Digest,
 }
 
 impl Tape {
+    pub fn overruns_of(&self, slice: u64) -> usize {
+        self.overruns.iter().filter(|it| **it == slice).count()
+    }
+
     #[inline]
     fn push(&mut self, entry: Entry) {
         self.bytes += size_of::<Entry>()
@@ -140,6 +153,7 @@ impl Random {
 pub struct Outside {
     /// Absent during a replay.
     host: Lent,
+    rewind: Option<Rewind>,
     pub tape: Tape,
     /// How many entries have been replayed.
     replayed: usize,
@@ -182,6 +196,7 @@ impl Outside {
         let tape = Tape { digest: Digest::default(), ..tape };
         Outside {
             host: Lent::default(),
+            rewind: None,
             tape,
             replayed: 0,
             now: Time::ZERO,
@@ -196,10 +211,27 @@ impl Outside {
         }
     }
 
-    /// Drops the previous loan. Nothing else moves a loan, so none outlasts its turn.
+    /// Drops the previous loan. No loan leaves this struct, so none outlasts its turn.
     #[inline]
     pub fn set_host(&mut self, host: Lent) {
-        self.host = host;
+        *self.rewind.as_mut().map_or(&mut self.host, |rewind| &mut rewind.host) = host;
+    }
+
+    /// Makes this replay a rewind. `digest` is that of the tape at its last overrun.
+    pub fn begin_rewind(&mut self, digest: Digest) {
+        self.rewind = Some(Rewind { host: Lent::default(), digest });
+    }
+
+    pub fn is_rewinding(&self) -> bool {
+        self.rewind.is_some()
+    }
+
+    /// Hands the host back if a rewind has reached its slice, and the program has acted as before.
+    pub fn end_rewind_at(&mut self, slice: u64) {
+        let is_at_end = self.tape.overruns.last() == Some(&slice) && self.tape.get(self.replayed).is_none();
+        if let Some(rewind) = self.rewind.take_if(|rewind| is_at_end && rewind.digest == self.tape.digest) {
+            self.host = rewind.host;
+        }
     }
 
     /// The next turn of a replay; `None` at its end.

@@ -34,6 +34,8 @@ pub use decode::{decode, decode_remote};
 
 /// Seconds of processor time that a thread may compute without a system call.
 pub const SPIN_SECONDS: u8 = 5;
+/// A real timer interrupts a running program at this rate, measured in its processor time.
+pub const TICKS_PER_SECOND: u32 = 250;
 /// How many processors a node reports.
 pub const PROCESSORS: usize = 2;
 /// The heap of a process. It may use as much again in mappings.
@@ -101,4 +103,6 @@ pub mod private {
     pub const COUNTER: i64 = 0x5014;
     /// Does nothing, but the gate then stops trapping atomic instructions.
     pub const DISARM: i64 = 0x5015;
+    /// The thread has gone round a loop that is known to wait.
+    pub const BUSY_WAIT: i64 = 0x5016;
 }

@@ -26,6 +26,9 @@ const PREFIXES_MAX: usize = 14;
 /// The decoder reads up to this many bytes, so the code must not end sooner.
 pub const WINDOW: usize = 32;
 pub const LOCK: u8 = 0xf0;
+/// The arithmetic flags, and the one with which `rdrand` reports success.
+pub(crate) const ARITHMETIC: usize = 0x8d5;
+pub(crate) const CARRY: usize = 1;
 const OPERAND_SIZE: u8 = 0x66;
 const ADDRESS_SIZE: u8 = 0x67;
 
@@ -124,6 +127,15 @@ pub(crate) enum Instruction {
 pub(crate) struct Register {
     pub number: u8,
     pub bytes: usize,
+}
+
+impl Register {
+    /// The whole register after a write to this part of it. A write of four bytes clears the other four.
+    pub fn after_write(self, old: usize, value: usize) -> usize {
+        let mask = usize::MAX >> (64 - 8 * self.bytes);
+        let kept = if self.bytes < 4 { old & !mask } else { 0 };
+        kept | value & mask
+    }
 }
 
 /// The operands of an instruction that writes a register to memory.

@@ -3,6 +3,7 @@
 //! It has no `unsafe` code, and reaches the program's memory only through the arguments that [`crate::abi`] has decoded.
 //! It imports no back end: each one declares its [`capabilities`].
 
+pub mod busy_wait;
 pub mod call;
 pub mod capabilities;
 mod descriptors;
@@ -47,7 +48,7 @@ pub use files::{mapped, mounted, robust};
 pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
-    a loop that counts while it waits for another thread cannot be interrupted at a repeatable point";
+    a long computation cannot be told from an endless one";
 /// Computing takes no virtual time, so a thread must sleep after this many consecutive calls that only poll or yield.
 const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
@@ -85,6 +86,7 @@ pub struct Os {
     pub waits: Vec<contract::internal::Wait>,
     pub tasks: tasks::Tasks,
     pub preemption: preemption::Preemption,
+    pub busy: busy_wait::BusyWaits,
     /// Whether a planned stop has begun.
     pub is_terminating: bool,
     quirks: waiting::Quirks,
@@ -131,6 +133,7 @@ impl Os {
             setup: Arc::clone(setup),
             threads,
             preemption,
+            busy: busy_wait::BusyWaits::default(),
             is_terminating: false,
             quirks: waiting::Quirks::draw(Random(seeds.bits())),
             processes: process::Processes::new(setup),
@@ -285,6 +288,9 @@ impl Os {
             (_, private::DISARM) => return Next::Return(0),
             (_, private::PREEMPT) => return self.preempt(),
             (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
+            (_, private::BUSY_WAIT) => return self.sleep_in_loop(),
+            (_, private::SPIN) => self.note_overrun(),
+            _ if !self.outside.tape.overruns.is_empty() && !self.leave_busy_wait() => return Next::Retry,
             _ => self.preemption.note_call(),
         }
         let before = self.outside.now;

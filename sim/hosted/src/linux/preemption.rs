@@ -181,11 +181,16 @@ impl Os {
         Next::Yield(0)
     }
 
+    /// Whether neither another thread nor a signal handler could end a loop of the running thread.
+    pub(super) fn is_alone(&self) -> bool {
+        self.threads.count() == 1 && !self.process().signals.has_handlers()
+    }
+
     /// `is_cycle` if the loop can never end by itself.
     #[cold]
     pub(super) fn spin(&mut self, is_cycle: bool) -> Next {
         self.preemption.spins += 1;
-        let is_alone = self.threads.count() == 1 && !self.process().signals.has_handlers();
+        let is_alone = self.is_alone();
         if self.preemption.spins > SPINS_MAX || is_cycle && is_alone {
             self.fail_here("a thread loops without a system call, and nothing ends that loop".to_owned());
             return Next::Retry;

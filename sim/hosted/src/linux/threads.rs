@@ -36,6 +36,14 @@ enum State {
     Ended,
 }
 
+/// What `busy_wait` knows about a thread since its last system call.
+#[derive(Default)]
+pub struct BusyThread {
+    /// The stack pointer at that call, within its page. Threads that run the same code have the same one.
+    pub origin: Option<usize>,
+    pub sleeps: u32,
+}
+
 pub struct Thread {
     /// `gettid` returns this number. A main thread has the id of its process.
     pub number: u32,
@@ -52,6 +60,7 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
+    pub busy: BusyThread,
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
     pub repeats_atomic: bool,
@@ -106,6 +115,7 @@ impl Threads {
             priority: PRIORITIES as i64 / 2,
             was_stopped: false,
             spins: 0,
+            busy: BusyThread::default(),
             atomics: 0,
             repeats_atomic: false,
             signals: ThreadSignals::default(),

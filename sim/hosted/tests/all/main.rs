@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
 mod book;
+mod busy_waits;
 mod conformance;
 mod corners;
 mod datagrams;

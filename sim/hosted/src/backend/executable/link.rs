@@ -8,7 +8,7 @@
 
 use super::context::Context;
 use crate::abi::remote::Remote;
-use crate::abi::{Errno, PAGE, Registers};
+use crate::abi::{Errno, PAGE, Registers, TICKS_PER_SECOND};
 use crate::backend::region::{self, Content, WRITABLE};
 use libc::*;
 use scenario::internal::ChildTime;
@@ -32,8 +32,6 @@ const UNUSED: std::ops::Range<usize> = STUB + (1 << 20)..0x7fff_ffff_f000;
 /// Where the handler is in the stub.
 const HANDLER: usize = 0x100;
 const WORD: usize = size_of::<usize>();
-/// The child stops with `SIGPROF` at this rate, measured in its processor time.
-pub const TICKS_PER_SECOND: u32 = 250;
 // From linux/prctl.h, asm/prctl.h, asm/signal.h and asm/hwcap2.h.
 const SET_SYSCALL_USER_DISPATCH: usize = 59;
 const ARCH_SET_CPUID: usize = 0x1012;

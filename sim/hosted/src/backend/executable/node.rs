@@ -6,18 +6,18 @@ use super::signals::Interrupted;
 use super::space::Space;
 use super::stack::Stack;
 use super::stepping::{Cycle, Event, TimeSlice};
-use super::{cpuid, loader};
+use super::{cpuid, loader, patches};
 use crate::abi::syscall::Syscall;
 use crate::abi::{HEAP_BYTES, PAGE, SPIN_SECONDS, STACK, private};
 use crate::backend::Backend;
-use crate::backend::x86::TRAP;
+use crate::backend::x86::{self, TRAP};
 use crate::linux::call::{Call, Stop};
 use crate::linux::signals::Delivery;
 use crate::linux::threads::ThreadId;
 use crate::linux::{Next, Os, SPIN_LIMIT};
 use contract::Time;
 use contract::time::nanos;
-use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
+use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
 use scenario::foreign::Caller;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -194,13 +194,17 @@ impl Node {
         }
         let event = self.run(thread);
         let _caller = self.caller(thread);
-        if !self.write_back(thread) {
+        // Real time has decided what an overrun has stored, so that must not reach the disk.
+        if matches!(event, Event::Silent) {
+            self.os.note_overrun();
+        } else if !self.write_back(thread) {
             return false;
         }
         match event {
             Event::Call => return self.attempt(thread, Call::of(&thread.context.system_call())),
             Event::Fault(cause) => return self.take_fault(thread, cause),
             Event::Preempted => _ = self.os.attempt(&mut Call::new(private::PREEMPT), &Syscall::Other),
+            Event::BusyWait => _ = self.os.attempt(&mut Call::new(private::BUSY_WAIT), &Syscall::Other),
             Event::Cycle(cycle) => {
                 thread.cycle = Some(cycle);
                 self.os.attempt(&mut Call::new(private::CYCLE), &Syscall::Other);
@@ -239,10 +243,14 @@ impl Node {
         link.control().monotonic.store(nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize, Relaxed);
         link.control().readings.store(readings as usize, Relaxed);
         let mut slice = TimeSlice::new(link, self.os.preemption.take_countdown(), thread.cycle.take());
+        self.os.begin_slice(thread.context[REG_RSP]);
+        if self.os.busy.is_stepping() {
+            slice = TimeSlice::stepped(link);
+        }
         let event = loop {
-            let space = self.space(thread);
-            match slice.run(&mut space.link, &mut thread.context) {
-                Event::Fault(cause) if is_routine(space, &mut thread.context, cause) => {}
+            let space = self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads");
+            match slice.run(&mut space.link, &mut thread.context, &mut self.os.busy) {
+                Event::Fault(cause) if is_routine(&mut self.os, space, &mut thread.context, cause) => {}
                 Event::Tick if self.has_memory_left() => {}
                 event => break event,
             }
@@ -259,9 +267,10 @@ impl Node {
     }
 
     fn take_fault(&mut self, thread: &mut Thread, cause: Cause) -> bool {
-        let counter_len = match forbidden_instruction(&self.spaces[&thread.space], &thread.context, cause) {
-            [0x0f, 0x31, _] => 2,
-            [0x0f, 0x01, 0xf9] => {
+        let instruction = forbidden_instruction(&self.spaces[&thread.space], &thread.context, cause);
+        let counter_len = match instruction {
+            [0x0f, 0x31, ..] => 2,
+            [0x0f, 0x01, 0xf9, ..] => {
                 thread.context[REG_RCX] = 0;
                 3
             }
@@ -299,8 +308,8 @@ impl Node {
 }
 
 /// The first bytes of the instruction, if the processor has refused it. Otherwise zeros.
-fn forbidden_instruction(space: &Space, context: &Context, cause: Cause) -> [u8; 3] {
-    let mut bytes = [0; 3];
+fn forbidden_instruction(space: &Space, context: &Context, cause: Cause) -> [u8; 5] {
+    let mut bytes = [0; 5];
     if (cause.signal, cause.code) == (libc::SIGSEGV, libc::SI_KERNEL) {
         // A shorter one may end with its page.
         let _ = space.link.memory.read(context[REG_RIP], &mut bytes);
@@ -309,8 +318,16 @@ fn forbidden_instruction(space: &Space, context: &Context, cause: Cause) -> [u8;
 }
 
 /// Deals with a fault that the program must not notice. Returns whether it was one.
-fn is_routine(space: &mut Space, context: &mut Context, cause: Cause) -> bool {
-    if let [0x0f | TRAP, 0xa2, _] = forbidden_instruction(space, context, cause) {
+fn is_routine(os: &mut Os, space: &mut Space, context: &mut Context, cause: Cause) -> bool {
+    let instruction = forbidden_instruction(space, context, cause);
+    if let Some((register, len)) = patches::trapped_random(instruction) {
+        let name = x86::name(register.number);
+        context[name] = register.after_write(context[name], os.random_word() as usize);
+        context[REG_EFL] = context[REG_EFL] & !x86::ARITHMETIC | x86::CARRY;
+        context[REG_RIP] += len;
+        return true;
+    }
+    if let [0x0f | TRAP, 0xa2, ..] = instruction {
         let answer = cpuid::answer(context[REG_RAX] as u32, context[REG_RCX] as u32);
         for (register, value) in
             [(REG_RAX, answer.eax), (REG_RBX, answer.ebx), (REG_RCX, answer.ecx), (REG_RDX, answer.edx)]

@@ -1,11 +1,12 @@
 //! Finds the `CPUID` instructions of a file, so that traps can replace them where the processor cannot trap them itself.
+//! It also finds `RDRAND` and `RDSEED`, which no processor traps, and which some programs execute without asking.
 //!
 //! A real answer names the core and offers `RDRAND`, so a run would not repeat. Go and hand-written assembly have no
 //! table of functions that tells code from data. So the instruction must lie in a long run of valid ones.
 
 #![allow(clippy::disallowed_types, reason = "it reads real files")]
 
-use crate::backend::x86;
+use crate::backend::x86::{self, Instruction, Register};
 use object::LittleEndian as LE;
 use object::elf::{self, FileHeader64};
 use object::read::ReadCache;
@@ -29,9 +30,16 @@ struct Version {
     changed: [i64; 2],
 }
 
-/// Returns the offsets of a file's `CPUID` instructions. They are cached only for a file that `lasts`.
-pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[usize]>> {
-    static KNOWN: Mutex<BTreeMap<Version, Option<Arc<[usize]>>>> = Mutex::new(BTreeMap::new());
+/// The place of an opcode's first byte in a file.
+#[derive(Clone, Copy)]
+pub(super) struct Site {
+    pub offset: usize,
+    pub is_cpuid: bool,
+}
+
+/// Returns the sites of a file's instructions. They are cached only for a file that `lasts`.
+pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[Site]>> {
+    static KNOWN: Mutex<BTreeMap<Version, Option<Arc<[Site]>>>> = Mutex::new(BTreeMap::new());
     let file = File::open(path).ok()?;
     if !lasts {
         return in_file(file);
@@ -41,22 +49,40 @@ pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[usize]>> {
     KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(version).or_insert_with(|| in_file(file)).clone()
 }
 
-fn in_file(file: File) -> Option<Arc<[usize]>> {
+fn in_file(file: File) -> Option<Arc<[Site]>> {
     let file = &ReadCache::new(file);
-    let mut offsets = Vec::new();
+    let mut sites = Vec::new();
     for section in FileHeader64::<LE>::parse(file).ok()?.section_headers(LE, file).ok()? {
         if section.sh_flags(LE).0 & elf::SHF_EXECINSTR.0 != 0 {
             let start = section.sh_offset(LE) as usize;
-            offsets.extend(in_code(section.data(LE, file).ok()?).into_iter().map(|at| start + at));
+            let code = section.data(LE, file).ok()?;
+            let site = |at: usize| Site { offset: start + at, is_cpuid: code[at..].starts_with(&CPUID) };
+            sites.extend(in_code(code).into_iter().map(site));
         }
     }
-    Some(offsets.into())
+    Some(sites.into())
 }
 
 pub(super) fn in_code(bytes: &[u8]) -> Vec<usize> {
     let mut found = x86::find_opcodes(bytes);
-    found.retain(|at| bytes[*at..].starts_with(&CPUID) && is_instruction(bytes, *at));
+    found.retain(|at| bytes[*at..].starts_with(&CPUID) && is_instruction(bytes, *at) || is_random(bytes, *at));
     found
+}
+
+/// Whether the opcode at `at` is that of `RDRAND` or `RDSEED`, which have up to two prefixes.
+fn is_random(bytes: &[u8], at: usize) -> bool {
+    (at.saturating_sub(2)..=at).any(|start| {
+        let instruction = bytes.get(start..at + 3).and_then(x86::classify);
+        matches!(instruction, Some(Instruction::Random(_))) && is_instruction(bytes, start)
+    })
+}
+
+/// The destination and the length of the instruction that begins with these bytes, if it is a trapped `RDRAND` or `RDSEED`.
+pub(super) fn trapped_random(mut bytes: [u8; 5]) -> Option<(Register, usize)> {
+    let opcode = bytes[..3].iter().position(|byte| *byte == x86::TRAP)?;
+    bytes[opcode] = 0x0f;
+    let Instruction::Random(register) = x86::classify(&bytes[..opcode + 3])? else { return None };
+    Some((register, opcode + 3))
 }
 
 fn is_instruction(bytes: &[u8], wanted: usize) -> bool {

@@ -132,9 +132,9 @@ impl Space {
                 if lasts {
                     Arc::make_mut(&mut self.code).add(range.clone(), path, offset);
                 }
-                if !self.link.traps_cpuid
-                    && let Some(sites) = patches::of(path, lasts)
-                {
+                if let Some(sites) = patches::of(path, lasts) {
+                    let needed = sites.iter().filter(|site| !site.is_cpuid || !self.link.traps_cpuid);
+                    let sites: Vec<usize> = needed.map(|site| site.offset).collect();
                     self.set_traps(&range, protection, offset, &sites)?;
                 }
             }

@@ -1,11 +1,11 @@
 //! Runs a thread until it does something that the simulation sees.
 //!
-//! Real ticks stop it in between, but leave no trace unless they end the run.
+//! Real ticks stop it in between, but leave no trace unless they end the incarnation.
 
 use super::context::{Cause, Context, SINGLE_STEP};
-use super::link::{Link, TICKS_PER_SECOND};
-use crate::abi::SPIN_SECONDS;
+use super::link::Link;
 use crate::backend::spin::{Detector, Finding, State};
+use crate::linux::busy_wait::BusyWaits;
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -26,6 +26,8 @@ pub(super) enum Event {
     Preempted,
     /// It is in a loop that only another thread can end.
     Cycle(Cycle),
+    /// It has gone round a loop that is known to wait.
+    BusyWait,
     /// It has computed for too long.
     Silent,
     /// Real time has passed. Run it on with the same [`TimeSlice`].
@@ -56,6 +58,8 @@ enum Mode {
     Counting,
     /// The detector sees each step.
     Watched,
+    /// [`BusyWaits`] sees each step.
+    Stepped,
 }
 
 impl TimeSlice {
@@ -78,7 +82,12 @@ impl TimeSlice {
         }
     }
 
-    pub fn run(&mut self, link: &mut Link, context: &mut Context) -> Event {
+    /// A slice that begins with the single steps that [`BusyWaits`] has asked for.
+    pub fn stepped(link: &Link) -> TimeSlice {
+        TimeSlice { mode: Mode::Stepped, ..TimeSlice::new(link, 0, None) }
+    }
+
+    pub fn run(&mut self, link: &mut Link, context: &mut Context, busy: &mut BusyWaits) -> Event {
         loop {
             context[REG_EFL] |= if self.mode == Mode::Free { 0 } else { SINGLE_STEP };
             link.run(context);
@@ -87,7 +96,7 @@ impl TimeSlice {
             match (cause.signal, cause.code, self.mode) {
                 (libc::SIGPROF, ..) => {
                     link.count_time();
-                    return self.tick(context);
+                    return if busy.tick() { Event::Silent } else { self.tick(context) };
                 }
                 // Someone on the real machine has sent it.
                 (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}
@@ -100,6 +109,13 @@ impl TimeSlice {
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Watched) => {
                     if let Some(cycle) = self.watch(state(link, context)) {
                         return Event::Cycle(cycle);
+                    }
+                }
+                (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Stepped) => {
+                    if busy.step(context[REG_RIP], context[REG_RSP]) {
+                        return Event::BusyWait;
+                    } else if !busy.is_stepping() {
+                        self.mode = Mode::Free;
                     }
                 }
                 _ => {
@@ -133,9 +149,7 @@ impl TimeSlice {
         let has_stayed =
             std::mem::replace(&mut self.depth, context[REG_RSP]).abs_diff(context[REG_RSP]) < LOOP_STACK_BYTES;
         let is_suspect = has_stayed || self.ticks >= SUSPECT_TICKS;
-        if self.ticks > u32::from(SPIN_SECONDS) * TICKS_PER_SECOND {
-            return Event::Silent;
-        } else if self.mode == Mode::Free && is_suspect && self.ticks.is_power_of_two() {
+        if self.mode == Mode::Free && is_suspect && self.ticks.is_power_of_two() {
             DETECTOR.with_borrow_mut(|detector| detector.begin(self.ticks, context[REG_RIP]));
             self.mode = Mode::Watched;
         }

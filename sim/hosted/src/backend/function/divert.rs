@@ -64,6 +64,15 @@ impl Context<'_> {
         [REG_RAX, REG_RDI, REG_RSI, REG_RDX, REG_R10, REG_R8, REG_R9].map(|register| self.get(register))
     }
 
+    /// Whether the thread is on the host's stack.
+    ///
+    /// # Safety
+    /// This is the context of a thread in guest mode.
+    pub unsafe fn is_in_gate(&self) -> bool {
+        // SAFETY: it has the same precondition.
+        unsafe { fiber::word::<{ fiber::HOST_TOP }>() }.wrapping_sub(self.get(REG_RSP)) < fiber::HOST_BYTES / 2
+    }
+
     /// Makes a private call without arguments or result, before the current instruction.
     ///
     /// # Safety
@@ -92,8 +101,7 @@ impl Context<'_> {
         // SAFETY: the host's stack of this fiber is free below its top, or below the stack pointer if the gate is using it.
         let at = unsafe {
             let top = fiber::word::<{ fiber::HOST_TOP }>();
-            let is_in_gate = top.wrapping_sub(stack_pointer) < fiber::HOST_BYTES / 2;
-            let at = (if is_in_gate { (stack_pointer - RED_ZONE) / 16 * 16 } else { top } as *mut Frame).sub(1);
+            let at = (if self.is_in_gate() { (stack_pointer - RED_ZONE) / 16 * 16 } else { top } as *mut Frame).sub(1);
             at.write(frame);
             at
         };
@@ -106,6 +114,10 @@ impl Context<'_> {
 unsafe extern "C" fn call(frame: &mut Frame) {
     // SAFETY: `divert` was allowed to make this call, and the program's stack is free below the red zone.
     let result = unsafe { gate::cross(&frame.call, frame.stack_pointer.wrapping_sub(RED_ZONE)) } as usize;
+    // SAFETY: the thread is in guest mode, and no handler changes the `Os` while it is in the gate.
+    if unsafe { (*(*gate::port()).os).busy.is_stepping() } {
+        frame.flags |= SINGLE_STEP;
+    }
     match frame.outcome {
         // Most such loops go on, and the timer would take long to notice.
         Outcome::Dropped if frame.call[0] == private::CYCLE as usize => {

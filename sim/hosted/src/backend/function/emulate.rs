@@ -4,13 +4,9 @@ use super::divert::{Context, Outcome};
 use super::image::Image;
 use crate::abi::{copy, private};
 use crate::backend::x86::TRAP;
-use crate::backend::x86::{self, Access, Instruction, Register, name};
+use crate::backend::x86::{self, ARITHMETIC, Access, CARRY, Instruction, Register, name};
 use crate::linux::Os;
 use libc::{REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP};
-
-/// The arithmetic flags, and the one with which `rdrand` reports success.
-const ARITHMETIC: usize = 0x8d5;
-const CARRY: usize = 1;
 
 /// Returns `false` if the thread is not at a trap, or if the instruction faults.
 ///
@@ -66,10 +62,9 @@ pub unsafe fn emulate(context: &mut Context<'_>, image: &Image, os: &mut Os) -> 
     true
 }
 
-fn write(context: &mut Context<'_>, Register { number, bytes }: Register, value: usize) {
-    let mask = usize::MAX >> (64 - 8 * bytes);
-    let kept = if bytes < 4 { context.get(name(number)) & !mask } else { 0 };
-    context.set(name(number), kept | value & mask);
+fn write(context: &mut Context<'_>, register: Register, value: usize) {
+    let name = name(register.number);
+    context.set(name, register.after_write(context.get(name), value));
 }
 
 /// Stores the register, and returns the old value.

@@ -8,7 +8,7 @@ use super::port::Port;
 use crate::abi::signal::SignalInfo;
 use crate::abi::syscall::Syscall;
 use crate::abi::table::{self, Level};
-use crate::abi::{Registers, copy, decode};
+use crate::abi::{Registers, copy, decode, private};
 use crate::linux::call::Call;
 use crate::linux::{End, Next, Os};
 use std::arch::{asm, naked_asm};
@@ -29,6 +29,7 @@ pub unsafe extern "C" fn begin() {
         // SAFETY: `pointer` belongs to this new fiber, and only the program's code runs afterwards.
         unsafe {
             arm(port);
+            begin_slice(port, 0);
             to_guest(port, pointer);
         }
     }
@@ -90,6 +91,26 @@ unsafe fn to_guest(port: *mut Port, pointer: usize) {
     unsafe {
         asm!("wrfsbase {}", in(reg) pointer, options(nostack, preserves_flags));
         (*(*port).watch).trap_calls();
+        step_if_wanted(port);
+    }
+}
+
+/// Not inlined, because it may allocate, and its callers must not use a thread-local variable.
+#[inline(never)]
+unsafe fn begin_slice(port: *mut Port, stack: usize) {
+    // SAFETY: as in `answer`.
+    unsafe { (*(*port).os).begin_slice(stack) };
+}
+
+/// # Safety
+/// The thread is in guest mode, on the host's stack.
+#[inline(always)]
+unsafe fn step_if_wanted(port: *mut Port) {
+    // SAFETY: bit 8 of the flags only raises a signal after each instruction, which our handler takes.
+    unsafe {
+        if (*(*port).os).busy.is_stepping() {
+            asm!("pushfq; bts qword ptr [rsp], 8; popfq");
+        }
     }
 }
 
@@ -128,11 +149,16 @@ pub unsafe extern "C" fn cross(registers: &Registers, stack: usize) -> isize {
             && let Some(reading) = (*(*port).os).quick_clock()
         {
             let stored = copy::copy(&raw const reading as usize, registers[2], size_of::<libc::timespec>());
+            step_if_wanted(port);
             return if stored.is_ok() { 0 } else { -libc::EFAULT as isize };
         }
         let caller = Caller { port, thread_pointer: fiber::thread_pointer(), stack };
         to_host(port);
         let result = answer(&caller, registers);
+        // Only a replay that watches tasks makes these calls, and its slices must have the same numbers.
+        if !matches!(registers[0] as i64, private::CLONE_WAKER | private::WAKE | private::DROP_WAKER) {
+            begin_slice(port, stack);
+        }
         to_guest(port, caller.thread_pointer);
         result
     }
@@ -177,7 +203,8 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
     // SAFETY: as in `answer`. The borrow of the pages ends before `os` copies anything, which may make one dirty.
     let (os, pages): (&mut Os, _) = unsafe { (&mut *(*port).os, || &mut (*(*port).space).pages) };
     let attempt = || {
-        if pages().is_dirty() && !os.write_back(pages().take_dirty()) {
+        // Real time has decided what an overrun has stored, so that must not reach the disk.
+        if pages().is_dirty() && call.number != private::SPIN && !os.write_back(pages().take_dirty()) {
             return Next::Retry;
         } else if matches!(syscall, Syscall::Other) && table::level(call.number) == Level::Mapping {
             *syscall = Syscall::Answered(pages().answer(os, registers));
@@ -200,6 +227,7 @@ unsafe fn run_handlers(&Caller { port, thread_pointer, stack }: &Caller) {
         while let Some(delivery) = (*(*port).os).take_signal() {
             let mut info = delivery.info;
             let mut context: libc::ucontext_t = std::mem::zeroed();
+            begin_slice(port, stack);
             to_guest(port, thread_pointer);
             call_handler(info.signal, &raw mut info, &raw mut context, delivery.action.handler, stack);
             to_host(port);

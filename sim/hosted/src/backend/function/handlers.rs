@@ -3,7 +3,7 @@
 use super::divert::{Context, Outcome, SINGLE_STEP};
 use super::port::Watch;
 use super::{emulate, fiber, gate};
-use crate::abi::{PAGE, SPIN_SECONDS, copy, private};
+use crate::abi::{PAGE, copy, private};
 use crate::backend::spin::{Finding, State};
 use libc::{REG_EFL, REG_RIP, REG_RSP, SIGSEGV, SIGSYS, SIGTRAP, c_void, siginfo_t, ucontext_t};
 use std::sync::OnceLock;
@@ -12,7 +12,6 @@ use std::sync::atomic::Ordering::Relaxed;
 pub const SIGNALS: [i32; 6] = [SIGSYS, SIGSEGV, SIGTRAP, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 /// The stack of the handler, and of any earlier handler that it calls.
 pub const SIGNAL_STACK: usize = 256 << 10;
-pub const TICKS_PER_SECOND: u32 = 250;
 /// From asm-generic/siginfo.h.
 const SYS_USER_DISPATCH: i32 = 2;
 
@@ -80,9 +79,10 @@ unsafe extern "C" fn on_signal(signal: i32, info: *mut siginfo_t, raw: *mut c_vo
 /// The thread is in guest mode.
 unsafe fn on_tick(watch: &Watch, context: &mut Context<'_>) {
     let ticks = watch.ticks.fetch_add(1, Relaxed) + 1;
-    // SAFETY: the call has no arguments, and handlers that use the detector do not interrupt each other.
+    // SAFETY: the call has no arguments, and handlers that use the detector do not interrupt each other. Outside the
+    // gate, nothing refers to the `Os`.
     unsafe {
-        if ticks > u32::from(SPIN_SECONDS) * TICKS_PER_SECOND {
+        if !context.is_in_gate() && (*(*watch.port.get()).os).busy.tick() {
             watch.note_progress();
             context.interrupt(private::SPIN);
         } else if ticks > 1 && ticks.is_power_of_two() && context.get(REG_EFL) & SINGLE_STEP == 0 {
@@ -102,6 +102,13 @@ unsafe fn on_step(watch: &Watch, context: &mut Context<'_>) {
     // SAFETY: Linux has saved the x87 and vector registers, one after the other. The copy reads only what the program is
     // about to read, and survives a fault. The rest is as in `on_tick`.
     unsafe {
+        let os = (*watch.port.get()).os;
+        if (*os).busy.is_stepping() {
+            if !context.is_in_gate() && (*os).busy.step(instruction, context.get(REG_RSP)) {
+                context.interrupt(private::BUSY_WAIT);
+            }
+            return context.set_flag(SINGLE_STEP, (*os).busy.is_stepping());
+        }
         let vectors = &*(&raw const (*context.0.fpregs)._st).cast::<[usize; 48]>();
         let read = |at, into: &mut [u8]| _ = copy::copy(at, into.as_mut_ptr() as usize, into.len());
         let state = State::new(|register| context.get(register), vectors, fiber::thread_pointer(), read);
@@ -127,11 +134,13 @@ unsafe fn on_fault(watch: &Watch, info: &siginfo_t, context: &mut Context<'_>) -
     if port.is_null() || !is_guest && recovery.is_none() {
         return false;
     }
-    // A loop with a trap is no cycle, because traps are counted.
-    context.set_flag(SINGLE_STEP, false);
     // SAFETY: the port is the running process's. Nothing refers to its pages in guest mode or during a copy, and nothing to
     // its `Os` in the program's own code.
     unsafe {
+        // A loop with a trap is no cycle, because traps are counted.
+        if !is_guest || !(*(*port).os).busy.is_stepping() {
+            context.set_flag(SINGLE_STEP, false);
+        }
         let address = info.si_addr() as usize;
         let is_access = info.si_signo == SIGSEGV && info.si_code != libc::SI_KERNEL;
         if is_access && address != context.get(REG_RIP) {

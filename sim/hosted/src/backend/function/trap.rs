@@ -2,8 +2,9 @@
 
 use super::Unsupported;
 use super::fiber::{GUARD, Stack};
-use super::handlers::{self, Header, SIGNAL_STACK, SIGNALS, TICKS_PER_SECOND};
+use super::handlers::{self, Header, SIGNAL_STACK, SIGNALS};
 use super::port::Watch;
+use crate::abi::TICKS_PER_SECOND;
 use std::cell::Cell;
 use std::ptr::null_mut;
 use std::sync::Once;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Builds a program of this folder. Rust itself needs `cc` to link.
-fn build(name: &str, flags: &[&str]) -> PathBuf {
+pub fn build(name: &str, flags: &[&str]) -> PathBuf {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join([name, &flags.concat()].concat());
     let source = format!("{}/tests/all/executables/{name}.c", env!("CARGO_MANIFEST_DIR"));
     // Another test process may be running it.
