@@ -44,6 +44,7 @@ pub mod program;
 #[doc(hidden)]
 pub mod registry;
 mod replay_token;
+mod replayed;
 mod result;
 pub mod run;
 mod running;
