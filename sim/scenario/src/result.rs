@@ -106,6 +106,11 @@ impl RunResult {
         self.host_files.iter().flat_map(|digests| digests.as_bytes().chunks(host_files::WIDTH))
     }
 
+    /// Restores the behaviour, which a released verdict has no field for.
+    pub fn with_behaviour(self, behaviour: Behaviour) -> RunResult {
+        RunResult { behaviour: (behaviour != Behaviour::LATEST).then_some(behaviour.number()), ..self }
+    }
+
     /// The token that replays this run.
     pub fn token(&self) -> ReplayToken {
         let behaviour = self.behaviour.and_then(Behaviour::numbered).unwrap_or(Behaviour::LATEST);

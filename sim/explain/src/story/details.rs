@@ -22,7 +22,11 @@ pub fn text(report: &Report) -> String {
 
 /// The whole report, with the lines of its story after the verdict.
 pub fn text_around(report: &Report, story: &[String]) -> String {
-    fmt::from_fn(|out| write_report(out, report, story)).to_string()
+    text_with_replay(report, story, &report.failing.verdict.replay())
+}
+
+pub(super) fn text_with_replay(report: &Report, story: &[String], replay: &str) -> String {
+    format!("{}replay: {replay}\n", fmt::from_fn(|out| write_report(out, report, story)))
 }
 
 fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> fmt::Result {
@@ -54,8 +58,7 @@ fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> f
         writeln!(out, "supervision\n  {}\n", run.tree.join("\n  "))?;
     }
     tell(out, run, &report.slice)?;
-    compare(out, report)?;
-    writeln!(out, "replay: {}", run.verdict.replay())
+    compare(out, report)
 }
 
 /// Where to look first: the deciding event, the changes of state, and each place with its evidence or why there is none.

@@ -32,7 +32,7 @@ use case::Case;
 use contract::Time;
 use episode::Episodes;
 use scenario::Registry;
-use scenario::internal::{Blame, Model, RunSetup};
+use scenario::internal::{Behaviour, Blame, Model, RunResult, RunSetup};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
 use screen::Room;
@@ -65,6 +65,7 @@ pub struct Story {
     waits: Vec<String>,
     first_watched: u64,
     blame: Option<Blame>,
+    behaviour: Option<Behaviour>,
     copied_at: Option<Time>,
     /// The commit that the run was compared with, and where it differs.
     since: Option<(String, Option<Divergence>)>,
@@ -76,7 +77,7 @@ impl Story {
     /// Internal.
     #[doc(hidden)]
     pub fn of_run(report: &Report, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Story {
-        let mut story = Story::default();
+        let mut story = Story { behaviour: Some(scenario.behaviour()), ..Story::default() };
         if !report.failing.verdict.failed() {
             return story;
         }
@@ -100,6 +101,22 @@ impl Story {
     #[doc(hidden)]
     pub fn blame(&self) -> Option<Blame> {
         self.blame
+    }
+
+    /// The report's verdict as a result, whose token has the behaviour of the run.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn result(&self, report: &Report) -> RunResult {
+        RunResult::from(&report.failing.verdict).with_behaviour(self.behaviour.unwrap_or(Behaviour::LATEST))
+    }
+
+    /// The whole report as text, with this story after the verdict.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn whole_text(&self, report: &Report) -> String {
+        details::text_with_replay(report, &self.lines(report), &self.result(report).replay())
     }
 
     fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {

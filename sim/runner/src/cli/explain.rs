@@ -8,7 +8,7 @@ use explain::locate::{self, tracee};
 use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
 use scenario::Exit;
-use scenario::internal::{Model, RunResult, RunSetup};
+use scenario::internal::{Model, RunSetup};
 use scenario::run::Keep;
 use search::checkout;
 use serde_json::json;
@@ -95,17 +95,19 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         write(session, path, &page::html_with_story(&report, &story))?;
     }
     if let Some(path) = &args.perfetto {
-        write(session, path, &perfetto::trace(&report.failing, &report.slice).to_string())?;
+        let mut trace = perfetto::trace(&report.failing, &report.slice);
+        trace["otherData"]["replay"] = story.result(&report).replay().into();
+        write(session, path, &trace.to_string())?;
     }
     if args.text {
-        session.console.say(story::text_around(&report, &story.lines(&report)).trim_end());
+        session.console.say(story.whole_text(&report).trim_end());
     } else if args.json {
         session.console.say(json(&report, &story));
     } else {
         say(session, &report, &story);
         // A shrunk file names its run already, and is shorter than a token.
         if scenario.saved_seed() != Some(seed) {
-            session.console.say(format!("replay: {}", report.failing.verdict.replay()));
+            session.console.say(format!("replay: {}", story.result(&report).replay()));
         }
     }
     Ok(report.failing.verdict.exit)
@@ -153,7 +155,7 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
 
 fn json(report: &Report, story: &Story) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
-    let mut object = RunResult::from(&failing.verdict).record();
+    let mut object = story.result(report).record();
     object["blame"] = json!(story.blame());
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();

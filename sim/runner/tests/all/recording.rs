@@ -70,6 +70,9 @@ fn a_stored_run_without_a_behaviour_keeps_its_run() {
         let (_, object) = replayed(&registry(), &verdict.token().to_string());
         assert_eq!(object["fingerprint"], verdict.object()["fingerprint"]);
         assert!(object["replay"].as_str().unwrap().contains(prefix), "{object}");
+        let page = folder.path("report.html");
+        let explained = command(&registry(), &["explain", &verdict.token().to_string(), "--out", &page]).out;
+        assert!(explained.contains(prefix) && std::fs::read_to_string(page).unwrap().contains(prefix), "{explained}");
     }
     let released = Recording { text: text.clone(), ..Recording::make(&old, &old_text, &registry(), seed).unwrap() };
     for stored in [released, Recording::make(&new, &text, &registry(), seed).unwrap()] {
