@@ -136,7 +136,7 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
     }
 }
 
-/// Like [`end`], for a released verdict. That has no blame, so only its signature tells a panic from a gap or a limit.
+/// Like [`end`], for a released verdict. Only its signature tells a panic from a gap or a limit.
 pub fn released_end(console: &mut Console<'_>, verdict: &Verdict) {
     end(console, "  ", &verdict.into());
     if let Some(signature) = verdict.signature.as_ref().filter(|_| verdict.oracle.is_none()) {

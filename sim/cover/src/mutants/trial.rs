@@ -116,6 +116,7 @@ impl Trials<'_> {
         let mut places = Vec::new();
         let mut reading = None;
         let found = match end {
+            End::Printed(failure) if failure["blame"] == "machine" => bail!("{}", failure["signature"]),
             End::Printed(failure) if failure["signature"].is_string() => {
                 // A path may have spaces and quotes, which the command has escaped.
                 let replay = failure["replay"].as_str().unwrap_or_default();

@@ -2,7 +2,7 @@
 //!
 //! [`World::apply`] says what each kind of fault does. It acts at once, or leaves a [`LinkEffect`] for later messages or
 //! a [`DiskEffect`] for later disk calls. Every effect on a process or message must be counted with
-//! `FaultState::fired`: a run in which a fault occurred but never fired is vacuous.
+//! `FaultState::fired`: a run in which faults occurred but none fired is vacuous.
 //!
 //! Stored tokens depend on the order of the random draws, so some values are drawn even where they are not used.
 

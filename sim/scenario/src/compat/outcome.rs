@@ -2,7 +2,9 @@
 
 use super::fault::FaultAsk;
 use super::scenario::{Scenario, forward};
+use crate::blame::Blame;
 use crate::draw::setup::RunSetup;
+use crate::exit::Exit;
 use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
 use crate::replay_token::{ReplayToken, split_files};
@@ -114,10 +116,16 @@ impl From<RunResult> for Verdict {
     }
 }
 
-/// A released verdict does not say whose fault its failure is, so the result blames nobody.
 impl From<&Verdict> for RunResult {
     fn from(released: &Verdict) -> RunResult {
-        let mut result = RunResult { verdict: released.clone(), ..RunResult::default() };
+        let blame = match released.exit {
+            Exit::NotConverged if released.invariant.is_none() => Some(Blame::Limit),
+            Exit::Violated | Exit::NotConverged | Exit::NotDeterministic => Some(Blame::Program),
+            Exit::Infrastructure => Some(Blame::Machine),
+            // A released verdict has no field that tells a panic from a gap or a limit.
+            Exit::Panicked | Exit::Passed | Exit::Vacuous | Exit::Usage => None,
+        };
+        let mut result = RunResult { verdict: released.clone(), blame, ..RunResult::default() };
         result.take_released_entry();
         result
     }

@@ -8,6 +8,7 @@ use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
 use scenario::Exit;
+use scenario::internal::{Blame, RunResult};
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use search::crash_points::{
@@ -82,7 +83,7 @@ pub fn certificate(
         certificate.failure.iter().flat_map(|failure| &failure.struck).map(|(_, it)| *it).collect();
     let command = base.command(&points);
     let failure = certificate.failure.as_ref();
-    let failure = failure.map(|failure| (&failure.verdict, narrated(base, failure, &points)));
+    let failure = failure.map(|failure| narrated(base, failure, &points));
     let console = &mut *session.console;
     let variants = args.options.variants;
     let seconds = wall.as_secs_f64();
@@ -101,18 +102,21 @@ pub fn certificate(
         object["groups"] = certificate.tally.groups.iter().map(group).collect();
         object["second"] = json!({ "tried": tried, "of": of });
         object["variants"] = variants.into();
-        object["failure"] = failure.map(|(verdict, crashes)| failure_object(verdict, &crashes)).into();
+        object["failure"] = failure.map(|(verdict, crashes)| failure_object(&verdict, &crashes)).into();
         console.say(object);
         return exit;
     }
     table(console, certificate);
     if let Some((verdict, crashes)) = failure {
-        let word = console.paint(Tone::Bad, "NOT RECOVERED");
+        let word = match verdict.blame {
+            None | Some(Blame::Program) => console.paint(Tone::Bad, "NOT RECOVERED"),
+            Some(_) => console.paint(Tone::Doubtful, "STOPPED"),
+        };
         console.say(format!("{word}  first after {}:", counted(certificate.runs, "run")));
         for line in crashes {
             console.say(format!("  {line}"));
         }
-        show::released_end(console, verdict);
+        show::end(console, "  ", &verdict);
     } else {
         summary(console, base, certificate, variants);
     }
@@ -131,10 +135,11 @@ fn object(base: &BaseRun<'_>, exit: Exit, replay: &str) -> Value {
     })
 }
 
-fn failure_object(verdict: &Verdict, at: &[String]) -> Value {
-    let Verdict { exit, signature, oracle, invariant, facts, .. } = verdict;
+fn failure_object(verdict: &RunResult, at: &[String]) -> Value {
+    let Verdict { exit, signature, oracle, invariant, facts, .. } = &**verdict;
     json!({
         "at": at, "verdict": exit, "signature": signature, "oracle": oracle, "invariant": invariant, "facts": facts,
+        "blame": verdict.blame,
     })
 }
 
@@ -155,14 +160,18 @@ fn summary(console: &mut Console<'_>, base: &BaseRun<'_>, certificate: &Certific
     console.say(format!("power loss: {samples} of the unsynced changes at each boundary; 1 for second crashes"));
 }
 
-/// Describes each crash, with details from a narrated run.
-fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> Vec<String> {
-    let met = base.subject.replay(points).map(|again| again.met).unwrap_or_default();
+/// The result of a failure and a description of each crash, with details from a narrated run.
+fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> (RunResult, Vec<String>) {
+    let (again, met) = base.subject.replay(points).map(|again| (again.finished.verdict, again.met)).unwrap_or_default();
+    let mut result = RunResult::from(&failure.verdict);
+    if again.signature == result.signature {
+        result.blame = again.blame;
+    }
     let met = met.into_iter().chain(std::iter::repeat(None));
     let line = |((boundary, point), met): (&(Boundary, CrashPoint), Option<Boundary>)| {
         in_words(met.as_ref().unwrap_or(boundary), point, base)
     };
-    failure.struck.iter().zip(met).map(line).collect()
+    (result, failure.struck.iter().zip(met).map(line).collect())
 }
 
 /// Describes a crash and its boundary.
