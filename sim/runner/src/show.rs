@@ -104,7 +104,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
     }
     for exit in &verdict.error_exits {
-        console.say_as(Tone::Doubtful, format!("  error exit of {exit}"));
+        console.say_as(Tone::Doubtful, format!("  error exit of {exit}").replace('\n', "\n    "));
     }
     if let Some(signature) = &verdict.signature {
         console.say_as(Tone::Faint, format!("  signature {signature}"));

@@ -18,7 +18,7 @@ pub struct ErrorExit {
     role: String,
     /// How it ended, as in `exit code 1`.
     status: String,
-    /// The last lines that it printed, without stack frames, or the error that its main function returned.
+    /// The lines of its output that say why, or the error that its main function returned.
     output: Vec<String>,
 }
 
@@ -75,10 +75,10 @@ impl ErrorExit {
     }
 }
 
-/// As in `shop: exit code 1 | AssertionError: the balance is negative`.
+/// A line such as `shop: exit code 1`, and then the output.
 impl Display for ErrorExit {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.role, self.status)?;
-        self.output.iter().try_for_each(|line| write!(f, " | {line}"))
+        self.output.iter().try_for_each(|line| write!(f, "\n{line}"))
     }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
+use super::error_lines::error_lines;
 use super::process::Exit;
 use super::threads::ThreadId;
 use super::{Next, Os, SPIN_LIMIT};
@@ -23,9 +24,6 @@ use std::sync::LazyLock;
 const OUTPUT_KEPT: usize = 4096;
 /// A failure quotes this many of those bytes.
 const OUTPUT_QUOTED: usize = 300;
-/// An error exit is known by this many lines, each cut to `EXIT_LINE_CHARS`. Runtimes print a line or two after the message.
-const EXIT_LINES: usize = 3;
-const EXIT_LINE_CHARS: usize = 160;
 /// All output of an incarnation. Each write counts as at least a short line.
 const OUTPUT_MAX: usize = 128 << 20;
 const LINE_BYTES: usize = 64;
@@ -78,14 +76,6 @@ fn portable(file: &str) -> &str {
 
 fn caller() -> Option<String> {
     lines(&places::here()).first().map(shown)
-}
-
-/// The last lines of some output that are not indented. Most languages indent the frames of a stack trace.
-fn last_messages(output: &str) -> Vec<String> {
-    let messages: Vec<&str> =
-        output.trim().lines().filter(|line| line.starts_with(|c: char| !c.is_whitespace())).collect();
-    let printable = |line: &&str| line.replace(char::is_control, " ").chars().take(EXIT_LINE_CHARS).collect();
-    messages[messages.len().saturating_sub(EXIT_LINES)..].iter().map(printable).collect()
 }
 
 impl Os {
@@ -246,7 +236,7 @@ impl Os {
     /// Reports a server's error exit, unless it was asked to stop. That of a client fails the run instead.
     fn report_exit(&self, status: &str, output: &str) {
         if self.setup.kind == RoleKind::System && !self.is_terminating {
-            ErrorExit::report(self.setup.role, status, last_messages(output));
+            ErrorExit::report(self.setup.role, status, error_lines(output));
         }
     }
 

@@ -6,6 +6,7 @@
 pub mod call;
 pub mod capabilities;
 mod descriptors;
+mod error_lines;
 mod failure;
 mod fifo;
 mod files;

@@ -21,7 +21,7 @@ function failure([signature, count]) {
     link("report.html", "Explanation"), link("minimal.toml", "Smallest scenario"));
 }
 
-const doubt = (it) => element("div", { className: "card" }, element("h3", { className: "warn" }, it.scenario), it.why.map((why) => element("p", {}, why)));
+const doubt = (it) => element("div", { className: "card" }, element("h3", { className: "warn" }, it.scenario), it.why.map((why) => element("p", { style: "white-space: pre-line" }, why)));
 
 function trend() {
   const shown = nights.slice(-60);

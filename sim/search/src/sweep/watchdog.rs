@@ -3,7 +3,6 @@
 //! A run checks its time limit between two slices, so a stuck run never does. No thread can be stopped safely from outside.
 //! So another thread names the run and exits.
 
-use super::changed;
 use contract::time::Duration;
 use scenario::internal::{Blame, ChildTime, Model, RunResult};
 use scenario::{Exit, parallel};
@@ -13,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+/// The variable that is set in the sweeps that `mutants` starts.
+pub(super) const TRIAL_RUNS: &str = "STORMPROOF_TRIAL_RUNS";
 /// The folder in which Linux describes the calling thread.
 const THIS_THREAD: &str = "/proc/thread-self";
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
@@ -84,7 +85,7 @@ impl Watchdog {
     pub(super) fn start(limit: Duration) -> Watchdog {
         let state = Arc::default();
         // `mutants` detects a stuck run itself, and would misread the exit.
-        if !limit.is_zero() && std::env::var_os(changed::TRIAL_RUNS).is_none() {
+        if !limit.is_zero() && std::env::var_os(TRIAL_RUNS).is_none() {
             let state = Arc::downgrade(&state);
             parallel::in_background(move || exit_when_stuck(&state));
         }

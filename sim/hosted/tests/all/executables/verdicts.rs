@@ -77,6 +77,7 @@ fn each_distinct_error_exit_of_a_server_is_listed_once() {
         1) echo order 17 is missing; exit 1;; 2) echo order 4 is missing; exit 1;;
         3) printf 'negative balance\\n at a\\n at b\\n at c\\n'; exit 1;; 4) kill -KILL $$;; esac";
     let said = project(server, "exec sleep 5").expect(Exit::Passed, "sweep @/test.toml --seeds 1..3");
+    let said = said.replace("\n    ", " | ");
     let prefix = "  2 of 2 runs had an error exit, the first with seed 1: server: ";
     let exits = Vec::from_iter(said.lines().filter_map(|line| line.strip_prefix(prefix)));
     assert_eq!(

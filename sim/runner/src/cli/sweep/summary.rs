@@ -97,7 +97,7 @@ impl Summary<'_, '_> {
             }
         }
         for notice in digest.notices(self.detail) {
-            self.console.say_as(Tone::Doubtful, format!("  {notice}"));
+            self.console.say_as(Tone::Doubtful, format!("  {notice}").replace('\n', "\n    "));
         }
         if self.detail == Detail::Full {
             self.console.say(format!("  {}", tally.summary()));
