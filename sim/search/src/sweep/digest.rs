@@ -38,6 +38,11 @@ impl<'t> Digest<'t> {
         self.0.is_negative() && !self.0.is_skipped() && self.0.outcome().0 == Exit::Passed
     }
 
+    /// Whether it passes although none of its runs did. Oracles check excused runs too, but never to their end.
+    pub fn is_excused(self) -> bool {
+        self.0.notices.excused > 0 && self.0.conclusive() == 0 && self.0.outcome().0 == Exit::Passed
+    }
+
     /// Whose fault the scenario's failure is, and how it ended; `None` if it has not failed.
     pub fn failure(self) -> Option<(Blame, Exit)> {
         let (exit, _) = self.0.outcome();
@@ -84,12 +89,13 @@ impl<'t> Digest<'t> {
     pub fn notices(self, detail: Detail) -> Vec<String> {
         let Tally { notices, counts, .. } = self.0;
         let exits = |most| notices.error_exits.lines(counts.runs, "had an error exit", most);
+        let excuses = |most| notices.excuses.lines(counts.runs, "had a check excused", most);
         match detail {
+            Detail::Brief if self.is_excused() => [self.0.warnings(), exits(EXITS_SHOWN), excuses(1)].concat(),
             Detail::Brief => [self.0.warnings(), exits(EXITS_SHOWN)].concat(),
             Detail::Full => {
-                let excuses = notices.excuses.lines(counts.runs, "had a check excused", usize::MAX);
                 let doubts = notices.doubts.lines(counts.runs, "proved nothing", usize::MAX);
-                [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), excuses, doubts].concat()
+                [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), excuses(usize::MAX), doubts].concat()
             }
         }
     }

@@ -466,10 +466,9 @@ impl Tally {
             let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
-        if why.is_empty() && self.conclusive() == 0 && !self.is_regression && !self.is_brief {
-            why.push("every run was inconclusive, or excused as unrecoverable".to_owned());
-            let reasons = [&self.notices.doubts, &self.notices.excuses].map(|kind| kind.list().first().copied());
-            why.extend(reasons.into_iter().flatten().map(|it| format!("seed {}: {}", it.first_seed, it.message)));
+        if why.is_empty() && self.vacuous == self.counts.runs && !self.is_regression && !self.is_brief {
+            let first = self.notices.doubts.list().into_iter().take(1);
+            why.extend(first.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
         }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }

@@ -160,6 +160,8 @@ fn headline(tallies: &[Tally]) -> (Tone, String) {
     } else if digests().all(Digest::has_found_defect) {
         // `PASSED` would suggest that there is no bug.
         (Tone::Good, "FOUND".to_owned())
+    } else if digests().all(Digest::is_excused) {
+        (Tone::Doubtful, "EXCUSED".to_owned())
     } else {
         let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
         (show::tone(exit), exit.headline())
