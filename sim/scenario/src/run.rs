@@ -101,8 +101,8 @@ impl Model {
         if end == End::NotConverged {
             verdict.facts.extend(time_limit(self, &world));
         }
-        // A fix may end the run of a saved failure before the faults that the bug needed.
-        if !verdict.failed() && self.seed != Some(seed) {
+        // An excused loss ends a run early, and a fix may end that of a saved failure before its last fault.
+        if !verdict.failed() && !verdict.excused && self.seed != Some(seed) {
             for sentence in missed_faults(self, &world) {
                 verdict.exit = Exit::Vacuous;
                 verdict.facts.push(sentence);

@@ -221,8 +221,8 @@ fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
     let printed = run(&["sweep", &file, "--seeds", "0..20"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
     assert!(printed.out.starts_with("EXCUSED ") && !printed.out.contains("PASSED"), "{}", printed.out);
-    let said = format!(": 20 runs, 20 excused\n  20 of 20 runs had a check excused, the first with seed 0: {warning}");
-    assert!(printed.out.contains(&said), "{}", printed.out);
+    let said = format!("20 of 20 runs had a check excused, the first with seed 0: {warning}");
+    assert!(printed.out.contains(&said) && printed.out.contains(": 20 runs, 20 excused"), "{}", printed.out);
     let printed = run(&["sweep", &file, "--seeds", "0..20", "--json"]);
     let summary: Value = serde_json::from_str(printed.out.lines().last().unwrap()).unwrap();
     let scenario = &summary["scenarios"][0];

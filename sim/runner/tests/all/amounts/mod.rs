@@ -33,7 +33,7 @@ fn a_run_without_faults_in_which_nothing_succeeds_is_vacuous() {
     check(&run(&folder, Mistake::RefusesAll, "", &["run"]), Exit::Vacuous, "none of 12 operations succeeded");
     assert_eq!(run(&folder, Mistake::RefusesAll, CRASH, &["run"]).exit, Exit::Passed, "a fault may be the reason");
     assert_eq!(run(&folder, Mistake::RefusesCancels, "", &["run"]).exit, Exit::Passed);
-    check(&sweep(&folder, Mistake::RefusesAll, &["--seeds=3..5"]), Exit::Passed, "no operation succeeded in 2 runs");
+    check(&sweep(&folder, Mistake::RefusesAll, &["--seeds=3..5"]), Exit::Vacuous, "no operation succeeded in 2 runs");
 }
 
 #[test]
