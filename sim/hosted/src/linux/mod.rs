@@ -7,6 +7,7 @@ pub mod busy_wait;
 pub mod call;
 pub mod capabilities;
 mod descriptors;
+mod error_lines;
 mod failure;
 mod fifo;
 mod files;
