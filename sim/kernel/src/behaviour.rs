@@ -16,15 +16,22 @@ impl Behaviour {
     pub const TIME_ZONE: Behaviour = Behaviour(2);
     /// `statfs` shows a full disk, `O_DSYNC` covers only its own write, and a server that awaits SIGTERM is no deadlock.
     pub const EXACT_CALLS: Behaviour = Behaviour(3);
+    /// Requested faults happen and compose, executables get the disks of real file systems, and a run waits for its clients.
+    pub const FAITHFUL_RUNS: Behaviour = Behaviour(4);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::EXACT_CALLS;
+    pub const LATEST: Behaviour = Behaviour::FAITHFUL_RUNS;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {
         self.0
     }
 
-    /// The version of a run. If its file states none, the switches of `[swarm]` select it, as they did before the key existed.
+    /// The version with this number, if this build knows it.
+    pub fn numbered(number: u32) -> Option<Behaviour> {
+        Some(Behaviour(number)).filter(|it| (Behaviour::FIRST..=Behaviour::LATEST).contains(it))
+    }
+
+    /// The version of a run. If its conditions have none, the switches of `[swarm]` select it, as they did before the key existed.
     pub fn of(conditions: Conditions) -> Behaviour {
         if let Some(stated) = conditions.behaviour {
             Behaviour(stated)
