@@ -104,7 +104,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
     }
     for exit in &verdict.error_exits {
-        console.say_as(Tone::Doubtful, format!("  error exit of {exit}"));
+        console.say_as(Tone::Doubtful, format!("  error exit of {exit}").replace('\n', "\n    "));
     }
     if let Some(signature) = &verdict.signature {
         console.say_as(Tone::Faint, format!("  signature {signature}"));
@@ -136,7 +136,7 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
     }
 }
 
-/// Like [`end`], for a released verdict. That has no blame, so only its signature tells a panic from a gap or a limit.
+/// Like [`end`], for a released verdict. Only its signature tells a panic from a gap or a limit.
 pub fn released_end(console: &mut Console<'_>, verdict: &Verdict) {
     end(console, "  ", &verdict.into());
     if let Some(signature) = verdict.signature.as_ref().filter(|_| verdict.oracle.is_none()) {
