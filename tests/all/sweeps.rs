@@ -46,8 +46,9 @@ impl Sweep {
         let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).expect("a summary");
         let mut complaints = BTreeMap::new();
         for swept in summary["scenarios"].as_array().expect("a list of scenarios") {
-            let why = swept["why"].as_array().expect("a list of complaints");
-            complaints.insert(swept["scenario"].as_str().expect("a path").to_owned(), why.clone());
+            let mut why = swept["why"].as_array().expect("a list of complaints").clone();
+            why.extend(faults_miss_the_work(swept).then(|| "its faults miss the work".into()));
+            complaints.insert(swept["scenario"].as_str().expect("a path").to_owned(), why);
         }
         assert_eq!(complaints.len(), files.len());
         let parse = |line: &str| RunResult { line: line.to_owned(), ..serde_json::from_str(line).expect("a result") };
@@ -61,7 +62,17 @@ impl Sweep {
     }
 }
 
-/// A scenario gets more seeds only until each of its faults has fired. `make sweep` runs 10,000 of each.
+/// Applies the sweep's warning to a few runs of a scenario; the sweep itself warns only from 16 runs on.
+fn faults_miss_the_work(swept: &Value) -> bool {
+    let count = |key: &str| swept[key].as_u64().expect("a count");
+    let scenario = std::fs::read_to_string(swept["scenario"].as_str().expect("a path")).expect("it was swept");
+    // A few seeds, such as 0, have no fault on purpose. So one such run is allowed, and its share is left out.
+    let (runs, faultless) = (count("runs"), count("runs_without_faults"));
+    let is_below_half = 2 * count("operations_under_faults") * runs < count("operations") * (runs - faultless);
+    scenario.contains("[[fault]]") && (faultless > 1 || is_below_half)
+}
+
+/// A scenario gets more seeds only until its faults have fired and met the work. `make sweep` runs 10,000 of each.
 #[test]
 fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
     let mut open = FIRST_SEEDS.complaints.clone();
