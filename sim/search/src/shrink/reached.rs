@@ -64,7 +64,9 @@ fn lead_up(shrunk: &Model, registry: &Registry, seed: u64) -> Vec<Name> {
     // What a stalled system does after healing is a symptom of the stall.
     let stalled_from = ended.healed_at.filter(|_| ended.end == End::NotConverged);
     let is_early = |seen: &&Observed| {
-        failing_event.is_none_or(|event| seen.event < event) && stalled_from.is_none_or(|at| seen.at < at)
+        // A crash that was still pending happens at the very moment of healing.
+        let precedes = |healing| seen.at < healing || seen.at == healing && seen.mark.kind == "system.exit";
+        failing_event.is_none_or(|event| seen.event < event) && stalled_from.is_none_or(precedes)
     };
     let faulty: Vec<&Name> =
         history.iter().filter(|it| Some(it.event) == failing_event).map(|it| &it.mark.kind).collect();
