@@ -38,7 +38,7 @@ enum State {
 
 /// What `busy_wait` knows about a thread since its last system call.
 #[derive(Default)]
-pub struct BusyThread {
+pub(crate) struct BusyThread {
     /// The stack pointer at that call, within its page. Threads that run the same code have the same one.
     pub origin: Option<usize>,
     pub sleeps: u32,
@@ -60,7 +60,7 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
-    pub busy: BusyThread,
+    pub(crate) busy: BusyThread,
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
     pub repeats_atomic: bool,
