@@ -100,7 +100,7 @@ impl Summary<'_, '_> {
             self.console.say_all(digest.tested().lines().iter().map(|line| format!("  {line}")));
         }
         for notice in digest.notices(self.detail) {
-            self.console.say_as(Tone::Doubtful, format!("  {notice}"));
+            self.console.say_as(Tone::Doubtful, format!("  {notice}").replace('\n', "\n    "));
         }
         if self.detail == Detail::Full {
             self.console.say(format!("  {}", tally.summary()));
@@ -163,6 +163,8 @@ fn headline(tallies: &[Tally]) -> (Tone, String) {
     } else if digests().all(Digest::has_found_defect) {
         // `PASSED` would suggest that there is no bug.
         (Tone::Good, "FOUND".to_owned())
+    } else if digests().all(Digest::is_excused) {
+        (Tone::Doubtful, "EXCUSED".to_owned())
     } else {
         let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
         (show::tone(exit), exit.headline())
