@@ -27,7 +27,7 @@ pub trait Judge: Clone + Default + Send + 'static {
         true
     }
 
-    /// Counts what was promised, and how much of that was tested. Without this count, each judged fact is taken for a test.
+    /// Counts what was promised, and how much of that was tested. By default, each judged fact counts as a test.
     fn promises(&self) -> Option<Promises> {
         None
     }

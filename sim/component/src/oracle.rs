@@ -49,7 +49,7 @@ pub trait Oracle: Send {
     fn undecided(&self) -> u64 {
         0
     }
-    /// Counts what was promised, and how much of that was tested. Without this count, each judged fact is taken for a test.
+    /// Counts what was promised, and how much of that was tested. By default, each judged fact counts as a test.
     fn promises(&self) -> Option<Promises> {
         None
     }

@@ -131,6 +131,9 @@ impl<'r> Test<'r> {
             sweep::run_all(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
+        for line in Digest::of(&tallies[0]).tested().lines() {
+            println!("{line}");
+        }
         for notice in Digest::of(&tallies[0]).notices(Detail::Brief) {
             println!("{notice}");
         }

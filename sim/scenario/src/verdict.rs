@@ -130,7 +130,7 @@ impl Verdict {
             }
             End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
-                // A saved failure was shrunk to what its bug needs, and an unrecoverable run ends before its last reads.
+                // A saved failure was shrunk to what its bug needs, and an unrecoverable run ends early.
                 let is_exempt = scenario.saved_seed() == Some(seed) || *end == End::Hopeless;
                 verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));

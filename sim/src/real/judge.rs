@@ -100,7 +100,7 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
     }
 }
 
-/// Prints the counts of promises, and returns whether they allow a pass. The cluster is still at work, so no share is due.
+/// Prints the counts of promises, and returns whether they allow a pass. No share is due from a running cluster.
 fn has_tested(panel: &Panel) -> bool {
     let (tested, _) = Tested::of_history(panel);
     let gaps = tested.run_gaps();

@@ -243,7 +243,7 @@ impl Host {
     }
 }
 
-/// Heals the cluster, and runs it until its clients are done and no oracle waits. Lists its files if an oracle needs them.
+/// Heals the cluster, and runs it until its clients are done and no oracle waits. Lists its files if necessary.
 fn run_liveness_phase(cluster: &mut Cluster, limit: Duration, mut watch: Watch) -> Result<(), ClusterError> {
     watch.following = None;
     cluster.heal()?;

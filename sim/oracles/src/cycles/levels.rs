@@ -74,7 +74,7 @@ pub(crate) fn by_level() -> [OracleKind; 4] {
     [judge::<Isolation<1>>(), judge::<Isolation<2>>(), judge::<Isolation<3>>(), judge::<Isolation<4>>()]
 }
 
-/// [`Cycles`] as one row of [`ORACLES`] describes it. It also hears of healing and starts, for which [`History`] has no variant.
+/// [`Cycles`] as one row of [`ORACLES`] describes it. It also hears of healing and starts, unlike [`History`].
 #[derive(Clone)]
 struct Isolation<const ROW: usize>(Cycles);
 

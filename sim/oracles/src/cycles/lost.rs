@@ -5,8 +5,8 @@
 //! transaction only reads and its client commits no append afterwards. What was committed before the last recovery that
 //! precedes it must be read after that recovery.
 //!
-//! A replica may lag after a crash, and the crash of a client says nothing about the data. So a crash proves a loss only if
-//! it hit the system's only server. After any other crash, a missing commit is only a suspicion.
+//! A replica may lag after a crash, and the crash of a client says nothing about the data. So a crash proves a loss
+//! only if it hit the system's only server. After any other crash, a missing commit is only a suspicion.
 
 use super::transaction::{Micro, Status, Transaction};
 use super::{Cycles, report};

@@ -56,6 +56,7 @@ fn run(registry: &Registry, file: &str, seed: u64) -> (Exit, serde_json::Value) 
     for key in ["scenario", "replay"] {
         verdict[key].take();
     }
+    verdict["tested"].as_object_mut().unwrap().remove("inspector");
     (printed.exit, verdict)
 }
 

@@ -114,7 +114,8 @@ fn the_summary_has_a_line_for_each_scenario_and_then_only_what_needs_attention()
         "--- a.toml",
     ];
     assert!(out.lines().zip(starts).all(|(line, start)| line.starts_with(start)), "{out}");
-    assert!(out.contains("    blame: the program\n\n3 scenarios: 1 found, 1 not converged, 1 passed\n"), "{out}");
+    assert!(out.contains("    blame: the program\n  answered: ") && out.contains(" promises tested\n"), "{out}");
+    assert!(out.contains(" facts judged\n\n3 scenarios: 1 found, 1 not converged, 1 passed\n"), "{out}");
     let verbose = sweep(&["--verbose"]);
     for detail in ["--- b.toml", "--- c.toml", "\npower_loss ", "\nfixture.kept ", "faults a run"] {
         assert!(verbose.contains(detail) && !out.contains(detail), "{detail}\n{out}\n{verbose}");

@@ -8,7 +8,7 @@ use oracles::Panel;
 /// The faults of one run, as far as the counts of promises need them. The default knows of no faults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Exposure {
-    /// Whether the scenario asks for crashes. Only they count as `last` then, so that a delayed message cannot stand in.
+    /// Whether the scenario asks for crashes. Only they count as `last` then, so that a slow link cannot stand in.
     pub expects_crashes: bool,
     /// The last fault before the clients were done, or else the first one afterwards.
     pub last: Option<Time>,

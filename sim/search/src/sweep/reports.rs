@@ -107,7 +107,10 @@ fn test_case(tally: &Tally) -> String {
         let (tag, kind) = other_culprit(tally).map_or(("failure", exit.word()), |blame| ("error", blame.word()));
         case += &format!("      <{tag} type=\"{kind}\" message=\"{headline}\">{details}\n      </{tag}>\n");
     }
-    let notes: Vec<String> = std::iter::once(tally.summary()).chain(Digest::of(tally).notices(Detail::Brief)).collect();
+    let notes: Vec<String> = std::iter::once(tally.summary())
+        .chain(tally.tested.lines())
+        .chain(Digest::of(tally).notices(Detail::Brief))
+        .collect();
     case + &format!("      <system-out>{}</system-out>\n    </testcase>\n", xml(&notes.join("\n")))
 }
 

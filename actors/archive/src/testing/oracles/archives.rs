@@ -154,7 +154,8 @@ impl Archives {
             let record = message.records.iter().find(|record| record.path == path)?;
             Some((*seq, self.visible(message, as_of).map_or(0, |_| record.cid)))
         });
-        self.read.extend(latest.map(|(seq, _)| seq));
+        let due = latest.map(|(seq, _)| seq).filter(|seq| !self.may_lack(*seq, missing));
+        self.read.extend(due);
         let (seq, expected) = latest.unwrap_or((0, 0));
         if cid == expected || cid == 0 && self.may_lack(seq, missing) {
             return Ok(());
@@ -179,7 +180,8 @@ impl Archives {
         // The reply about an inactive account is empty.
         let is_inactive = did.is_some_and(|did| self.is_inactive(did, as_of));
         let of = all.filter(|(_, message)| !is_inactive && did.is_none_or(|did| message.did == did));
-        self.read.extend(of.clone().map(|(seq, _)| *seq));
+        let due = Vec::from_iter(of.clone().map(|(seq, _)| *seq).filter(|seq| !self.may_lack(*seq, missing)));
+        self.read.extend(due);
         let expected: BTreeSet<String> = of
             .filter_map(|(seq, message)| {
                 let cids = self.visible(message, as_of)?;

@@ -244,6 +244,6 @@ impl Oracle for Snapshots {
 
     fn promises(&self) -> Option<Promises> {
         let read = self.committed.values().filter(|is_read| **is_read).count();
-        Some(Promises::new(self.committed.len(), "committed", read, "read"))
+        Some(Promises::new(self.committed.len(), "committed", read, "opened by a reader"))
     }
 }

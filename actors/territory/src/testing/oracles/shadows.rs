@@ -32,9 +32,11 @@ impl Oracle for Shadows {
         _ = self.logs.observe(&fact, seen);
         match fact {
             Fact::Shadowed { territory, lsn, subgraph, version, digest } => {
-                self.compared.note(subgraph, version);
                 let states = self.logs.lines.get(&subgraph).map(|line| &line.states);
                 let right = states.and_then(|states| states.range((territory, 0)..=(territory, lsn)).next_back());
+                if right.is_some() {
+                    self.compared.note(subgraph, version);
+                }
                 if let Some((_, (known, right, _))) = right
                     && (*known, *right) != (version, digest)
                 {

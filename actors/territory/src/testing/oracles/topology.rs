@@ -40,7 +40,7 @@ pub struct Topology {
     /// Whether its last picture was not older than ten seconds.
     can_see: bool,
     surveyed: usize,
-    /// The number of surveys that the graph stood still for.
+    /// The number of surveys during which the graph did not change.
     compared: usize,
 }
 
