@@ -11,6 +11,7 @@ import json
 import re
 import sys
 import tomllib
+from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,8 +20,9 @@ from programs import HERE, OUT, Json, Program, build, seed_range, seeds_of
 LISTS = tomllib.loads((HERE / "bugs.toml").read_text())
 SHRINK_TIME = "5s"
 FOUND = """\
-| bug | bad | good | scenario | seeds | show it | first | seconds | good passes | steps | shrunk | file shown | aimed |
-|---|---|---|---|--:|--:|--:|--:|--:|--:|--:|---|---|"""
+| bug | bad | good | scenario | seeds | show it | first | seconds | good passes | steps | shrunk | file shown | aimed |\
+ disk |
+|---|---|---|---|--:|--:|--:|--:|--:|--:|--:|---|---|---|"""
 MISSED = """| missed | bad | good | seeds | reason |
 |---|---|---|--:|---|"""
 
@@ -69,6 +71,13 @@ class Swept:
     def count(self, pattern: str = "") -> int:
         return sum(it["count"] for it in self.matching(pattern))
 
+    def disk(self, pattern: str) -> str:
+        """What the failures need from the disk: `any` if one of them needs nothing, or else each weakness."""
+        needs: Counter[str] = Counter()
+        for failure in self.matching(pattern):
+            needs.update(failure["disk_needs"])
+        return "any" if needs.total() < self.count(pattern) else "; ".join(label for label, _ in needs.most_common())
+
 
 @functools.cache
 def sweep(crate: str, version: str, scenario: str, seeds: range) -> Swept:
@@ -116,7 +125,8 @@ def measure(bug: Bug, scenario: str, problems: list[str]) -> str:
     shown = "yes" if shows_fixed_file(bad, file, bug.fix) else "no"
     good = bug.sweep(bug.good)
     found = swept.count(bug.failure), seed, f"{swept.seconds:.0f}"
-    return bug.row(Path(scenario).stem, swept.span, *found, len(good.seeds) - good.count(), steps, shown, bug.aimed)
+    passes = len(good.seeds) - good.count()
+    return bug.row(Path(scenario).stem, swept.span, *found, passes, steps, shown, bug.aimed, swept.disk(bug.failure))
 
 
 def main() -> None:

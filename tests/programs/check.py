@@ -95,6 +95,8 @@ def failures(scenario: Path, seeds: str) -> dict[str, int]:
     print(f"{scenario.stem}: {summary['runs'] - summary['passed']} of {summary['runs']} seeds fail", flush=True)
     for failure in summary["failures"]:
         print(f"  {failure['count']} with {failure['signature']}", flush=True)
+        for label, count in failure["disk_needs"].items():
+            print(f"    {count} need {label}", flush=True)
     return {failure["signature"]: failure["first_seed"] for failure in summary["failures"]}
 
 

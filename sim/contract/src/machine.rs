@@ -2,6 +2,7 @@
 
 use crate::address::ProcessId;
 use crate::disk::{DiskError, File, Storage};
+use crate::internal::disk::{Attributes, InodeId, InodeMetadata, LinuxFs, Update};
 use crate::time::{Duration, Time};
 use std::ops::Range;
 
@@ -37,6 +38,22 @@ pub trait Machine {
     fn true_time(&self) -> Option<Time> {
         None
     }
+    /// The mode, times and link count of a file.
+    /// Internal.
+    #[doc(hidden)]
+    fn inode_metadata(&mut self, _inode: InodeId) -> InodeMetadata {
+        InodeMetadata::default()
+    }
+    /// Stores the mode and times of a file. That takes no time and meets no fault.
+    /// Internal.
+    #[doc(hidden)]
+    fn set_attributes(&mut self, _inode: InodeId, _attributes: Attributes, _update: Update) {}
+    /// Returns the `now` of the first call on this disk, which dates the files that were there from the start.
+    /// Internal.
+    #[doc(hidden)]
+    fn first_use_of_disk(&mut self, now: Duration) -> Duration {
+        now
+    }
 }
 
 /// What the seed may vary in a program.
@@ -51,7 +68,7 @@ pub struct Conditions {
     pub has_quirks: bool,
     /// `swarm.overlap`: other threads run while one waits for the disk.
     pub overlaps_disk_calls: bool,
-    /// These hold for actors too, and no seed varies them.
+    /// These hold for actors too.
     pub disk: DiskGuarantees,
     /// The scenario's key `behaviour`, if it has one.
     #[doc(hidden)]
@@ -66,6 +83,10 @@ pub struct DiskGuarantees {
     pub syncs_new_names: bool,
     /// `disk.atomic_sectors`: a power loss leaves no garbage in a sector.
     pub has_atomic_sectors: bool,
+    /// The file system whose guarantees the disk has, if `disk.profile` is that of a real one.
+    /// Internal.
+    #[doc(hidden)]
+    pub linux: Option<LinuxFs>,
 }
 
 /// How the time of a disk call passes.

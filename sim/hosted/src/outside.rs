@@ -6,7 +6,7 @@ use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
-use contract::internal::ProcessEvent;
+use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Update};
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
@@ -50,6 +50,7 @@ enum Answer {
     Names(Arc<[String]>),
     Stat(Stat),
     Space(Space),
+    Metadata(Box<InodeMetadata>),
 }
 
 /// The history of an incarnation.
@@ -389,6 +390,21 @@ impl Outside {
             panic!("{DIVERGED}")
         };
         Ok(space)
+    }
+
+    pub fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
+        let answer = self.ask(inode, |host| {
+            let metadata = host.machine().map(|machine| machine.inode_metadata(inode));
+            Ok(Answer::Metadata(Box::new(metadata.unwrap_or_default())))
+        });
+        let Ok(Answer::Metadata(metadata)) = answer else { panic!("{DIVERGED}") };
+        *metadata
+    }
+
+    pub fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
+        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
+            machine.set_attributes(inode, attributes, update);
+        }
     }
 
     /// Syncs some bytes of a file, or all of them where that is not possible.

@@ -2,8 +2,11 @@
 
 pub use crate::behaviour::Behaviour;
 pub use crate::compat::slots_of;
+pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses};
 pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
 pub use crate::disk::discarded::{Discarded, Exposure};
+pub use crate::disk::profile::DiskProfile;
+pub use crate::disk::weakness::{Weakness, Weaknesses};
 pub use crate::narration::{Narrated, describe_notice};
 pub use crate::narrator::{keep_narration, take_narration};
 pub use crate::slot::{Fault, Slot, SlotKind};
@@ -12,6 +15,24 @@ pub use crate::view::{cell, last_events_in_brief};
 use crate::{Settings, World};
 use contract::plan::Plan;
 use std::sync::Arc;
+
+/// Labels and changes what the power losses of a run discard. Call it before the first event.
+pub fn begin_disk_experiment(world: &mut World, experiment: DiskExperiment) {
+    for node in world.nodes.iter_mut() {
+        node.disk.begin_experiment(experiment);
+    }
+}
+
+/// The weaknesses that the power losses so far have used; `None` if it takes an experiment to label them.
+pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
+    let mut all = UsedWeaknesses::new();
+    for node in world.nodes.iter() {
+        for (weakness, paths) in node.disk.used_weaknesses()? {
+            all.entry(*weakness).or_default().extend(paths.iter().cloned());
+        }
+    }
+    Some(all)
+}
 
 /// Like [`World::new`], with typed slots in place of `settings.faults`.
 pub fn world_with_slots(plan: Arc<Plan>, settings: &Settings, slots: Vec<Slot>, seed: u64) -> World {

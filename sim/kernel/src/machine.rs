@@ -11,6 +11,7 @@ use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
+use contract::internal::{Attributes, InodeId, InodeMetadata, Update};
 use contract::machine::{Conditions, DiskTiming, Machine};
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
 use std::ops::Range;
@@ -33,6 +34,9 @@ impl World {
     pub(crate) fn empty_disk(&self) -> FileSystem {
         let mut disk = FileSystem::of(&self.settings.disk);
         disk.set_guarantees(self.conditions.disk);
+        if let Some(experiment) = self.nodes.iter().find_map(|node| node.disk.experiment) {
+            disk.begin_experiment(experiment);
+        }
         disk
     }
 
@@ -49,6 +53,11 @@ impl ProcessHost<'_> {
     pub(crate) fn prepare_disk(&mut self, blueprint: &dyn Blueprint) -> Result<(), Halt> {
         let Some(files) = blueprint.initial_files() else { return Ok(()) };
         self.disk().install(files).map_err(|error| Halt::new(format!("cannot put its files on the disk: {error}")))
+    }
+
+    fn file_system_of(&mut self, inode: InodeId) -> Option<&mut FileSystem> {
+        let node = &mut self.world.nodes[self.node];
+        if inode.is_in_memory { node.tmpfs.as_mut().map(|tmpfs| &mut tmpfs.files) } else { Some(&mut node.disk) }
     }
 
     /// Ends the run before a change of about this many bytes lets a program's files fill the simulator's memory.
@@ -117,6 +126,21 @@ impl Machine for ProcessHost<'_> {
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
         let sync = Doer { process: self.process, stamp: self.local, event: self.world.now };
         self.disk().keep_names(path, sync)
+    }
+
+    fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
+        self.file_system_of(inode).map(|files| files.metadata(inode.number)).unwrap_or_default()
+    }
+
+    fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
+        let doer = Doer { process: self.process, stamp: self.local, event: self.world.now };
+        if let Some(files) = self.file_system_of(inode) {
+            files.set_attributes(inode.number, attributes, update, doer);
+        }
+    }
+
+    fn first_use_of_disk(&mut self, now: Duration) -> Duration {
+        self.disk().first_use(now)
     }
 
     fn tmpfs(&mut self) -> &mut dyn Storage {

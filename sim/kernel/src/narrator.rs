@@ -9,7 +9,7 @@ use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
-use contract::internal::ProcessEvent;
+use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Update};
 use contract::machine::{Conditions, DiskTiming, Machine, PREEMPTED};
 use contract::step::Steps;
 use contract::timer::Alarm;
@@ -219,6 +219,15 @@ impl Machine for Narrator<'_, '_> {
     }
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
         self.host.keep_names(path)
+    }
+    fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
+        self.host.inode_metadata(inode)
+    }
+    fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
+        self.host.set_attributes(inode, attributes, update);
+    }
+    fn first_use_of_disk(&mut self, now: Duration) -> Duration {
+        self.host.first_use_of_disk(now)
     }
     fn tmpfs(&mut self) -> &mut dyn Storage {
         self.host.tmpfs()

@@ -151,7 +151,7 @@ impl Engine {
         if scenario.options.swarm.threads == Some(false) {
             world.simplify_threads();
         }
-        world.set_conditions(scenario.conditions());
+        world.set_conditions(scenario.drawn_conditions(drawn));
         if let Some(date) = scenario.date() {
             world.set_date(date);
         }

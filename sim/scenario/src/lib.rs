@@ -13,6 +13,7 @@ mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
+mod disk_needs;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;

@@ -11,6 +11,7 @@ mod datagrams;
 mod disk;
 mod executables;
 mod failures;
+mod file_systems;
 mod files;
 mod harness;
 mod launch;

@@ -109,6 +109,21 @@ impl Pending {
         self.writeback != Writeback::Usual
     }
 
+    /// Whether it changes a name or sets a size, which a file system records in its journal.
+    pub(super) fn is_metadata(&self) -> bool {
+        !matches!(self.change, Change::Write { .. })
+    }
+
+    /// The inodes that gain or lose a name by it.
+    pub(super) fn named_inodes(&self) -> impl Iterator<Item = Ino> {
+        let entries = if let Change::Entries(entries) = &self.change { &entries[..] } else { &[] };
+        entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten()
+    }
+
+    pub(super) fn age(&self, at: u64) -> u64 {
+        at.saturating_sub(self.stamp)
+    }
+
     /// Whether the next sync has to write it.
     pub(super) fn is_dirty(&self) -> bool {
         self.durable_at == u64::MAX && self.writeback != Writeback::Abandoned

@@ -91,6 +91,7 @@ impl FileSystem {
 
     /// A random sector of a file that no pending change touches.
     fn clean_sector(&mut self, ino: Ino, bits: u64, event: u64) -> Option<Range<usize>> {
+        self.write_back(event);
         let inode = self.inode_mut(ino).ok()?;
         inode.settle(event);
         let len = inode.size() as usize;

@@ -1,7 +1,7 @@
 //! The disk's own account of what a power loss discarded.
 
 use super::change::Writeback;
-use super::fates::{ByChance, Fate, Sector};
+use super::fates::{Fate, Sector};
 use super::loss::Loss;
 use super::{FileSystem, Ino, ROOT};
 use contract::Time;
@@ -41,7 +41,7 @@ impl FileSystem {
     /// Does the same as [`FileSystem::power_loss`], and also lists the discarded changes, oldest first.
     #[cold]
     pub(crate) fn narrated_power_loss(&mut self, at: u64, rng: &mut impl Rng) -> (Loss, Vec<Discarded>) {
-        let fates = self.fates(at, &mut ByChance(rng));
+        let fates = self.draw_fates(at, rng);
         let mut all = Vec::new();
         for (ino, fates) in &fates {
             for (pending, fate) in self.pending_of(*ino).iter().zip(fates) {

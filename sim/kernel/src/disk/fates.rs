@@ -7,9 +7,11 @@
 
 use super::change::{Change, Pending};
 use super::image::PAGE;
+use super::weakness::Weaknesses;
 use super::{FileSystem, Ino, SECTOR};
 use crate::draw::within;
 use crate::settings::Profile;
+use contract::internal::LinuxFs;
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -140,10 +142,28 @@ pub fn sectors(offset: usize, len: usize) -> impl Iterator<Item = Range<usize>> 
 impl FileSystem {
     /// Chooses what happens to each pending change if the power fails at `at`.
     pub fn fates(&self, at: u64, chooser: &mut impl Chooser) -> Fates {
+        if let Some(linux) = self.guarantees.linux {
+            return self.fates_on_linux(linux, at, chooser);
+        }
         let mut fates = self.fates_by_profile(at, chooser);
         if self.guarantees.has_atomic_sectors {
             remove_garbage(&mut fates);
         }
+        fates
+    }
+
+    /// Chooses how far the last commit got and which data was written back. The audit then enforces the other rules.
+    fn fates_on_linux(&self, linux: LinuxFs, at: u64, chooser: &mut impl Chooser) -> Fates {
+        let metadata = self.undecided(at, Pending::is_metadata);
+        let first_lost = metadata.iter().nth(chooser.prefix(metadata.len())).copied().unwrap_or(u64::MAX);
+        let mut fates = self.each(|_, pending| {
+            if pending.iter().all(Pending::is_metadata) {
+                return whole(pending, at, |order| order < first_lost);
+            }
+            Walk { first_lost: Some(first_lost), ..Walk::new(pending, linux == LinuxFs::Btrfs) }
+                .run(pending, at, 0, chooser)
+        });
+        self.audit(at, &mut fates, Weaknesses::default());
         fates
     }
 
@@ -249,7 +269,7 @@ fn is_entries(pending: &Pending) -> bool {
 }
 
 /// Whether a power loss at `at` may either keep or drop it.
-fn is_open(pending: &Pending, at: u64) -> bool {
+pub(super) fn is_open(pending: &Pending, at: u64) -> bool {
     !pending.is_durable(at) && !pending.is_doomed()
 }
 
@@ -330,6 +350,8 @@ struct Walk {
     intact: bool,
     /// Pages that are not written any more.
     frozen: BTreeSet<usize>,
+    /// On a Linux file system, the order of the first change of metadata that was not committed.
+    first_lost: Option<u64>,
 }
 
 impl Walk {
@@ -338,7 +360,7 @@ impl Walk {
             Some(Change::Write { old_len, .. } | Change::Resize { old_len, .. }) => *old_len,
             _ => 0,
         };
-        Walk { copy_on_write, len, intact: true, frozen: BTreeSet::new() }
+        Walk { copy_on_write, len, intact: true, frozen: BTreeSet::new(), first_lost: None }
     }
 
     /// The fates of all changes. Those with an order below `flushed` survive.
@@ -346,7 +368,7 @@ impl Walk {
         let manner = [Manner::Nothing, Manner::Everything, Manner::Torn][chooser.manner(&[2, 2, 4])];
         let mut fates = Vec::with_capacity(pending.len());
         for one in pending {
-            let fate = match settled(one, at) {
+            let fate = match settled(one, at).or_else(|| self.fate_by_commit(one)) {
                 Some(fate) => fate,
                 None if one.order() < flushed => Fate::Kept,
                 None if manner != Manner::Torn => kept_if(manner == Manner::Everything),
@@ -356,6 +378,17 @@ impl Walk {
             fates.push(fate);
         }
         fates
+    }
+
+    /// The fate of a change that survives only with a commit, if the last commit decides it.
+    fn fate_by_commit(&mut self, pending: &Pending) -> Option<Fate> {
+        let is_committed = pending.order() < self.first_lost?;
+        let Change::Write { offset, len, old_len, .. } = *pending.change() else {
+            self.intact = is_committed;
+            return Some(kept_if(is_committed));
+        };
+        let is_in_place = !self.copy_on_write && self.intact && offset + len <= old_len.min(self.len);
+        (!is_committed && !is_in_place).then_some(Fate::Dropped)
     }
 
     fn follow(&mut self, pending: &Pending, fate: &Fate) {

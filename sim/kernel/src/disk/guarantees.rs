@@ -11,9 +11,12 @@ impl FileSystem {
     #[doc(hidden)]
     pub fn set_guarantees(&mut self, guarantees: DiskGuarantees) {
         self.guarantees = guarantees;
+        if guarantees.linux.is_some() {
+            self.ledger.get_or_insert_default();
+        }
     }
 
-    /// Lets a sync cover the name of a new file and of the new directories above it, as Linux's `ext4_sync_parent` does.
+    /// Lets a sync cover the name of a new file and of the new directories above it, as ext4 does without a journal.
     /// Returns whether the success of that sync is false.
     pub(super) fn sync_new_names(&mut self, mut ino: Ino, sync: Doer) -> bool {
         let mut lied = false;

@@ -4,7 +4,8 @@
 //! chooses the fate of each change according to the profile; [`FileSystem::leave`] applies it.
 
 use super::change::{Change, Pending, Writeback};
-use super::fates::{ByChance, Fate, Fates, Sector, Tear, sectors};
+use super::fates::{Fate, Fates, Sector, Tear, sectors};
+use super::linux::Ledger;
 use super::{Body, FileSystem, Ino, Inode, ROOT};
 use crate::draw::fold;
 use contract::ProcessId;
@@ -34,6 +35,7 @@ impl FileSystem {
     /// Undoes what a process would have done after it died at `at`.
     pub fn cut(&mut self, process: ProcessId, at: u64) {
         let later = |pending: &Pending| pending.by == process && pending.stamp > at;
+        self.reschedule(process, at, |_| None);
         for ino in 0..self.inodes.len() as Ino {
             let Some(inode) = self.inodes[ino as usize].as_mut() else { continue };
             // A sync that has not ended guarantees nothing.
@@ -51,7 +53,7 @@ impl FileSystem {
 
     /// Cuts the power at `at` and draws the fate of every change. Nothing is pending afterwards.
     pub fn power_loss(&mut self, at: u64, rng: &mut impl Rng) -> Loss {
-        let fates = self.fates(at, &mut ByChance(rng));
+        let fates = self.draw_fates(at, rng);
         self.leave(at, &fates)
     }
 
@@ -59,6 +61,7 @@ impl FileSystem {
     /// from [`FileSystem::fates`] for the same state and time.
     pub fn leave(&mut self, at: u64, fates: &Fates) -> Loss {
         let mut loss = Loss::default();
+        self.lose_attributes(at, fates);
         for (ino, fates) in fates {
             let undone = self.undo_from(*ino, 0);
             assert_eq!(undone.len(), fates.len(), "each pending change of inode {ino} has one fate");
@@ -74,6 +77,10 @@ impl FileSystem {
                 inode.clear_overwritten(inode.pending.len());
                 inode.pending.clear();
             }
+        }
+        self.has_discarded |= loss.dropped + loss.torn > 0;
+        if let Some(ledger) = &mut self.ledger {
+            **ledger = Ledger::default();
         }
         self.collect();
         self.relink();

@@ -5,6 +5,9 @@
 //! inode's pending changes durable. A power loss keeps a legal subset of the others: [`fates`] decides which
 //! are legal, and [`loss`] applies them. The death of a process undoes its changes that lie in the future.
 
+mod attributes;
+#[doc(hidden)]
+pub(crate) mod audit;
 #[doc(hidden)]
 pub(crate) mod call;
 pub mod change;
@@ -15,18 +18,27 @@ pub mod fates;
 pub(crate) mod footprint;
 mod guarantees;
 pub mod image;
+mod linux;
 pub mod loss;
+#[doc(hidden)]
+pub(crate) mod profile;
 pub(crate) mod quota;
 pub mod states;
 mod tree;
+#[doc(hidden)]
+pub(crate) mod weakness;
 
 use crate::settings::{DiskSettings, Profile};
+use attributes::AttributeLog;
+use audit::{DiskExperiment, UsedWeaknesses};
 use change::{Change, Pending, Writeback};
+use contract::internal::Attributes;
 use contract::machine::DiskGuarantees;
 use contract::program::{InitialFiles, directories_above};
 use contract::{DiskError, Open, ProcessId};
 use damage::Blemish;
 use image::{Image, PAGE};
+use linux::Ledger;
 use quota::Quota;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -62,8 +74,17 @@ pub struct FileSystem {
     unlinks: u32,
     /// Number of changes so far.
     changes: u64,
+    /// When the latest change takes effect.
+    last_stamp: u64,
     profile: Profile,
     guarantees: DiskGuarantees,
+    /// Only Linux file systems and experiments pay for a ledger.
+    ledger: Option<Box<Ledger>>,
+    pub(crate) experiment: Option<DiskExperiment>,
+    used_weaknesses: UsedWeaknesses,
+    /// Whether any power loss has discarded something.
+    has_discarded: bool,
+    attribute_log: AttributeLog,
     /// At least the memory that it has taken since that was last measured. `None` until a program starts on it.
     unmeasured: Option<usize>,
 }
@@ -71,6 +92,7 @@ pub struct FileSystem {
 #[derive(Clone, Debug)]
 struct Inode {
     body: Body,
+    attributes: Option<Box<Attributes>>,
     /// Number of visible names.
     links: u32,
     /// Number of open handles.
@@ -123,8 +145,14 @@ impl FileSystem {
             named_max: u64::MAX,
             unlinks: 0,
             changes: 0,
+            last_stamp: 0,
             profile: Profile::PosixMin,
             guarantees: DiskGuarantees::default(),
+            ledger: None,
+            experiment: None,
+            used_weaknesses: UsedWeaknesses::new(),
+            has_discarded: false,
+            attribute_log: AttributeLog::default(),
             unmeasured: None,
         }
     }
@@ -166,7 +194,7 @@ impl FileSystem {
 
     /// Writes into a file; the caller has checked the space.
     pub fn write(&mut self, ino: Ino, offset: usize, bytes: &[u8], doer: Doer) -> Result<(), DiskError> {
-        let order = self.next_order();
+        let order = self.next_order(doer);
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
@@ -187,7 +215,7 @@ impl FileSystem {
 
     /// Sets a file's length.
     pub fn resize(&mut self, ino: Ino, len: usize, doer: Doer) -> Result<(), DiskError> {
-        let order = self.next_order();
+        let order = self.next_order(doer);
         let inode = self.inode_mut(ino)?;
         inode.settle(doer.event);
         let Body::File(image) = &mut inode.body else { return Err(DiskError::IsDirectory) };
@@ -252,6 +280,7 @@ impl FileSystem {
     /// success it reports is false, because it covers a phantom write.
     pub fn sync(&mut self, ino: Ino, sync: Doer) -> Result<bool, DiskError> {
         let profile = self.profile;
+        self.begin_sync(ino, sync);
         let mut lied = self.guarantees.syncs_new_names && self.sync_new_names(ino, sync);
         let inode = self.inode_mut(ino)?;
         inode.settle(sync.event);
@@ -262,6 +291,9 @@ impl FileSystem {
 
     /// Like [`FileSystem::sync`], for the changes that touch the pages with these bytes.
     pub(crate) fn sync_range(&mut self, ino: Ino, bytes: Range<u64>, sync: Doer) -> Result<bool, DiskError> {
+        if !bytes.is_empty() {
+            self.begin_sync(ino, sync);
+        }
         let inode = self.inode_mut(ino)?;
         inode.settle(sync.event);
         if bytes.is_empty() {
@@ -286,6 +318,16 @@ impl FileSystem {
         }
         lied |= self.guarantees.syncs_new_names && self.sync_new_names(ino, sync);
         Ok(lied | last.is_some_and(|last| self.sync_with(ino, last, sync)))
+    }
+
+    /// Covers the attributes and the metadata that go with any sync of `ino`.
+    #[inline]
+    fn begin_sync(&mut self, ino: Ino, sync: Doer) {
+        if self.ledger.is_some() {
+            self.write_back(sync.event);
+            self.sync_metadata(ino, sync);
+        }
+        self.attribute_log.sync(sync);
     }
 
     /// Also syncs what the profile makes durable together with `ino`, up to its change `last`.
@@ -336,6 +378,7 @@ impl FileSystem {
 
     /// Fails a sync and marks the data that it had to write as clean: later syncs report success without writing it.
     pub fn abandon(&mut self, ino: Ino, event: u64) -> Result<(), DiskError> {
+        self.write_back(event);
         let inode = self.inode_mut(ino)?;
         inode.settle(event);
         for pending in inode.pending.iter_mut().filter(|pending| pending.durable_at() == u64::MAX) {
@@ -408,6 +451,7 @@ impl FileSystem {
     /// Shifts the times of what `process` does after `from`, because it was paused or resumed early.
     pub fn shift(&mut self, process: ProcessId, from: u64, by: i64) {
         let moved = |stamp: u64| stamp.saturating_add_signed(by).max(from);
+        self.reschedule(process, from, |stamp| Some(moved(stamp)));
         for pending in self.inodes.iter_mut().flatten().flat_map(|inode| &mut inode.pending) {
             if pending.by == process && pending.stamp > from {
                 pending.stamp = moved(pending.stamp);
@@ -418,6 +462,7 @@ impl FileSystem {
 
     /// Makes everything durable and forgets who wrote it, as for a disk that was filled elsewhere.
     pub(crate) fn hand_over(&mut self) {
+        self.attribute_log.write_back(u64::MAX, 0);
         for inode in self.inodes.iter_mut().flatten() {
             inode.pending.clear();
             inode.owner = None;
@@ -447,8 +492,10 @@ impl FileSystem {
         Ok(())
     }
 
-    /// The position of the next change among all changes.
-    fn next_order(&mut self) -> u64 {
+    /// Begins a change, and returns its position among all changes.
+    fn next_order(&mut self, doer: Doer) -> u64 {
+        self.write_back(doer.event);
+        self.last_stamp = doer.stamp;
         self.changes += 1;
         self.changes
     }
@@ -473,6 +520,7 @@ impl Inode {
     fn new(body: Body) -> Inode {
         Inode {
             body,
+            attributes: None,
             links: 0,
             handles: 0,
             pending: Vec::new(),

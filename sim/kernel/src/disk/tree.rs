@@ -33,7 +33,7 @@ impl FileSystem {
             (Err(DiskError::NotFound), Open::Create | Open::CreateNew) => {
                 let (parent, name) = self.parent(path)?;
                 let ino = self.add_inode(Body::File(super::Image::default()))?;
-                let order = self.next_order();
+                let order = self.next_order(doer);
                 self.change_entries(parent, vec![(name.into(), None, Some(ino))], order, doer);
                 self.has_held_data = self.has_held_data || is_data(path);
                 Ok((ino, true))
@@ -49,7 +49,7 @@ impl FileSystem {
         }
         let (parent, name) = self.parent(path)?;
         let ino = self.add_inode(Body::Directory(BTreeMap::new()))?;
-        let order = self.next_order();
+        let order = self.next_order(doer);
         self.change_entries(parent, vec![(name.into(), None, Some(ino))], order, doer);
         Ok(())
     }
@@ -65,7 +65,7 @@ impl FileSystem {
             return Err(DiskError::Exists);
         }
         let (parent, name) = self.parent(to)?;
-        let order = self.next_order();
+        let order = self.next_order(doer);
         self.change_entries(parent, vec![(name.into(), None, Some(ino))], order, doer);
         Ok(())
     }
@@ -88,12 +88,14 @@ impl FileSystem {
         }
         let away = (old_name.into(), Some(ino), None);
         let here = (new_name.into(), replaced, Some(ino));
+        let order = self.next_order(doer);
+        if let (Some(ledger), Some(_)) = (&mut self.ledger, replaced) {
+            ledger.replacements.insert(order, (ino, doer));
+        }
         if source == target {
-            let order = self.next_order();
             self.change_entries(source, vec![away, here], order, doer);
             return Ok(());
         }
-        let order = self.next_order();
         self.change_entries(target, vec![here], order, doer);
         self.change_entries(source, vec![away], order, doer);
         Ok(())
@@ -106,7 +108,7 @@ impl FileSystem {
             return Err(DiskError::IsDirectory);
         }
         let (parent, name) = self.parent(path)?;
-        let order = self.next_order();
+        let order = self.next_order(doer);
         self.change_entries(parent, vec![(name.into(), Some(ino), None)], order, doer);
         Ok(())
     }
@@ -118,7 +120,7 @@ impl FileSystem {
             return Err(DiskError::Other(ENOTEMPTY));
         }
         let (parent, name) = self.parent(path)?;
-        let order = self.next_order();
+        let order = self.next_order(doer);
         self.change_entries(parent, vec![(name.into(), Some(ino), None)], order, doer);
         Ok(())
     }
@@ -283,12 +285,8 @@ impl FileSystem {
                     reach(ino);
                 }
             }
-            for pending in &inode.pending {
-                if let Change::Entries(entries) = &pending.change {
-                    for ino in entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten() {
-                        reach(ino);
-                    }
-                }
+            for ino in inode.pending.iter().flat_map(Pending::named_inodes) {
+                reach(ino);
             }
         }
         for ((ino, inode), reachable) in (0..).zip(&mut self.inodes).zip(reachable) {

@@ -1,5 +1,7 @@
 //! What a power loss may leave under each profile: checked against models, and against the other profiles.
 
+mod linux;
+
 use contract::machine::DiskGuarantees;
 use contract::{Duration, Open, ProcessId};
 use kernel::disk::fates::{Chooser, Sector};

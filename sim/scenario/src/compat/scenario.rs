@@ -96,7 +96,7 @@ impl From<&Scenario> for Model {
 impl Model {
     /// The files of programs may have megabytes, which the accessors that do not need them must not decode.
     fn without_programs(scenario: &Scenario) -> Model {
-        let (options, requests_least, steps, names_files) =
+        let (options, requests_least, steps, names_files, linux) =
             scenario.groups.first().map(|first| annex::load(&first.set, annex::SCENARIO)).unwrap_or_default();
         let mut model = Model {
             path: scenario.path.clone(),
@@ -119,6 +119,7 @@ impl Model {
             requests_least,
             steps,
             names_files,
+            linux,
         };
         model.options.host.message_bytes = scenario.host_limit(reserved::MESSAGE_BYTES);
         model.options.host.mailbox = scenario.host_limit(reserved::MAILBOX);
@@ -149,7 +150,7 @@ impl From<Model> for Scenario {
         let host = &mut model.options.host;
         scenario.update_host(HostSettings { message_bytes: host.message_bytes.take(), mailbox: host.mailbox.take() });
         if let Some(first) = scenario.groups.first_mut() {
-            let rest = (model.options, model.requests_least, model.steps, model.names_files);
+            let rest = (model.options, model.requests_least, model.steps, model.names_files, model.linux);
             annex::store(&mut first.set, annex::SCENARIO, &rest);
         }
         scenario

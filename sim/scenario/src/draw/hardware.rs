@@ -2,6 +2,8 @@
 
 use super::{Draws, below, between, scaled, stretched};
 use crate::file::{Hardware, Model};
+use contract::internal::LinuxFs;
+use kernel::internal::DiskProfile;
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 
@@ -38,9 +40,13 @@ pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
     if let Some(mut rng) = open("buffer") {
         network.buffer = scaled(&mut rng, 16, 4) as usize;
     }
-    if let Some(mut rng) = open("profile") {
-        disk.profile = profile(&mut rng);
-    }
+    disk.profile = match open("profile") {
+        Some(mut rng) if scenario.defaults_to_linux() => {
+            DiskProfile::Linux(LinuxFs::ALL[below(&mut rng, LinuxFs::ALL.len() as u64) as usize]).base()
+        }
+        Some(mut rng) => profile(&mut rng),
+        None => scenario.profile().base(),
+    };
     if let Some(mut rng) = open("codec_sample") {
         drawn.codec_sample = CODEC_SAMPLES[below(&mut rng, CODEC_SAMPLES.len() as u64) as usize];
     }

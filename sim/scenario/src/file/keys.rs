@@ -12,7 +12,8 @@ use crate::file::procedure::Procedure;
 use crate::file::value::Field;
 use crate::registry::Registry;
 use contract::plan::RoleKind;
-use kernel::{FaultKind, Profile, Scope};
+use kernel::internal::DiskProfile;
+use kernel::{FaultKind, Scope};
 
 /// One key of a table.
 #[derive(Clone, Copy)]
@@ -202,7 +203,7 @@ impl Vocabulary {
             Vocabulary::Workload => registry.role_names(RoleKind::Workload),
             Vocabulary::Defect => registry.defects.iter().map(|defect| defect.id).collect(),
             Vocabulary::Scope => Scope::ALL.iter().map(|(word, _)| *word).collect(),
-            Vocabulary::Profile => Profile::ALL.iter().map(|(word, _)| *word).collect(),
+            Vocabulary::Profile => DiskProfile::all().map(|(word, _)| word).collect(),
             Vocabulary::Target | Vocabulary::Mark => Vec::new(),
         }
     }

@@ -8,6 +8,7 @@ use crate::file::settings::WorkloadOptions;
 use crate::file::{Budget, Expect, FaultEntry, Limits, Model, NodeGroup, action, knob, like, parse_fault};
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
+use contract::internal::LinuxFs;
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;
 use std::collections::BTreeMap;
@@ -67,6 +68,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
         let said = keys.iter().filter(|key| key.field.is_some() && section.get(key.name).is_some());
         scenario.hardware.said.extend(said.map(|key| key.name));
     }
+    scenario.linux = read_linux(top);
     check_limits(top, &scenario.limits);
     read_damage(top, &mut scenario);
     scenario.faults = read_slots(top, &mut scenario);
@@ -74,6 +76,12 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     super::program::read(top, &mut scenario);
     super::steps::read(top, &mut scenario);
     scenario
+}
+
+/// The real file system that `disk.profile` names. An invalid name has already been reported.
+fn read_linux(top: &Section<'_>) -> Option<LinuxFs> {
+    let name = top.section("disk")?.get("profile")?.get_ref().as_str()?;
+    LinuxFs::ALL.into_iter().find(|linux| linux.name() == name)
 }
 
 /// Reads the lower end of `limits.requests`. An invalid span has already been reported.

@@ -143,7 +143,8 @@ settings! {
     inodes: Form::Numbers(1, MANY) => hardware.inodes,
         "The files and directories that a node's disk can hold. It varies only if you give a range.";
     profile: Form::Name(Vocabulary::Profile) => hardware.disk.profile,
-        "The file system to imitate in a power loss; code that is correct under posix-min is correct under all.";
+        "The file system to imitate in a power loss; code that is correct under posix-min is correct under all. \
+         Servers that are executables get ext4, xfs or btrfs instead of the default.";
     dir_sync: Form::Switch => hardware.disk.dir_sync,
         "Whether directories can be synced; false refuses it as some file systems do.";
     sync_new_names as bool: Form::Switch,

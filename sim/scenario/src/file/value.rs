@@ -4,7 +4,7 @@ use crate::file::keys::{Form, Key};
 use crate::file::procedure::Procedure;
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
-use kernel::internal::Behaviour;
+use kernel::internal::{Behaviour, DiskProfile};
 use kernel::{FaultKind, Profile, Scope, Span};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -216,7 +216,8 @@ words! {
     FaultKind: FaultKind::ALL.map(|kind| (kind.name(), kind));
     Procedure: Procedure::ALL.iter().copied();
     Scope: Scope::ALL;
-    Profile: Profile::ALL;
+    // The released profiles come first, so each is written under its own name.
+    Profile: DiskProfile::all().map(|(name, profile)| (name, profile.base()));
 }
 
 /// Numbers of occurrences, from 1.

@@ -58,7 +58,7 @@ impl Model {
         let is_said = |name: &str| self.hardware.said.contains(name);
         table(&mut text, "[machines]", fields(self, MachinesOptions::rows, is_said));
         table(&mut text, "[network]", fields(self, NetworkOptions::rows, is_said));
-        table(&mut text, "[disk]", fields(self, DiskOptions::rows, is_said));
+        table(&mut text, "[disk]", fields(self, disk_rows, is_said));
         table(&mut text, "[host]", HostOptions::rows(self));
         for group in systems {
             table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
@@ -96,7 +96,7 @@ impl Model {
 
     /// The keys of `[network]`, `[disk]` and `[machines]`, with their values.
     pub fn hardware_rows(&self) -> Vec<Row> {
-        [NetworkOptions::rows(self), DiskOptions::rows(self), MachinesOptions::rows(self)].concat()
+        [NetworkOptions::rows(self), disk_rows(self), MachinesOptions::rows(self)].concat()
     }
 
     /// The keys of a fault or action, its name first.
@@ -178,6 +178,12 @@ fn workload_rows(group: &NodeGroup) -> impl Iterator<Item = Row> {
     [("name", Some(quoted(group.role.name))), ("count", (group.count != 1).then(|| group.count.to_string()))]
         .into_iter()
         .chain(group.options.rows())
+}
+
+fn disk_rows(scenario: &Model) -> Vec<Row> {
+    let linux = scenario.stated_linux(scenario.hardware.disk.profile);
+    let named = |(key, value): Row| (key, linux.filter(|_| key == "profile").map(|it| quoted(it.name())).or(value));
+    DiskOptions::rows(scenario).into_iter().map(named).collect()
 }
 
 fn budget_rows(scenario: &Model) -> Vec<Row> {

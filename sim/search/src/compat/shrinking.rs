@@ -83,7 +83,7 @@ pub fn with_step_counts(
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<(Annotated, StepCounts), Refusal> {
     let found = crate::shrink::reduce(stop, &scenario.into(), registry, seed, options, on_progress)?;
-    let Reduction { scenario, text, signature, oracle, seed, before, after, runs, minimal, stall, steps } = found;
+    let Reduction { scenario, text, signature, oracle, seed, before, after, runs, minimal, stall, steps, .. } = found;
     let shrunk = Shrunk { scenario: scenario.into(), text, signature, oracle, seed, before, after, runs, minimal };
     Ok((Annotated { shrunk, stall }, steps))
 }

@@ -276,6 +276,12 @@ fn resets(scenario: &Model) -> Vec<fn(&mut Model)> {
         even.hardware.clone_from(&scenario.hardware);
         (even.limits, even.swarm, even.options) = (scenario.limits, scenario.swarm, scenario.options.clone());
         reset(&mut even);
+        // The default profile is the weakest, and a failure must not move there.
+        if even.hardware.disk.profile != scenario.hardware.disk.profile
+            && (scenario.cuts_power() || scenario.has_executables())
+        {
+            return false;
+        }
         (&even.hardware, even.limits, even.swarm) != (&scenario.hardware, scenario.limits, scenario.swarm)
             || even.options != scenario.options
     };

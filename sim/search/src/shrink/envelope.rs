@@ -11,7 +11,6 @@ use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
 use scenario::draw;
-use scenario::file::Hardware;
 use scenario::file::knob::reach;
 use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
 use scenario::units::Bounds;
@@ -37,7 +36,7 @@ impl Envelope<'_> {
         candidate.limits.liveness == origin.limits.liveness
             && candidate.groups.len() == origin.groups.len()
             && candidate.groups.iter().enumerate().all(|(index, group)| self.allows_group(index, group))
-            && self.allows_hardware(&candidate.hardware)
+            && self.allows_hardware(candidate)
             && self.allows_injections(candidate, &[])
     }
 
@@ -97,7 +96,8 @@ impl Envelope<'_> {
             && group.role.knobs.iter().all(is_allowed)
     }
 
-    fn allows_hardware(self, mine: &Hardware) -> bool {
+    fn allows_hardware(self, candidate: &Model) -> bool {
+        let mine = &candidate.hardware;
         let theirs = &self.0.hardware;
         let is_open = |key: &str| self.0.swarm.capacities && !theirs.said.contains(key);
         let kept = [
@@ -107,7 +107,7 @@ impl Envelope<'_> {
             ("write", covers(theirs.disk.write, mine.disk.write)),
             ("sync", covers(theirs.disk.sync, mine.disk.sync)),
             ("buffer", theirs.network.buffer == mine.network.buffer),
-            ("profile", theirs.disk.profile == mine.disk.profile),
+            ("profile", candidate.profile().is_at_least(self.0.profile())),
             ("codec_sample", theirs.codec_sample == mine.codec_sample),
             ("pid_max", theirs.pid_max == mine.pid_max),
             ("zones", theirs.zones == mine.zones),

@@ -16,6 +16,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     explicit.aim = None;
     explicit.like = None;
     explicit.hardware = Hardware::of(&drawn.settings);
+    explicit.set_profile(scenario.drawn_profile(drawn));
     explicit.limits.restart = drawn.settings.restart;
     explicit.limits.safety = drawn.safety;
     // Three things still depend on the seed: the choices, the lowered limits, and the cores that copies heal.

@@ -11,6 +11,7 @@
 //! | remove stretches of time | `timeline` | steps go together with the faults that met them |
 //! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
 //! | tune | `knobs` | knob values that shorten the run |
+//! | strengthen the disk | `disk` | the strongest file system on which it still fails |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
 //! | write the file | `reached`, `comment` | a commented scenario with the marks that it must reach, checked by running it |
 //!
@@ -22,6 +23,7 @@
 mod comment;
 mod control;
 pub(crate) mod dimension;
+mod disk;
 mod envelope;
 pub(crate) mod explicit;
 mod failure;
@@ -46,7 +48,8 @@ use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::Failure;
-use scenario::internal::{FinishedRun, Model};
+use scenario::engine::Engine;
+use scenario::internal::{DiskNeeds, FinishedRun, Model};
 use scenario::run::Keep;
 use scenario::{Exit, Registry};
 use search::Search;
@@ -112,6 +115,8 @@ pub struct Reduction {
     /// What the file says about a stall.
     pub stall: Option<String>,
     pub steps: StepCounts,
+    /// What the shrunk run needs from its disk.
+    pub disk: Option<DiskNeeds>,
 }
 
 impl Reduction {
@@ -201,6 +206,7 @@ pub fn reduce(
         minimal,
         stall,
         steps,
+        disk: None,
     };
     finish(scenario, registry, found, &taken)
 }
@@ -224,6 +230,8 @@ fn finish(
     let mut last = shrunk.scenario.run_with_details(registry, &drawn);
     let size = Size::of_run(&shrunk.scenario, &drawn, &last.world, &last.verdict);
     shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
+    shrunk.scenario.diagnose_disk(registry, &mut last, &Engine::run);
+    shrunk.disk.clone_from(&last.verdict.disk);
     shrunk.text = comment::text(origin, &shrunk, &last, taken);
     let read = Model::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;

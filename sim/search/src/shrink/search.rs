@@ -7,7 +7,7 @@
 use super::dimension::{self, AXES, Axis, Shape};
 use super::envelope::Envelope;
 use super::trial::{Failing, Found, Injection, Trials};
-use super::{Progress, knobs, redraw, restart, script, size, step_list};
+use super::{Progress, disk, knobs, redraw, restart, script, size, step_list};
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -111,6 +111,7 @@ impl<'a> Search<'a> {
         let needed = best.scenario.faults.iter().filter(|fault| !fault.is_disabled());
         start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.name() == fault.name()));
         start.scenario.swarm.liveness = best.scenario.swarm.liveness;
+        start.scenario.set_profile(best.scenario.profile());
         for Stage { route, attempts, events_max } in STAGES {
             self.schedules = 0;
             let mut fruitless = 0;
@@ -140,8 +141,15 @@ impl<'a> Search<'a> {
         // Faults that came after the failure must not take over when its own are removed.
         self.restrict(|fault| !fault.scripted, |_| false);
         self.drop_liveness_checks();
+        // The runs of programs are slow, so the time may be up before the second attempt.
+        if self.trials.failure.has_programs {
+            disk::strengthen(self, 1);
+        }
         self.reduce_coarsely();
-        let minimal = self.minimise();
+        let mut minimal = self.minimise();
+        if disk::strengthen(self, disk::DRAWS) {
+            minimal = self.minimise();
+        }
         let unconfirmed = self.unconfirmed.take().unwrap_or_default();
         if unconfirmed.is_empty() || self.trials.failure.confirms(&self.current) {
             return self.snapshot(minimal);

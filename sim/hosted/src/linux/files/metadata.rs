@@ -1,10 +1,9 @@
 //! `stat` and its relatives.
 //!
-//! The disk stores a file's kind, length and inode number. Modes, times and link counts live in the process: after a
-//! restart a file has the usual mode, one link, and the time at which the new process first used any metadata.
 //! Modes are reported but not enforced, and reading changes no time.
 
-use super::paths::{Lookup, NAME_MAX, device, parent};
+use super::attributes::{PERMISSIONS, created_at};
+use super::paths::{Lookup, NAME_MAX, device};
 use super::provided::Provided;
 use super::special::Special;
 use crate::abi::USER;
@@ -16,8 +15,8 @@ use crate::linux::descriptors::Object;
 use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
+use contract::internal::{Attributes, LinuxFs, Update};
 use scenario::internal::Behaviour;
-use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -26,24 +25,6 @@ const SECTOR_BYTES: u64 = 512;
 /// What `statfs` reports as the size and as free if the host cannot tell: 1 TiB.
 const BLOCKS: u64 = 1 << 28;
 const DISK_MAJOR: u32 = 8;
-const PERMISSIONS: u32 = 0o7777;
-
-#[derive(Default)]
-pub struct Inodes {
-    known: BTreeMap<u64, Attributes>,
-    /// The times of what was on the disk when the process started.
-    inherited: Option<Duration>,
-}
-
-#[derive(Clone, Copy)]
-struct Attributes {
-    /// `None` for the default permissions.
-    permissions: Option<u32>,
-    links: u32,
-    created: Duration,
-    accessed: Duration,
-    modified: Duration,
-}
 
 /// The file that a call asks about.
 #[derive(Clone, Copy)]
@@ -60,13 +41,8 @@ struct Status {
     inode: u64,
     len: u64,
     major: u32,
+    links: u32,
     attributes: Attributes,
-}
-
-impl Attributes {
-    fn new(time: Duration) -> Attributes {
-        Attributes { permissions: None, links: 1, created: time, accessed: time, modified: time }
-    }
 }
 
 impl Os {
@@ -81,11 +57,9 @@ impl Os {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
             MetadataCall::Statfs { into } if is_in_memory => {
-                let mut stat = file_system(self.outside.space_of(Volume::Memory).ok());
-                stat.f_type = libc::TMPFS_MAGIC;
-                into.write(stat)?;
+                into.write(file_system(libc::TMPFS_MAGIC, self.outside.space_of(Volume::Memory).ok()))?;
             }
-            MetadataCall::Statfs { into } => into.write(file_system(self.shown_space()))?,
+            MetadataCall::Statfs { into } => into.write(file_system(magic(self.linux_fs()), self.shown_space()))?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
             MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional()?)?,
@@ -144,19 +118,25 @@ impl Os {
 
     fn status(&mut self, subject: Subject) -> Status {
         match subject {
-            Subject::Special(kind) => {
-                Status { mode: kind | 0o666, inode: 1, len: 0, major: 0, attributes: Attributes::new(Duration::ZERO) }
-            }
+            Subject::Special(kind) => Status {
+                mode: kind | 0o666,
+                inode: 1,
+                len: 0,
+                major: 0,
+                links: 1,
+                attributes: created_at(Duration::ZERO),
+            },
             Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
-                let mut attributes = *self.attributes(inode);
+                let mut attributes = self.attributes(inode);
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
                     attributes.permissions = Some(file.metadata.mode() & 0o555);
                     // Python uses its compiled modules only if they have the time of their source.
                     if file.source.extension() == Some("py".as_ref()) {
                         attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);
+                        attributes.changed = attributes.modified;
                     }
                 }
-                attributes.links = attributes.links.max(is_named.into());
+                let links = self.links(inode).max(is_named.into());
                 let declared = self.setup.capabilities.default_permissions;
                 let permissions = |usual| attributes.permissions.or(declared).unwrap_or(usual);
                 let (mode, len) = match self.special(inode) {
@@ -167,14 +147,14 @@ impl Os {
                     None => (libc::S_IFREG | permissions(0o644), len),
                 };
                 let major = if self.volume_of(inode) == Volume::Disk { DISK_MAJOR } else { 0 };
-                Status { mode, inode, len, major, attributes }
+                Status { mode, inode, len, major, links, attributes }
             }
         }
     }
 
     fn set_permissions(&mut self, subject: Subject, mode: i32) -> Result<(), Stop> {
         let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
-        self.attributes(stat.inode).permissions = Some(mode as u32 & PERMISSIONS);
+        self.update_attributes(stat.inode, Update::Explicit, |it| it.permissions = Some(mode as u32 & PERMISSIONS));
         Ok(())
     }
 
@@ -186,39 +166,15 @@ impl Os {
             Some(libc::timespec { tv_nsec: libc::UTIME_OMIT, .. }) => Ok(old),
             Some(time) => duration(libc::timespec { tv_sec: time.tv_sec.max(0), ..time }),
         };
-        let it = self.attributes(stat.inode);
-        (it.accessed, it.modified) = (time(0_usize, it.accessed)?, time(1, it.modified)?);
+        let old = self.attributes(stat.inode);
+        let new = (time(0_usize, old.accessed)?, time(1, old.modified)?);
+        self.update_attributes(stat.inode, Update::Explicit, |it| (it.accessed, it.modified) = new);
         Ok(())
     }
 
-    fn attributes(&mut self, inode: u64) -> &mut Attributes {
-        let inherited = self.files.inodes.inherited.unwrap_or_else(|| self.clock(libc::CLOCK_REALTIME));
-        self.files.inodes.inherited = Some(inherited);
-        self.files.inodes.known.entry(inode).or_insert(Attributes::new(inherited))
-    }
-
-    /// Call it after any attempt to create `path`, since a failing disk may have created it too.
-    pub(super) fn note_created(&mut self, path: &str, mode: i32) {
-        let Ok(stat) = self.stat_stored(path) else { return };
-        self.note_entry(path);
-        let permissions = Some(mode as u32 & PERMISSIONS & !self.process().umask);
-        *self.attributes(stat.inode) = Attributes { permissions, ..Attributes::new(self.clock(libc::CLOCK_REALTIME)) };
-    }
-
-    pub(super) fn note_modified(&mut self, inode: u64) {
-        self.attributes(inode).modified = self.clock(libc::CLOCK_REALTIME);
-    }
-
-    /// This name has been added to its directory, or removed.
-    pub(super) fn note_entry(&mut self, path: &str) {
-        if let Ok(directory) = self.stat_path(parent(path)) {
-            self.note_modified(directory.inode);
-        }
-    }
-
-    pub(super) fn note_links(&mut self, inode: u64, change: i32) {
-        let attributes = self.attributes(inode);
-        attributes.links = attributes.links.max(1).saturating_add_signed(change);
+    /// The file system that the program is told about. An abstract profile passes for ext4.
+    pub(super) fn linux_fs(&self) -> LinuxFs {
+        self.outside.conditions.disk.linux.unwrap_or(LinuxFs::Ext4)
     }
 }
 
@@ -228,27 +184,27 @@ impl Status {
     }
 
     fn to_stat(&self) -> libc::stat {
-        let Attributes { links, accessed, modified, .. } = self.attributes;
+        let Attributes { accessed, modified, changed, .. } = self.attributes;
         let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
         let mut stat: libc::stat = zeroed();
-        (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, links.into());
+        (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, self.links.into());
         (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, USER, USER);
         (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
         (stat.st_atime, stat.st_atime_nsec) = split(accessed);
         (stat.st_mtime, stat.st_mtime_nsec) = split(modified);
-        (stat.st_ctime, stat.st_ctime_nsec) = split(modified);
+        (stat.st_ctime, stat.st_ctime_nsec) = split(changed);
         stat
     }
 
     fn to_statx(&self) -> libc::statx {
-        let Attributes { links, created, accessed, modified, .. } = self.attributes;
+        let Attributes { created, accessed, modified, changed, .. } = self.attributes;
         let mut stat: libc::statx = zeroed();
         stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
-        (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, links);
+        (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, self.links);
         (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, USER, USER);
         (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
         let stamps = [&mut stat.stx_btime, &mut stat.stx_atime, &mut stat.stx_mtime, &mut stat.stx_ctime];
-        for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, modified]) {
+        for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, changed]) {
             (stamp.tv_sec, stamp.tv_nsec) = (time.as_secs() as i64, time.subsec_nanos());
         }
         stat
@@ -264,10 +220,18 @@ impl Status {
     }
 }
 
+fn magic(linux: LinuxFs) -> i64 {
+    match linux {
+        LinuxFs::Ext4 => libc::EXT4_SUPER_MAGIC,
+        LinuxFs::Xfs => libc::XFS_SUPER_MAGIC,
+        LinuxFs::Btrfs => libc::BTRFS_SUPER_MAGIC,
+    }
+}
+
 /// `space` is `None` if a real host cannot tell.
-fn file_system(space: Option<Space>) -> libc::statfs {
+fn file_system(magic: i64, space: Option<Space>) -> libc::statfs {
     let mut stat: libc::statfs = zeroed();
-    (stat.f_type, stat.f_namelen) = (libc::EXT4_SUPER_MAGIC, NAME_MAX as i64);
+    (stat.f_type, stat.f_namelen) = (magic, NAME_MAX as i64);
     (stat.f_bsize, stat.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
     stat.f_blocks = space.map_or(BLOCKS, |space| space.total / BLOCK_BYTES);
     stat.f_bfree = space.map_or(BLOCKS, |space| space.free / BLOCK_BYTES);

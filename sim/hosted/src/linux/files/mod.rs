@@ -3,6 +3,7 @@
 //! Each disk call takes time, may meet a fault and is a crash point. So a system call first finds its own errors with
 //! `stat` and `len`, which are free, and then makes only the disk calls that Linux would need the device for.
 
+mod attributes;
 mod data;
 mod links;
 mod listing;
@@ -34,7 +35,7 @@ pub use paths::Location;
 #[derive(Default)]
 pub struct Files {
     open: Vec<Option<OpenFile>>,
-    inodes: metadata::Inodes,
+    inodes: attributes::Inodes,
     locks: locks::Locks,
     mutexes: robust::Mutexes,
     specials: special::Specials,

@@ -10,6 +10,7 @@ use crate::linux::descriptors::Object;
 use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
+use contract::internal::InodeId;
 use contract::machine::SHARED_MEMORY;
 
 pub const NAME_MAX: usize = 255;
@@ -189,6 +190,19 @@ impl Os {
             return Ok(Stat { len: 0, directory: false, inode: 0 });
         }
         self.outside.stat(path).map(|stat| Stat { inode: stat.inode + FIRST_INODE, ..stat })
+    }
+
+    /// The stored inode behind a number that the program sees, if there is one.
+    pub(super) fn inode_id(&mut self, inode: u64) -> Option<InodeId> {
+        let stored = if inode == TEMPORARY_INODE {
+            self.outside.stat(TEMPORARY).ok()?.inode
+        } else {
+            inode.checked_sub(FIRST_INODE)?
+        };
+        let volume = self.volume_of(stored);
+        // The number of a provided file does not fit.
+        let number = u32::try_from(stored).ok()? - volume.base();
+        Some(InodeId { number, is_in_memory: volume == Volume::Memory })
     }
 
     /// Whether this is `/tmp` or a provided directory, and the disk does not have it yet.

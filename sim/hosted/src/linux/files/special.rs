@@ -30,9 +30,17 @@ pub(crate) enum Special {
 #[derive(Default)]
 pub struct Specials {
     pub by_inode: BTreeMap<u64, Special>,
+    hidden_names: BTreeMap<u64, u32>,
     /// By volume.
     is_loaded: [bool; 2],
     next_serial: u32,
+}
+
+impl Specials {
+    /// How many names of an inode the program must not count as links.
+    pub fn hidden_names(&self, inode: u64) -> u32 {
+        self.hidden_names.get(&inode).copied().unwrap_or(0)
+    }
 }
 
 /// A further name must be on the same file system.
@@ -55,7 +63,9 @@ impl Os {
                 let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else { continue };
                 let Ok(serial @ ..SERIALS_MAX) = serial.parse::<u32>() else { continue };
                 self.files.specials.next_serial = self.files.specials.next_serial.max(serial + 1);
-                texts.entry(self.stat_stored(&format!("{register}/{name}"))?.inode).or_default().push_str(part);
+                let inode = self.stat_stored(&format!("{register}/{name}"))?.inode;
+                *self.files.specials.hidden_names.entry(inode).or_default() += 1;
+                texts.entry(inode).or_default().push_str(part);
             }
             for (inode, text) in texts {
                 let target = text.replace("%s", "/").replace("%p", "%");
@@ -98,6 +108,7 @@ impl Os {
         self.keep_names(&names[0], register)?;
         let inode = self.stat_stored(&names[0])?.inode;
         self.files.specials.by_inode.insert(inode, special);
+        self.files.specials.hidden_names.insert(inode, names.len() as u32);
         self.prepare_parent(path)?;
         let linked = self.outside.link(&names[0], path);
         self.note_created(path, mode);

@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 /// The memory that every process claims to use.
 const VIRTUAL_BYTES: usize = 256 << 20;
 const RESIDENT_BYTES: usize = 32 << 20;
-const MOUNTS: &str = "/dev/sda / ext4 rw,relatime 0 0";
 const CONSTANT: &[(&str, &str)] = &[
     ("etc/group", "root:x:0:\nuser:x:1000:"),
     ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns"),
@@ -24,7 +23,6 @@ const CONSTANT: &[(&str, &str)] = &[
     ("etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh"),
     // Nothing answers there. A library with its own resolver finds all names in `/etc/hosts`.
     ("etc/resolv.conf", "nameserver 127.0.0.53"),
-    ("proc/mounts", MOUNTS),
     ("proc/sys/fs/file-max", "9223372036854775807"),
     ("proc/sys/fs/nr_open", "1048576"),
     ("proc/sys/kernel/osrelease", "6.1.0"),
@@ -120,7 +118,12 @@ impl Os {
         }
     }
 
+    fn root_mount(&self) -> String {
+        format!("/dev/sda / {} rw,relatime 0 0", self.linux_fs().name())
+    }
+
     fn add_machine(&self, tree: &mut Tree) {
+        tree.line("proc/mounts", self.root_mount());
         tree.line("proc/sys/kernel/hostname", &self.setup.name);
         let boot_id = format!("{:08x}-0000-4000-8000-{:012x}", self.setup.me.0, self.files.boot_id.unwrap_or(0));
         tree.line("proc/sys/kernel/random/boot_id", boot_id);
@@ -168,7 +171,7 @@ impl Os {
             tree.0.insert(file.to_owned(), Provided::File(bytes));
         }
         tree.line("comm", &name);
-        tree.line("mounts", MOUNTS);
+        tree.line("mounts", self.root_mount());
         let identity = format!("{process} ({name}) R {parent} {group} {session} 0 -1");
         let sizes =
             format!("{} {niceness} {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", 20 + niceness, u64::MAX);

@@ -2,6 +2,7 @@
 //!
 //! Only `internal` exports these types, so they may change in any release. `compat` converts the released structs.
 
+mod disk;
 mod entry;
 mod group;
 mod steps;
@@ -14,6 +15,7 @@ use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::units::Bounds;
+use contract::internal::LinuxFs;
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
 use contract::{Duration, NodeId, Wall};
@@ -39,6 +41,8 @@ pub struct Model {
     pub limits: Limits,
     /// How machines, disks and links behave without faults.
     pub hardware: Hardware,
+    /// The file system that `disk.profile` names, if it names a real one. `hardware` then has its base.
+    pub(crate) linux: Option<LinuxFs>,
     /// What each seed draws.
     pub swarm: Swarm,
     /// The faults and the operator's actions. The index is the fault's slot.

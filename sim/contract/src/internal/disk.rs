@@ -1,0 +1,66 @@
+//! What the simulated disk tells a hosted program, beyond names and contents.
+
+use crate::time::Duration;
+use serde::{Deserialize, Serialize};
+
+/// A file system of Linux, with its default mount options.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LinuxFs {
+    Ext4,
+    Xfs,
+    Btrfs,
+}
+
+impl LinuxFs {
+    pub const ALL: [LinuxFs; 3] = [LinuxFs::Ext4, LinuxFs::Xfs, LinuxFs::Btrfs];
+
+    /// The name in scenario files and in `/proc/mounts`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            LinuxFs::Ext4 => "ext4",
+            LinuxFs::Xfs => "xfs",
+            LinuxFs::Btrfs => "btrfs",
+        }
+    }
+}
+
+/// An inode of a node's disk or of its tmpfs.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct InodeId {
+    pub number: u32,
+    pub is_in_memory: bool,
+}
+
+/// The mode of a file, and its times since the Unix epoch.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Attributes {
+    /// `None` stands for the default permissions.
+    pub permissions: Option<u32>,
+    pub created: Duration,
+    pub accessed: Duration,
+    pub modified: Duration,
+    pub changed: Duration,
+}
+
+/// What an inode holds besides its contents.
+/// Internal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct InodeMetadata {
+    /// A file that no program has created or changed has none.
+    pub attributes: Option<Attributes>,
+    pub links: u32,
+}
+
+/// Why the attributes of a file change.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Update {
+    /// The program has set them, as with `chmod`.
+    Explicit,
+    /// They follow from the latest change of the disk, and a crash cannot separate the two.
+    Implied,
+}

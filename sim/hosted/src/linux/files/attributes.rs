@@ -1,0 +1,101 @@
+//! The modes, times and link counts of files.
+//!
+//! The simulated disk stores them, so they survive a restart, and the process caches modes and times. On a real host
+//! and under older behaviour versions there is only that cache, and a restart resets them.
+
+use super::paths::parent;
+use crate::linux::Os;
+use contract::Duration;
+use contract::internal::{Attributes, InodeId, Update};
+use contract::time::nanos;
+use scenario::internal::Behaviour;
+use std::collections::BTreeMap;
+
+pub(super) const PERMISSIONS: u32 = 0o7777;
+
+#[derive(Default)]
+pub struct Inodes {
+    known: BTreeMap<u64, Attributes>,
+    /// The link counts that this process has changed, in case the disk cannot tell.
+    links: BTreeMap<u64, u32>,
+    /// The time of the files that have no attributes of their own.
+    inherited: Option<Duration>,
+}
+
+pub(super) fn created_at(time: Duration) -> Attributes {
+    Attributes { permissions: None, created: time, accessed: time, modified: time, changed: time }
+}
+
+impl Os {
+    pub(super) fn attributes(&mut self, inode: u64) -> Attributes {
+        if let Some(known) = self.files.inodes.known.get(&inode) {
+            return *known;
+        }
+        let inherited = self.inherited_time();
+        let stored = self.stored(inode).and_then(|id| self.outside.inode_metadata(id).attributes);
+        *self.files.inodes.known.entry(inode).or_insert(stored.unwrap_or(created_at(inherited)))
+    }
+
+    pub(super) fn links(&mut self, inode: u64) -> u32 {
+        match self.stored(inode) {
+            Some(id) => self.outside.inode_metadata(id).links.saturating_sub(self.files.specials.hidden_names(inode)),
+            None => self.files.inodes.links.get(&inode).copied().unwrap_or(1),
+        }
+    }
+
+    /// Changes a file's attributes, and sets the time of their last change.
+    pub(super) fn update_attributes(&mut self, inode: u64, update: Update, edit: impl FnOnce(&mut Attributes)) {
+        let mut attributes = self.attributes(inode);
+        edit(&mut attributes);
+        let has_own_ctime = self.outside.behaves_as(Behaviour::FAITHFUL_RUNS);
+        attributes.changed = if has_own_ctime { self.clock(libc::CLOCK_REALTIME) } else { attributes.modified };
+        self.files.inodes.known.insert(inode, attributes);
+        if let Some(id) = self.stored(inode) {
+            self.outside.set_attributes(id, attributes, update);
+        }
+    }
+
+    /// Call it after any attempt to create `path`, since a failing disk may have created it too.
+    pub(super) fn note_created(&mut self, path: &str, mode: i32) {
+        let Ok(stat) = self.stat_stored(path) else { return };
+        self.note_entry(path);
+        let permissions = Some(mode as u32 & PERMISSIONS & !self.process().umask);
+        let new = Attributes { permissions, ..created_at(self.clock(libc::CLOCK_REALTIME)) };
+        self.files.inodes.links.remove(&stat.inode);
+        self.update_attributes(stat.inode, Update::Implied, |it| *it = new);
+    }
+
+    pub(super) fn note_modified(&mut self, inode: u64) {
+        let now = self.clock(libc::CLOCK_REALTIME);
+        self.update_attributes(inode, Update::Implied, |it| it.modified = now);
+    }
+
+    /// This name has been added to its directory, or removed.
+    pub(super) fn note_entry(&mut self, path: &str) {
+        if let Ok(directory) = self.stat_path(parent(path)) {
+            self.note_modified(directory.inode);
+        }
+    }
+
+    pub(super) fn note_links(&mut self, inode: u64, change: i32) {
+        let links = self.files.inodes.links.entry(inode).or_insert(1);
+        *links = (*links).max(1).saturating_add_signed(change);
+        self.update_attributes(inode, Update::Implied, |_| {});
+    }
+
+    fn inherited_time(&mut self) -> Duration {
+        if let Some(time) = self.files.inodes.inherited {
+            return time;
+        }
+        let mut time = self.clock(libc::CLOCK_REALTIME);
+        if self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) {
+            time = Duration::from_nanos(self.outside.ask_machine(|machine| nanos(machine.first_use_of_disk(time))));
+        }
+        *self.files.inodes.inherited.insert(time)
+    }
+
+    /// The inode that stores a file's attributes, if one does.
+    fn stored(&mut self, inode: u64) -> Option<InodeId> {
+        if self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) { self.inode_id(inode) } else { None }
+    }
+}

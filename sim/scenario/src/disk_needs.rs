@@ -1,0 +1,185 @@
+//! Finds out which weaknesses of its disk a failing run needs.
+//!
+//! The run is repeated with one more weakness ruled out at a time, the rarest first. A weakness is needed if the failure
+//! then goes away. The file systems come from the kernel's table of weaknesses, and never from a run on another
+//! profile, which could pass by luck.
+
+use crate::draw::setup::RunSetup;
+use crate::engine::{Ended, Engine};
+use crate::file::Model;
+use crate::registry::Registry;
+use crate::result::{FinishedRun, RunResult};
+use crate::run::Keep;
+use contract::internal::LinuxFs;
+use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, begin_disk_experiment, used_weaknesses};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+/// A line of text names at most this many paths.
+const PATHS_SHOWN: usize = 2;
+
+/// What a failing run needs from its disk.
+/// Internal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskNeeds {
+    /// The name of the run's own profile.
+    profile: String,
+    needs: Vec<Need>,
+    /// The file systems whose models have all of those weaknesses.
+    file_systems: Vec<LinuxFs>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Need {
+    #[serde(serialize_with = "write_name", deserialize_with = "read_name")]
+    weakness: Weakness,
+    /// Some of the paths that the weakness affected. The failure need not depend on each of them.
+    paths: Vec<String>,
+}
+
+/// The result of an experiment.
+enum Rerun {
+    Fails(UsedWeaknesses),
+    FailureIsGone,
+}
+
+impl Model {
+    /// Adds to the result of a failing run what it needs from its disk. `run` takes each rerun to its end.
+    pub fn diagnose_disk(&self, registry: &Registry, finished: &mut FinishedRun, run: &dyn Fn(Engine) -> Ended) {
+        let verdict = &mut finished.verdict;
+        verdict.disk = self.disk_needs(registry, verdict, used_weaknesses(&finished.world), run);
+        let lines = verdict.disk.iter().flat_map(DiskNeeds::lines).collect::<Vec<_>>();
+        verdict.facts.extend(lines);
+    }
+
+    /// What a failing run needs from its disk. `used` saves a rerun, if the run has labelled its power losses.
+    /// Returns `None` if it needs no weakness, or if a rerun was cut short and so proves nothing.
+    pub fn disk_needs(
+        &self,
+        registry: &Registry,
+        failure: &RunResult,
+        used: Option<UsedWeaknesses>,
+        run: &dyn Fn(Engine) -> Ended,
+    ) -> Option<DiskNeeds> {
+        if !failure.failed() || failure.is_late() || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
+        {
+            return None;
+        }
+        let drawn = self.draw(failure.seed, Keep::LITTLE.trace, false).ok()?;
+        let rerun = |experiment| self.rerun(registry, &drawn, failure, experiment, run);
+        let Rerun::Fails(used) = used.map(Rerun::Fails).or_else(|| rerun(DiskExperiment::default()))? else {
+            return None;
+        };
+        let needs = needed(used, rerun).filter(|needs| !needs.is_empty())?;
+        let has_all = |linux: &LinuxFs| needs.iter().all(|need| need.weakness.file_systems().contains(linux));
+        let file_systems = LinuxFs::ALL.into_iter().filter(has_all).collect();
+        Some(DiskNeeds { profile: self.drawn_profile(&drawn).name().to_owned(), needs, file_systems })
+    }
+
+    /// Whether any of its faults can discard unsynced changes.
+    pub fn cuts_power(&self) -> bool {
+        self.faults.iter().any(|fault| fault.fault_kind() == Some(kernel::FaultKind::PowerLoss) && !fault.is_disabled())
+    }
+
+    fn rerun(
+        &self,
+        registry: &Registry,
+        drawn: &RunSetup,
+        failure: &RunResult,
+        experiment: DiskExperiment,
+        run: &dyn Fn(Engine) -> Ended,
+    ) -> Option<Rerun> {
+        let mut engine = self.checked_engine(registry, drawn);
+        engine.explains = false;
+        begin_disk_experiment(engine.world_mut(), experiment);
+        let FinishedRun { verdict, world, .. } = self.finish(drawn.seed, run(engine));
+        // One missing sync shows as a damaged entry or as a missing one, so any complaint of the same oracle counts.
+        let is_alike = (verdict.exit, &verdict.oracle) == (failure.exit, &failure.oracle)
+            && (verdict.oracle.is_some() || verdict.signature == failure.signature);
+        if is_alike {
+            used_weaknesses(&world).map(Rerun::Fails)
+        } else {
+            (!verdict.is_late()).then_some(Rerun::FailureIsGone)
+        }
+    }
+}
+
+/// Rules out every weakness that the failure can do without, and returns the others.
+fn needed(mut used: UsedWeaknesses, rerun: impl Fn(DiskExperiment) -> Option<Rerun>) -> Option<Vec<Need>> {
+    let mut failing = DiskExperiment::default();
+    let mut needed = Vec::new();
+    for &weakness in Weakness::ALL {
+        // Every loss is that of an unsynced change, which goes without saying once there is a more exact label.
+        if weakness.is_universal() && needed.iter().any(|it| used.contains_key(it)) {
+            break;
+        }
+        let mut without = DiskExperiment { ruled_out: failing.ruled_out.with(weakness), ..failing };
+        let mut result = if used.contains_key(&weakness) { rerun(without)? } else { Rerun::Fails(used.clone()) };
+        // Keeping all of a torn write hides a missing sync, which losing all of it shows on any file system.
+        if matches!(result, Rerun::FailureIsGone) && !weakness.is_universal() && !without.discards_all {
+            without.discards_all = true;
+            result = rerun(without)?;
+        }
+        match result {
+            Rerun::Fails(still_used) => (failing, used) = (without, still_used),
+            Rerun::FailureIsGone => needed.push(weakness),
+        }
+    }
+    used.retain(|weakness, _| needed.contains(weakness));
+    Some(used.into_iter().map(|(weakness, paths)| Need { weakness, paths: paths.into_iter().collect() }).collect())
+}
+
+impl DiskNeeds {
+    /// The lines of a report.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines: Vec<String> = self.needs.iter().map(Need::line).collect();
+        let lacking: Vec<LinuxFs> = LinuxFs::ALL.into_iter().filter(|it| !self.file_systems.contains(it)).collect();
+        let models = match (&self.file_systems[..], &lacking[..]) {
+            (having, []) => format!("possible on {}", names(having, "and")),
+            ([], lacking) => format!("allowed by POSIX, but not by the model of {}", names(lacking, "or")),
+            (having, lacking) => {
+                format!("possible on {}, but not in the model of {}", names(having, "and"), names(lacking, "or"))
+            }
+        };
+        lines.push(format!("that is {models}; this run had {}", self.profile));
+        let way_out = lacking.first().map(|it| format!("; to rule it out, set disk.profile = \"{}\"", it.name()));
+        let remedy = self.needs.first().map(|need| need.weakness.remedy());
+        lines.extend(remedy.map(|remedy| format!("to withstand it, {remedy}{}", way_out.unwrap_or_default())));
+        lines
+    }
+
+    /// The weaknesses and their file systems in a few words, by which a sweep groups its failures.
+    pub fn label(&self) -> String {
+        let weaknesses: Vec<&str> = self.needs.iter().map(|need| need.weakness.name()).collect();
+        let having: Vec<&str> = self.file_systems.iter().map(|it| it.name()).collect();
+        let having = if having.is_empty() { "POSIX only".to_owned() } else { having.join(", ") };
+        format!("{} ({having})", weaknesses.join(" + "))
+    }
+}
+
+impl Need {
+    fn line(&self) -> String {
+        let mut paths: Vec<String> =
+            self.paths.iter().take(PATHS_SHOWN).map(|it| it.escape_debug().to_string()).collect();
+        paths.extend((self.paths.len() > PATHS_SHOWN).then(|| "...".to_owned()));
+        let affected = if paths.is_empty() { String::new() } else { format!(" (affects {})", paths.join(", ")) };
+        format!("this run needs: {}{affected}", self.weakness.about())
+    }
+}
+
+fn names(file_systems: &[LinuxFs], conjunction: &str) -> String {
+    let names: Vec<&str> = file_systems.iter().map(|it| it.name()).collect();
+    match &names[..] {
+        [others @ .., last] if !others.is_empty() => format!("{} {conjunction} {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+fn write_name<S: Serializer>(weakness: &Weakness, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(weakness.name())
+}
+
+fn read_name<'de, D: Deserializer<'de>>(from: D) -> Result<Weakness, D::Error> {
+    let name = String::deserialize(from)?;
+    let known = Weakness::ALL.iter().copied().find(|it| it.name() == name);
+    known.ok_or_else(|| de::Error::custom(format!("there is no weakness `{name}`")))
+}
