@@ -7,11 +7,11 @@ use contract::mark::Name;
 use contract::time::nanos;
 use explain::determinism;
 use kernel::internal::Slot;
-use kernel::{FaultCount, FaultKind, Settings, TraceLine};
+use kernel::{FaultCount, FaultKind, TraceLine};
 use scenario::Exit;
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
-use scenario::internal::{FaultEntry, Model, NodeGroup, RunResult, RunSetup};
+use scenario::internal::{Blame, FaultEntry, Model, NodeGroup, RunResult, RunSetup};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::{Verdict, hex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
         if scenario.lowers_limits(drawn.seed) { ", some limits lowered" } else { "" }
     );
     console.row("limits", limits);
-    console.row("hardware", hardware_line(scenario, &drawn.settings));
+    console.row("hardware", hardware_line(scenario, drawn));
     console.row("oracles", oracles.join(" "));
     if let (Some(defect), Some(catcher)) = (scenario.expect.defect, scenario.expect.caught_by) {
         console.row("planted", format!("defect {defect}, to be caught by {catcher}"));
@@ -55,15 +55,16 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
 }
 
 /// The main properties of machines, disks and links, and all that differ from their defaults.
-fn hardware_line(scenario: &Model, settings: &Settings) -> String {
+fn hardware_line(scenario: &Model, setup: &RunSetup) -> String {
     /// Keys that are shown even at their default.
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
     let mut drawn = Model::default();
-    drawn.hardware = Hardware::of(settings);
+    drawn.hardware = Hardware::of(&setup.settings);
+drawn.set_profile(scenario.drawn_profile(setup));
     let mut items = Vec::new();
     for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Model::default().hardware_rows()) {
         let Some((value, usually)) = value.zip(usually) else { continue };
-        let who = if scenario.hardware.said.contains(key) || value == usually { "" } else { " (drawn)" };
+        let who = if scenario.hardware.said.contains(key) || (key == "profile" && !scenario.swarm.capacities) || value == usually { "" } else { " (drawn)" };
         if ALWAYS.contains(&key) || value != usually {
             items.push(format!("{key} {}{who}", value.trim_matches('"')));
         }
@@ -103,8 +104,14 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
     for warning in &verdict.warnings {
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
     }
+    for exit in &verdict.error_exits {
+        console.say_as(Tone::Doubtful, format!("  error exit of {exit}"));
+    }
     if let Some(signature) = &verdict.signature {
         console.say_as(Tone::Faint, format!("  signature {signature}"));
+    }
+    if let Some(blame) = verdict.blame {
+        console.say(format!("  {}", blame.line()));
     }
     evidence(console, verdict, trace);
     console.say("");
@@ -119,13 +126,22 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
 }
 
 /// Prints how a run ended, which oracle found the failure, and the facts.
-pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
-    let word = console.paint(tone(verdict.exit), verdict.exit.headline());
+pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
+    let tone = verdict.blame.map_or(if verdict.excused { Tone::Doubtful } else { tone(verdict.exit) }, blame_tone);
+    let word = console.paint(tone, verdict.headline());
     let oracle = verdict.oracle.as_deref().map_or(String::new(), |oracle| format!("  by {oracle}"));
     let invariant = verdict.invariant.as_deref().map_or(String::new(), |invariant| format!(", invariant {invariant}"));
     console.say(format!("{indent}{word}{oracle}{invariant}"));
     for fact in &verdict.facts {
         console.say(format!("{indent}  {fact}"));
+    }
+}
+
+/// Like [`end`], for a released verdict. That has no blame, so only its signature tells a panic from a gap or a limit.
+pub fn released_end(console: &mut Console<'_>, verdict: &Verdict) {
+    end(console, "  ", &verdict.into());
+    if let Some(signature) = verdict.signature.as_ref().filter(|_| verdict.oracle.is_none()) {
+        console.say(format!("    signature {signature}"));
     }
 }
 
@@ -156,6 +172,19 @@ pub fn counts(
     faults: impl Iterator<Item = (FaultKind, FaultCount)>,
     coverage: &BTreeMap<Name, u64>,
 ) {
+    fault_tables(console, faults, coverage);
+    if !coverage.is_empty() {
+        let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
+        console.say(format!("marks {}", marks.join(", ")));
+    }
+}
+
+/// Prints how often each kind of fault and each action of the operator was asked for, and how often it happened.
+pub fn fault_tables(
+    console: &mut Console<'_>,
+    faults: impl Iterator<Item = (FaultKind, FaultCount)>,
+    coverage: &BTreeMap<Name, u64>,
+) {
     let (absent, occurred): (Vec<_>, Vec<_>) = faults.partition(|(_, count)| count.asked == 0 && count.fired == 0);
     for (index, (kind, count)) in occurred.into_iter().enumerate() {
         if index == 0 {
@@ -179,10 +208,11 @@ pub fn counts(
         }
         console.say(format!("{name:<18} {:>8} {:>8}", count(action.asked()), count(action.done())));
     }
-    if !coverage.is_empty() {
-        let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-        console.say(format!("marks {}", marks.join(", ")));
-    }
+}
+
+/// The colour for a failure. Only a bug in the program is red.
+pub fn blame_tone(blame: Blame) -> Tone {
+    if blame == Blame::Program { Tone::Bad } else { Tone::Doubtful }
 }
 
 /// The colour for an exit.

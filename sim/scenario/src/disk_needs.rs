@@ -4,6 +4,7 @@
 //! then goes away. The file systems come from the kernel's table of weaknesses, and never from a run on another
 //! profile, which could pass by luck.
 
+use crate::blame::Blame;
 use crate::draw::setup::RunSetup;
 use crate::engine::{Ended, Engine};
 use crate::file::Model;
@@ -44,23 +45,22 @@ enum Rerun {
 
 impl Model {
     /// Adds to the result of a failing run what it needs from its disk. `run` takes each rerun to its end.
-    pub fn diagnose_disk(&self, registry: &Registry, finished: &mut FinishedRun, run: &dyn Fn(Engine) -> Ended) {
-        let verdict = &mut finished.verdict;
-        verdict.disk = self.disk_needs(registry, verdict, used_weaknesses(&finished.world), run);
+    /// `used` saves one rerun, if the run has labelled its own power losses.
+    pub fn diagnose_disk(&self, registry: &Registry, verdict: &mut RunResult, used: Option<UsedWeaknesses>, run: &dyn Fn(Engine) -> Ended) {
+        verdict.disk = self.disk_needs(registry, verdict, used, run);
         let lines = verdict.disk.iter().flat_map(DiskNeeds::lines).collect::<Vec<_>>();
         verdict.facts.extend(lines);
     }
 
-    /// What a failing run needs from its disk. `used` saves a rerun, if the run has labelled its power losses.
-    /// Returns `None` if it needs no weakness, or if a rerun was cut short and so proves nothing.
-    pub fn disk_needs(
+    /// Returns `None` if the failure needs no weakness, or if a rerun was cut short and so proves nothing.
+    fn disk_needs(
         &self,
         registry: &Registry,
         failure: &RunResult,
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<DiskNeeds> {
-        if !failure.failed() || failure.is_late() || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
+        if !failure.failed() || !failure.is_reproducible() || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
         {
             return None;
         }
@@ -98,7 +98,7 @@ impl Model {
         if is_alike {
             used_weaknesses(&world).map(Rerun::Fails)
         } else {
-            (!verdict.is_late()).then_some(Rerun::FailureIsGone)
+            (verdict.is_reproducible() && verdict.blame.is_none_or(|it| it == Blame::Program)).then_some(Rerun::FailureIsGone)
         }
     }
 }

@@ -25,7 +25,7 @@ fn needs(server: impl Fn() + Copy + 'static, profile: &str) -> Vec<String> {
     for mut run in
         (0..24).map(|seed| model.run(&registry, seed, Keep::LITTLE).unwrap()).filter(|it| it.verdict.failed())
     {
-        model.diagnose_disk(&registry, &mut run, &Engine::run);
+        model.diagnose_disk(&registry, &mut run.verdict, None, &Engine::run);
         labels.insert(run.verdict.disk.as_ref().map_or("nothing".to_owned(), |it| it.label()));
     }
     labels.into_iter().collect()
@@ -42,6 +42,36 @@ fn a_failure_that_needs_posix_min_says_so() {
         fs::write("unrelated", "value").unwrap();
     }
     assert_eq!(needs(server, "posix-min"), ["name-of-synced-file (POSIX only)"]);
+}
+
+#[test]
+fn shrink_moves_a_failure_to_the_strongest_disk_that_has_it() {
+    fn server<const SYNCS: u8>() {
+        if has_restarted() {
+            return assert!(fs::exists("new").unwrap());
+        }
+        fs::write("data", "value").unwrap();
+        fs::write("new", "").unwrap();
+        for path in ["data", "new"].iter().take(SYNCS.into()) {
+            sync(path);
+        }
+    }
+    let shrunk = |sim: Sim| {
+        let (registry, folder) = (sim.registry(), tempfile::tempdir().unwrap());
+        let model = Model::parse("test.toml", &sim.scenario(), &registry).unwrap();
+        let seed = (0..24).find(|seed| model.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed()).unwrap();
+        let file = folder.path().join("test.toml");
+        fs::write(&file, sim.scenario()).unwrap();
+        let args = ["stormproof", "shrink", file.to_str().unwrap(), "--effort=0", "--json", &format!("--seed={seed}")];
+        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let mut console = runner::Console { out: &mut out, err: &mut err, colour: false, live: false };
+        runner::cli::execute(&registry, None, args.map(std::ffi::OsString::from), &mut console);
+        serde_json::from_slice::<serde_json::Value>(&out).unwrap()["disk"]["profile"].take()
+    };
+    assert_eq!(shrunk(on_disk(server::<0>, "power_loss", "posix-min")), "ext4");
+    assert_eq!(shrunk(on_disk(server::<0>, "power_loss", "btrfs-like")), "btrfs");
+    assert_eq!(shrunk(on_disk(server::<1>, "power_loss", "posix-min")), "btrfs");
+    assert_eq!(shrunk(on_disk(server::<2>, "power_loss", "posix-min")), "posix-min");
 }
 
 #[test]

@@ -10,12 +10,12 @@ use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Story, Tracee, locate, page, story};
-use scenario::internal::{Model, RunResult};
+use scenario::Registry;
+use scenario::internal::{Blame, Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
-use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -89,7 +89,7 @@ impl FirstFailure<'_> {
 
     /// Whether the failure is reproducible. Otherwise it cannot be shrunk, explained or recorded.
     pub fn repeats(&self) -> bool {
-        self.verdict.exit != Exit::NotDeterministic && !self.verdict.is_late()
+        self.verdict.is_reproducible()
     }
 
     /// The text of the smallest scenario, or why there is none. Uses the one in the folder if there is one already.
@@ -162,6 +162,7 @@ impl FirstFailure<'_> {
         let Verdict { seed, facts, .. } = &*self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
+        lines.extend(self.verdict.blame.map(Blame::line));
         lines.extend(not_shrunk.cloned());
         if let Some((report, story)) = report {
             if not_shrunk.is_none() {
@@ -195,13 +196,14 @@ impl FirstFailure<'_> {
         let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
         let subject = match read {
             Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
-            None => self.verdict.token().run.to_string(),
+            None => self.verdict.token().to_string(),
         };
         let mut report = Report::of_run(scenario, registry, &drawn, |_| {});
         if guesses() {
             report = report.with_deciding_event(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
         }
         let story = Story::of_run(&report, scenario, registry, &drawn);
+        report.diagnose_disk(scenario, registry);
         Some((report, story))
     }
 

@@ -1,7 +1,5 @@
 //! How the seeds of one scenario are run, on this machine or on another.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
-
 pub use crate::compat::Recipe;
 
 use super::changed;
@@ -11,28 +9,24 @@ use crate::sweep::Options;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
+use kernel::internal::used_weaknesses;
 use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::Strategy;
-use scenario::internal::{FinishedRun, Model, RunResult};
+use scenario::internal::{Blame, FinishedRun, Model, ReplayToken, RunResult};
 use scenario::program;
 use scenario::run::{self, Keep};
-use scenario::token::Token;
+use scenario::token::{Token, quoted_for_shell};
 use scenario::verdict::{Explored, TOO_LONG};
 use std::borrow::Cow;
-use std::sync::Arc;
-use std::time::Instant;
 
 const UNEXPLAINED: &str =
     "two runs ended differently, but two runs in lock-step did not; is each memoized function pure?";
 
 /// A seed may run four times: alone, again, and twice in lock-step.
 pub(super) const RUNS_A_SEED: u32 = 4;
-
-/// The system counts the processor time of a running thread with about this precision.
-const TICK: Duration = Duration::from_millis(10);
 
 /// How the seeds of a scenario are run.
 ///
@@ -99,17 +93,38 @@ impl<'a> SeedRunner<'a> {
             (None, None) => Cow::Borrowed(&self.scenario),
         };
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-        let FinishedRun { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
-        if !self.rechecks(seed) || verdict.is_late() {
+        let first = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
+        let used = used_weaknesses(&first.world);
+        let mut verdict = self.rechecked(scenario, first, &guard)?;
+        drop(guard);
+        // The cause of a planted defect is known.
+        if !scenario.is_negative() {
+            scenario.diagnose_disk(self.registry, &mut verdict, used, &|mut engine| {
+                let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
+                engine.alarm = self.alarm(&guard);
+                engine.run()
+            });
+        }
+        Ok(verdict)
+    }
+
+    /// The result of a run, after a second run if its seed is in the sample.
+    fn rechecked(&self, scenario: &Model, first: FinishedRun, guard: &Guard<'_>) -> Result<RunResult, PlanError> {
+        let FinishedRun { verdict, mut world, .. } = first;
+        let seed = verdict.seed;
+        if !self.rechecks(seed) || !verdict.is_reproducible() {
             return Ok(verdict);
         }
         let details = world.take_details();
         drop(world);
         // The second run does not memoize, so an impure memoized function makes it differ.
-        let mut again = self.run_once(scenario, seed, &guard)?;
+        let mut again = self.run_once(scenario, seed, guard)?;
         let details_again = again.world.take_details();
         if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
             return Ok(verdict);
+        }
+        if again.verdict.blame == Some(Blame::Machine) {
+            return Ok(again.verdict);
         }
         let unexplained = || {
             let named = determinism::differing_detail("a second run", again.world.plan(), &details, &details_again);
@@ -145,20 +160,9 @@ impl<'a> SeedRunner<'a> {
         Ok(finished)
     }
 
-    /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
-    /// does not turn slow runs into failures.
+    /// An alarm for a run that starts now on this thread.
     pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
-        let limit = self.limit?;
-        let start = Instant::now();
-        let thread = Arc::clone(&guard.thread);
-        let worked = thread.processor_time();
-        Some(Arc::new(move || {
-            thread.note_progress();
-            let is_waiting = || {
-                thread.processor_time().zip(worked).is_some_and(|(now, then)| now.saturating_sub(then) + TICK <= limit)
-            };
-            start.elapsed() > limit && !is_waiting()
-        }))
+        self.limit.map(|limit| super::run_limit::alarm(limit, guard))
     }
 }
 
@@ -181,5 +185,6 @@ fn describe(scenario: &Model, seed: u64) -> String {
         signature: Some(Token::digest(TOO_LONG)),
         fingerprint: 0,
     };
-    format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {}", run.quoted())))
+    let token = quoted_for_shell(&ReplayToken::new(run, scenario.behaviour()).to_string());
+    format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {token}")))
 }

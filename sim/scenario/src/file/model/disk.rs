@@ -20,7 +20,8 @@ impl Model {
     pub fn set_profile(&mut self, profile: DiskProfile) {
         self.hardware.disk.profile = profile.base();
         self.linux = profile.linux();
-        if self.defaults_to_linux() {
+        // For executables `posix-min` is not the default, so their files must state it.
+        if self.has_executables() {
             self.hardware.said.insert("profile");
         }
     }
