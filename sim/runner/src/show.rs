@@ -60,11 +60,18 @@ fn hardware_line(scenario: &Model, setup: &RunSetup) -> String {
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
     let mut drawn = Model::default();
     drawn.hardware = Hardware::of(&setup.settings);
-drawn.set_profile(scenario.drawn_profile(setup));
+    drawn.set_profile(scenario.drawn_profile(setup));
     let mut items = Vec::new();
     for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Model::default().hardware_rows()) {
         let Some((value, usually)) = value.zip(usually) else { continue };
-        let who = if scenario.hardware.said.contains(key) || (key == "profile" && !scenario.swarm.capacities) || value == usually { "" } else { " (drawn)" };
+        let who = if scenario.hardware.said.contains(key)
+            || (key == "profile" && !scenario.swarm.capacities)
+            || value == usually
+        {
+            ""
+        } else {
+            " (drawn)"
+        };
         if ALWAYS.contains(&key) || value != usually {
             items.push(format!("{key} {}{who}", value.trim_matches('"')));
         }

@@ -46,7 +46,13 @@ enum Rerun {
 impl Model {
     /// Adds to the result of a failing run what it needs from its disk. `run` takes each rerun to its end.
     /// `used` saves one rerun, if the run has labelled its own power losses.
-    pub fn diagnose_disk(&self, registry: &Registry, verdict: &mut RunResult, used: Option<UsedWeaknesses>, run: &dyn Fn(Engine) -> Ended) {
+    pub fn diagnose_disk(
+        &self,
+        registry: &Registry,
+        verdict: &mut RunResult,
+        used: Option<UsedWeaknesses>,
+        run: &dyn Fn(Engine) -> Ended,
+    ) {
         verdict.disk = self.disk_needs(registry, verdict, used, run);
         let lines = verdict.disk.iter().flat_map(DiskNeeds::lines).collect::<Vec<_>>();
         verdict.facts.extend(lines);
@@ -60,7 +66,9 @@ impl Model {
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<DiskNeeds> {
-        if !failure.failed() || !failure.is_reproducible() || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
+        if !failure.failed()
+            || !failure.is_reproducible()
+            || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
         {
             return None;
         }
@@ -98,7 +106,8 @@ impl Model {
         if is_alike {
             used_weaknesses(&world).map(Rerun::Fails)
         } else {
-            (verdict.is_reproducible() && verdict.blame.is_none_or(|it| it == Blame::Program)).then_some(Rerun::FailureIsGone)
+            (verdict.is_reproducible() && verdict.blame.is_none_or(|it| it == Blame::Program))
+                .then_some(Rerun::FailureIsGone)
         }
     }
 }

@@ -70,7 +70,7 @@ impl RunResult {
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         RunResult {
-disk: None,
+            disk: None,
             verdict,
             host_files,
             behaviour,

@@ -155,8 +155,8 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
 fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
     let mut result = RunResult::from(&failing.verdict);
-result.disk = disk;
-let mut object = result.record();
+    result.disk = disk;
+    let mut object = result.record();
     object["blame"] = json!(story.blame());
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();

@@ -118,8 +118,8 @@ pub fn one(
         run_out(session, &mut engine, is_quiet);
         scenario.finish(seed, engine.run())
     });
-limit.diagnose_disk(scenario, session.registry, &mut finished);
-Ok(finished)
+    limit.diagnose_disk(scenario, session.registry, &mut finished);
+    Ok(finished)
 }
 
 fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {

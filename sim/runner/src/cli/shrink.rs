@@ -114,8 +114,10 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
             "steps": steps, "minimal": minimal, "file": file, "text": text,
         });
-if let Some(disk) = &shrunk.disk { object["disk"] = json!(disk); }
-return session.console.say(object);
+        if let Some(disk) = &shrunk.disk {
+            object["disk"] = json!(disk);
+        }
+        return session.console.say(object);
     }
     let console = &mut *session.console;
     let Some(file) = file else {
@@ -145,6 +147,6 @@ fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
     let after = time(shrunk.after.virtual_time);
     lines.push(format!("{:<14} {before:>10} {after:>10}", "virtual time"));
     lines.push(format!("{} in {:.1} s", counted(shrunk.runs, "run"), elapsed.as_secs_f64()));
-lines.extend(shrunk.disk.iter().flat_map(DiskNeeds::lines));
+    lines.extend(shrunk.disk.iter().flat_map(DiskNeeds::lines));
     lines
 }

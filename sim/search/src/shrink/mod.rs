@@ -251,7 +251,7 @@ fn first_run(
 
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
 fn finish(
-limit: &RunLimit,
+    limit: &RunLimit,
     origin: &Model,
     registry: &Registry,
     mut shrunk: Reduction,

@@ -4,9 +4,9 @@
 
 use super::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
-use scenario::engine::Alarm;
 use kernel::internal::used_weaknesses;
 use scenario::Registry;
+use scenario::engine::Alarm;
 use scenario::internal::{FinishedRun, Model};
 use std::sync::Arc;
 use std::time::Instant;

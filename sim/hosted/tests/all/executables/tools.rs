@@ -76,7 +76,9 @@ fn a_missing_sync_is_found_shrunk_and_explained_and_a_replay_names_a_changed_fil
     for expected in ["rename /new -> /log", "warning: there is no log", "store.c:", "this run had ext4"] {
         assert!(story.contains(expected), "{expected}: {story}");
     }
-    assert!(fs::read_to_string(project.0.path().join("page.html")).unwrap().contains("possible on ext4, xfs and btrfs"));
+    assert!(
+        fs::read_to_string(project.0.path().join("page.html")).unwrap().contains("possible on ext4, xfs and btrfs")
+    );
     assert!(!project.expect(Exit::Violated, &format!("replay {token}")).contains("has changed"));
     fs::File::options().append(true).open(project.0.path().join("store")).unwrap().write_all(b"!").unwrap();
     let replay = project.expect(Exit::Violated, &format!("replay {token}"));
