@@ -14,6 +14,7 @@ mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
+mod disk_diagnosis;
 mod disk_needs;
 pub mod draw;
 pub mod engine;
@@ -45,6 +46,7 @@ pub mod program;
 #[doc(hidden)]
 pub mod registry;
 mod replay_token;
+mod replayed;
 mod result;
 pub mod run;
 mod running;
