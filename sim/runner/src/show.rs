@@ -7,7 +7,7 @@ use contract::mark::Name;
 use contract::time::nanos;
 use explain::determinism;
 use kernel::internal::Slot;
-use kernel::{FaultCount, FaultKind, Settings, TraceLine};
+use kernel::{FaultCount, FaultKind, TraceLine};
 use scenario::Exit;
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
@@ -46,7 +46,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
         if scenario.lowers_limits(drawn.seed) { ", some limits lowered" } else { "" }
     );
     console.row("limits", limits);
-    console.row("hardware", hardware_line(scenario, &drawn.settings));
+    console.row("hardware", hardware_line(scenario, drawn));
     console.row("oracles", oracles.join(" "));
     if let (Some(defect), Some(catcher)) = (scenario.expect.defect, scenario.expect.caught_by) {
         console.row("planted", format!("defect {defect}, to be caught by {catcher}"));
@@ -55,15 +55,23 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
 }
 
 /// The main properties of machines, disks and links, and all that differ from their defaults.
-fn hardware_line(scenario: &Model, settings: &Settings) -> String {
+fn hardware_line(scenario: &Model, setup: &RunSetup) -> String {
     /// Keys that are shown even at their default.
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
     let mut drawn = Model::default();
-    drawn.hardware = Hardware::of(settings);
+    drawn.hardware = Hardware::of(&setup.settings);
+    drawn.set_profile(scenario.drawn_profile(setup));
     let mut items = Vec::new();
     for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Model::default().hardware_rows()) {
         let Some((value, usually)) = value.zip(usually) else { continue };
-        let who = if scenario.hardware.said.contains(key) || value == usually { "" } else { " (drawn)" };
+        let who = if scenario.hardware.said.contains(key)
+            || (key == "profile" && !scenario.swarm.capacities)
+            || value == usually
+        {
+            ""
+        } else {
+            " (drawn)"
+        };
         if ALWAYS.contains(&key) || value != usually {
             items.push(format!("{key} {}{who}", value.trim_matches('"')));
         }

@@ -14,6 +14,8 @@ mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
+mod disk_diagnosis;
+mod disk_needs;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;

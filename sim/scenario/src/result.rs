@@ -1,6 +1,7 @@
 //! The result of one run.
 
 use crate::blame::Blame;
+use crate::disk_needs::DiskNeeds;
 use crate::engine::{End, Engine, Phase};
 use crate::exit::Exit;
 use crate::file::Model;
@@ -32,6 +33,9 @@ pub struct RunResult {
     /// The number of the run's behaviour, unless it is this build's latest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) behaviour: Option<u32>,
+    /// What the failure needs from its disk, once [`Model::diagnose_disk`] has found that out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskNeeds>,
     /// Whose fault the failure is; `None` if the run has not failed.
     #[serde(default)]
     pub blame: Option<Blame>,
@@ -78,6 +82,7 @@ impl RunResult {
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         RunResult {
+            disk: None,
             verdict,
             host_files,
             behaviour,
@@ -111,7 +116,7 @@ impl RunResult {
     /// The result of a run that differed when it was repeated.
     pub fn not_deterministic(self, difference: Vec<String>) -> RunResult {
         let verdict = self.verdict.not_deterministic(difference);
-        RunResult { verdict, blame: Some(Blame::Program), excused: false, ..self }
+        RunResult { verdict, blame: Some(Blame::Program), excused: false, disk: None, ..self }
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.

@@ -4,7 +4,7 @@ use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, wr
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::internal::Model;
+use scenario::internal::{DiskNeeds, Model};
 use scenario::units::counted;
 use scenario::{Exit, parallel, units};
 use search::shrink::{self, Options, Progress, Reduction};
@@ -109,11 +109,15 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
         let Reduction { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
-        return session.console.say(json!({
+        let mut object = json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
             "steps": steps, "minimal": minimal, "file": file, "text": text,
-        }));
+        });
+        if let Some(disk) = &shrunk.disk {
+            object["disk"] = json!(disk);
+        }
+        return session.console.say(object);
     }
     let console = &mut *session.console;
     let Some(file) = file else {
@@ -143,5 +147,6 @@ fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
     let after = time(shrunk.after.virtual_time);
     lines.push(format!("{:<14} {before:>10} {after:>10}", "virtual time"));
     lines.push(format!("{} in {:.1} s", counted(shrunk.runs, "run"), elapsed.as_secs_f64()));
+    lines.extend(shrunk.disk.iter().flat_map(DiskNeeds::lines));
     lines
 }

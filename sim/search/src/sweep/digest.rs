@@ -107,6 +107,9 @@ impl<'t> Digest<'t> {
 
     /// How many runs failed with this signature, the facts of the first, and whose fault it is.
     pub fn failure_lines(self, signature: &str) -> Vec<String> {
-        self.0.groups[signature].lines().chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
+        let group = &self.0.groups[signature];
+        let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
+        let needs = needs.map(|(label, runs)| format!("needed by {runs} of these {} runs: {label}", group.count));
+        group.lines().chain(needs).chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
     }
 }

@@ -203,6 +203,7 @@ impl FirstFailure<'_> {
             report = report.with_deciding_event(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
         }
         let story = Story::of_run(&report, scenario, registry, &drawn);
+        report.diagnose_disk(scenario, registry);
         Some((report, story))
     }
 

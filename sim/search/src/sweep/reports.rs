@@ -28,6 +28,7 @@ fn scenario(tally: &Tally) -> Value {
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
             "blame": tally.first_failure(signature).blame,
+            "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
             "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
         })
     };

@@ -105,6 +105,8 @@ pub struct Tally {
     negative: Option<Negative>,
     /// The whole result of the first failure in each of the `groups`.
     firsts: BTreeMap<String, RunResult>,
+    /// For each of the `groups`, how many of its runs need each set of weaknesses from the disk.
+    pub(super) disk_needs: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
 /// The statistics of a strategy.
@@ -412,9 +414,12 @@ impl Tally {
             group.count += 1;
         } else if self.groups.len() < GROUPS_MAX {
             self.groups.insert(signature.clone(), Group { count: 1, first: verdict.clone().into() });
-            self.firsts.insert(signature, verdict.clone());
+            self.firsts.insert(signature.clone(), verdict.clone());
         } else {
             self.unlisted += 1;
+        }
+        if let Some(needs) = verdict.disk.as_ref().filter(|_| self.groups.contains_key(&signature)) {
+            *self.disk_needs.entry(signature).or_default().entry(needs.label()).or_default() += 1;
         }
         if let Some(negative) = &mut self.negative {
             negative.found.get_or_insert_with(|| verdict.clone());
