@@ -99,7 +99,7 @@ finds() {
     echo "$2, $1 versions: $(wc -l <<<"$failed") of 100 seeds fail"
     expect 0 "$1" shrink "scenarios/$2.toml" --seed "$seed" --time 20s --out "$results.toml"
     echo "  seed $seed shrinks: $(tr -d '#\n' <"$results.toml" | grep -oE 'events +[0-9]+ +-> +[0-9]+' | xargs)"
-    grep -E '^# (this run needs|that is)' "$results.toml" | tr '#' ' ' || echo "  it needs no weakness of the disk"
+    grep -E '^# (this failure|that is)' "$results.toml" | tr '#' ' ' || echo "  it needs no weakness of the disk"
     reproduces "$1" "$results.toml"
     [[ -z ${STORMPROOF_REWRITE:-} ]] || cp "$results.toml" found/
     reproduces "$1" "found/$2.toml"

@@ -2,7 +2,7 @@
 
 pub use crate::behaviour::Behaviour;
 pub use crate::compat::slots_of;
-pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses};
+pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
 pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
 pub use crate::disk::discarded::{Discarded, Exposure};
 pub use crate::disk::profile::DiskProfile;
@@ -27,8 +27,10 @@ pub fn begin_disk_experiment(world: &mut World, experiment: DiskExperiment) {
 pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
     let mut all = UsedWeaknesses::new();
     for node in world.nodes.iter() {
-        for (weakness, paths) in node.disk.used_weaknesses()? {
-            all.entry(*weakness).or_default().extend(paths.iter().cloned());
+        for (weakness, uses) in node.disk.used_weaknesses()? {
+            let sum = all.entry(*weakness).or_insert_with(|| uses.clone());
+            sum.first_at = sum.first_at.min(uses.first_at);
+            sum.paths.extend(uses.paths.iter().cloned());
         }
     }
     Some(all)

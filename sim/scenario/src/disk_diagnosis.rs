@@ -3,16 +3,19 @@
 //! The run is repeated with one more weakness ruled out at a time, the rarest first. A weakness is needed if the failure
 //! then goes away. The file systems come from the kernel's table of weaknesses, and never from a run on another
 //! profile, which could pass by luck.
+//!
+//! A loss also changes the timing of all that follows, so a race can vanish along with it. Before a file system is
+//! excluded, a control run therefore keeps the loss and changes only the schedule after it.
 
 use crate::blame::Blame;
 use crate::disk_needs::DiskNeeds;
 use crate::draw::setup::RunSetup;
 use crate::engine::{Ended, Engine};
-use crate::file::Model;
+use crate::file::{Fork, Model};
 use crate::registry::Registry;
 use crate::result::{FinishedRun, RunResult};
 use crate::run::Keep;
-use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, begin_disk_experiment, used_weaknesses};
+use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses, begin_disk_experiment, used_weaknesses};
 
 /// The result of an experiment.
 enum Rerun {
@@ -54,8 +57,15 @@ impl Model {
         let Rerun::Fails(used) = used.map(Rerun::Fails).or_else(|| rerun(DiskExperiment::default()))? else {
             return None;
         };
-        let needs = needed(used, rerun).filter(|needs| !needs.is_empty())?;
-        Some(DiskNeeds::new(self.drawn_profile(&drawn), needs))
+        let (failing, needs) = needed(used, rerun).filter(|(_, needs)| !needs.is_empty())?;
+        let rare = needs.iter().filter(|(weakness, _)| !weakness.is_universal());
+        let may_be_timing = rare.map(|(_, uses)| uses.first_at).min().is_some_and(|at| {
+            let mut control = self.clone();
+            control.forks.retain(|fork| fork.at < at);
+            control.forks.push(Fork { at, seed: !failure.seed });
+            !matches!(control.rerun(registry, &drawn, failure, failing, run), Some(Rerun::Fails(_)))
+        });
+        Some(DiskNeeds::new(self.drawn_profile(&drawn), needs, may_be_timing))
     }
 
     /// Whether any of its faults can discard unsynced changes.
@@ -87,9 +97,20 @@ impl Model {
     }
 }
 
-/// Rules out every weakness that the failure can do without, and returns the others.
-fn needed(mut used: UsedWeaknesses, rerun: impl Fn(DiskExperiment) -> Option<Rerun>) -> Option<UsedWeaknesses> {
+/// Rules out every weakness that the failure can do without. Returns that experiment, and the other weaknesses.
+fn needed(
+    mut used: UsedWeaknesses,
+    rerun: impl Fn(DiskExperiment) -> Option<Rerun>,
+) -> Option<(DiskExperiment, UsedWeaknesses)> {
     let mut failing = DiskExperiment::default();
+    // Most failures need only unsynced data, which one rerun shows in place of several.
+    if used.len() > 2 && used.contains_key(&Weakness::UnsyncedData) {
+        let others = Weakness::ALL.iter().copied().filter(|it| *it != Weakness::UnsyncedData);
+        let guess = DiskExperiment { ruled_out: others.fold(Weaknesses::default(), Weaknesses::with), ..failing };
+        if let Rerun::Fails(still_used) = rerun(guess)? {
+            (failing, used) = (guess, still_used);
+        }
+    }
     let mut needed = Vec::new();
     for &weakness in Weakness::ALL {
         // Every loss is that of an unsynced change, which goes without saying once there is a more exact label.
@@ -109,5 +130,5 @@ fn needed(mut used: UsedWeaknesses, rerun: impl Fn(DiskExperiment) -> Option<Rer
         }
     }
     used.retain(|weakness, _| needed.contains(weakness));
-    Some(used)
+    Some((failing, used))
 }

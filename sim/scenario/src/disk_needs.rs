@@ -16,6 +16,8 @@ pub struct DiskNeeds {
     needs: Vec<Need>,
     /// The file systems whose models have all of those weaknesses.
     file_systems: Vec<LinuxFs>,
+    /// Whether another schedule after the loss also ends the failure, so that no file system is shown to be safe.
+    may_be_timing: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,17 +29,19 @@ struct Need {
 }
 
 impl DiskNeeds {
-    pub(crate) fn new(profile: DiskProfile, needed: UsedWeaknesses) -> DiskNeeds {
+    pub(crate) fn new(profile: DiskProfile, needed: UsedWeaknesses, may_be_timing: bool) -> DiskNeeds {
         let has_all = |linux: &LinuxFs| needed.keys().all(|weakness| weakness.file_systems().contains(linux));
         let file_systems = LinuxFs::ALL.into_iter().filter(has_all).collect();
         let needs =
-            needed.into_iter().map(|(weakness, paths)| Need { weakness, paths: Vec::from_iter(paths) }).collect();
-        DiskNeeds { profile: profile.name().to_owned(), needs, file_systems }
+            needed.into_iter().map(|(weakness, uses)| Need { weakness, paths: Vec::from_iter(uses.paths) }).collect();
+        DiskNeeds { profile: profile.name().to_owned(), needs, file_systems, may_be_timing }
     }
 
     /// The lines of a report.
     pub fn lines(&self) -> Vec<String> {
-        let mut lines: Vec<String> = self.needs.iter().map(Need::line).collect();
+        let verb = if self.may_be_timing { "may need" } else { "needs" };
+        let mut lines: Vec<String> =
+            self.needs.iter().map(|need| format!("this failure {verb}: {}", need.describe())).collect();
         let lacking: Vec<LinuxFs> = LinuxFs::ALL.into_iter().filter(|it| !self.file_systems.contains(it)).collect();
         let models = match (&self.file_systems[..], &lacking[..]) {
             (having, []) => format!("possible on {}", names(having, "and")),
@@ -47,6 +51,13 @@ impl DiskNeeds {
             }
         };
         lines.push(format!("that is {models}; this run had {}", self.profile));
+        if self.may_be_timing {
+            lines.push(
+                "the loss may only have changed the timing, so shrink the run before you rule out a file system"
+                    .to_owned(),
+            );
+            return lines;
+        }
         let way_out = lacking.first().map(|it| format!("; to rule it out, set disk.profile = \"{}\"", it.name()));
         let remedy = self.needs.first().map(|need| need.weakness.remedy());
         lines.extend(remedy.map(|remedy| format!("to withstand it, {remedy}{}", way_out.unwrap_or_default())));
@@ -58,17 +69,18 @@ impl DiskNeeds {
         let weaknesses: Vec<&str> = self.needs.iter().map(|need| need.weakness.name()).collect();
         let having: Vec<&str> = self.file_systems.iter().map(|it| it.name()).collect();
         let having = if having.is_empty() { "POSIX only".to_owned() } else { having.join(", ") };
-        format!("{} ({having})", weaknesses.join(" + "))
+        let doubt = if self.may_be_timing { ", or just its timing" } else { "" };
+        format!("{} ({having}){doubt}", weaknesses.join(" + "))
     }
 }
 
 impl Need {
-    fn line(&self) -> String {
+    fn describe(&self) -> String {
         let mut paths: Vec<String> =
             self.paths.iter().take(PATHS_SHOWN).map(|it| it.escape_debug().to_string()).collect();
         paths.extend((self.paths.len() > PATHS_SHOWN).then(|| "...".to_owned()));
         let affected = if paths.is_empty() { String::new() } else { format!(" (affects {})", paths.join(", ")) };
-        format!("this run needs: {}{affected}", self.weakness.about())
+        format!("{}{affected}", self.weakness.about())
     }
 }
 

@@ -8,6 +8,7 @@ use scenario::internal::Model;
 use scenario::run::Keep;
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
+use std::io::Read;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
@@ -42,6 +43,20 @@ fn a_failure_that_needs_posix_min_says_so() {
         fs::write("unrelated", "value").unwrap();
     }
     assert_eq!(needs(server, "posix-min"), ["name-of-synced-file (POSIX only)"]);
+}
+
+#[test]
+fn a_failure_that_also_needs_luck_after_the_loss_rules_no_file_system_out() {
+    fn server() {
+        if has_restarted() {
+            let mut coin = [0];
+            File::open("/dev/urandom").unwrap().read_exact(&mut coin).unwrap();
+            return assert!(fs::exists("new").unwrap() || coin[0] < 128);
+        }
+        fs::write("new", "value").unwrap();
+        sync("new");
+    }
+    assert!(needs(server, "posix-min").contains(&"name-of-synced-file (POSIX only), or just its timing".to_owned()));
 }
 
 #[test]

@@ -104,7 +104,7 @@ impl FileSystem {
         for (ino, stamp) in explicit.map(|it| (it.ino, it.doer.stamp)).collect::<Vec<_>>() {
             self.has_discarded = true;
             if let Some((weakness, _)) = ages.iter().find(|(_, age)| at.saturating_sub(stamp) >= *age) {
-                self.note_weakness(*weakness, ino, None);
+                self.note_weakness(*weakness, at, ino, None);
             }
         }
         self.undo_attributes(0);

@@ -10,6 +10,7 @@ use super::image::PAGE;
 use super::linux::{FAST_COMMIT_AGE, Ledger, SLOW_COMMIT_AGE, WRITE_BACK_AGE};
 use super::weakness::{Weakness, Weaknesses};
 use super::{FileSystem, Ino, ROOT, SECTOR};
+use contract::Time;
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,8 +18,17 @@ use std::ops::Range;
 /// A disk remembers at most this many paths for each weakness.
 const PATHS_MAX: usize = 8;
 
-/// The weaknesses that power losses have used, each with some of the paths that it affected.
-pub type UsedWeaknesses = BTreeMap<Weakness, BTreeSet<String>>;
+/// The weaknesses that power losses have used.
+pub type UsedWeaknesses = BTreeMap<Weakness, Uses>;
+
+/// When and where power losses have used one weakness.
+/// Internal.
+#[derive(Clone, Debug)]
+pub struct Uses {
+    pub first_at: Time,
+    /// Some of the paths that the weakness affected.
+    pub paths: BTreeSet<String>,
+}
 
 /// A change to all power losses of a run. The default changes nothing.
 /// Internal.
@@ -56,20 +66,23 @@ impl FileSystem {
         let labels = self.audit(at, &mut fates, experiment.ruled_out).into_iter();
         let labels: Vec<_> = labels.map(|(weakness, ino, name)| (weakness, ino, name.map(str::to_owned))).collect();
         for (weakness, ino, name) in labels {
-            self.note_weakness(weakness, ino, name.as_deref());
+            self.note_weakness(weakness, at, ino, name.as_deref());
         }
         fates
     }
 
-    pub(super) fn note_weakness(&mut self, weakness: Weakness, ino: Ino, name: Option<&str>) {
-        if self.used_weaknesses.entry(weakness).or_default().len() == PATHS_MAX {
+    pub(super) fn note_weakness(&mut self, weakness: Weakness, at: u64, ino: Ino, name: Option<&str>) {
+        if self.used_weaknesses.get(&weakness).is_some_and(|uses| uses.paths.len() == PATHS_MAX) {
             return;
         }
-        let Some(path) = self.path_of(ino) else { return };
-        let parts: Vec<&str> = Some(&*path).filter(|_| ino != ROOT).into_iter().chain(name).collect();
         // Programs see absolute paths, and actors relative ones.
         let root = if self.is_metered() { "/" } else { "" };
-        self.used_weaknesses.entry(weakness).or_default().insert(format!("{root}{}", parts.join("/")));
+        let path = self.path_of(ino).map(|path| {
+            let parts: Vec<&str> = Some(&*path).filter(|_| ino != ROOT).into_iter().chain(name).collect();
+            format!("{root}{}", parts.join("/"))
+        });
+        let first_use = Uses { first_at: Time(at), paths: BTreeSet::new() };
+        self.used_weaknesses.entry(weakness).or_insert(first_use).paths.extend(path);
     }
 
     /// Rules out these weaknesses and those that the disk's own model lacks. Returns the labels that remain.

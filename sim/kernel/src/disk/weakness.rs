@@ -10,6 +10,7 @@ macro_rules! weaknesses {
         /// One thing that a power loss may do. Those that fewer file systems allow come first.
         /// Internal.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
         pub enum Weakness {
             $(#[doc = $about] $variant,)*
         }

@@ -1,8 +1,10 @@
 //! Draws the properties of machines, disks and links that the scenario file leaves open.
 
+use super::setup::RunSetup;
 use super::{Draws, below, between, scaled, stretched};
 use crate::file::{Hardware, Model};
 use contract::internal::LinuxFs;
+use contract::machine::Conditions;
 use kernel::internal::DiskProfile;
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
@@ -61,6 +63,24 @@ pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
     disk.capacity = between(&mut draws.stream("hardware/capacity"), drawn.capacity);
     disk.inodes = between(&mut draws.stream("hardware/inodes"), drawn.inodes);
     drawn
+}
+
+impl Model {
+    /// The profile of a run. Its released settings have room only for the base.
+    pub fn drawn_profile(&self, drawn: &RunSetup) -> DiskProfile {
+        let base = drawn.settings.disk.profile;
+        let has_base = |linux: &LinuxFs| DiskProfile::Linux(*linux).base() == base;
+        let linux =
+            if self.defaults_to_linux() { LinuxFs::ALL.into_iter().find(has_base) } else { self.stated_linux(base) };
+        linux.map_or(DiskProfile::Abstract(base), DiskProfile::Linux)
+    }
+
+    /// [`Model::conditions`], with the file system of a run.
+    pub(crate) fn drawn_conditions(&self, drawn: &RunSetup) -> Conditions {
+        let mut conditions = self.conditions();
+        conditions.disk.linux = self.drawn_profile(drawn).linux();
+        conditions
+    }
 }
 
 /// Half of the seeds keep the usual speed, the others are up to eight times slower or faster.

@@ -143,11 +143,11 @@ impl<'a> Search<'a> {
         self.drop_liveness_checks();
         // The runs of programs are slow, so the time may be up before the second attempt.
         if self.trials.failure.has_programs {
-            disk::strengthen(self, 1);
+            self.adopt_first(u64::MAX, disk::stronger(&self.current, 1));
         }
         self.reduce_coarsely();
         let mut minimal = self.minimise();
-        if disk::strengthen(self, disk::DRAWS) {
+        if self.adopt_first(u64::MAX, disk::stronger(&self.current, disk::DRAWS)) {
             minimal = self.minimise();
         }
         let unconfirmed = self.unconfirmed.take().unwrap_or_default();

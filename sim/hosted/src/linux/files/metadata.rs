@@ -131,8 +131,12 @@ impl Os {
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
                     attributes.permissions = Some(file.metadata.mode() & 0o555);
                     scenario::internal::Aspect::Size.note_as(&file.source, || len);
-                    // Python uses its compiled modules only if they have the time of their source.
-                    if file.source.extension() == Some("py".as_ref()) {
+                    // Python uses its compiled modules only if they have the time of their source. Without any,
+                    // that time must not reach the program, because it differs between two checkouts.
+                    if file.source.extension() == Some("py".as_ref())
+                        && (!self.outside.behaves_as(Behaviour::FAITHFUL_RUNS)
+                            || file.source.with_file_name("__pycache__").exists())
+                    {
                         attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);
                         attributes.changed = attributes.modified;
                     }

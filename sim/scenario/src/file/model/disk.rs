@@ -1,9 +1,7 @@
-//! Which `disk.profile` a scenario states, and which one a run gets.
+//! Which `disk.profile` a scenario states, and which one it has otherwise.
 
-use crate::draw::setup::RunSetup;
 use crate::file::Model;
 use contract::internal::LinuxFs;
-use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use kernel::Profile;
 use kernel::internal::{Behaviour, DiskProfile};
@@ -24,22 +22,6 @@ impl Model {
         if self.has_executables() {
             self.hardware.said.insert("profile");
         }
-    }
-
-    /// The profile of a run. Its released settings have room only for the base.
-    pub fn drawn_profile(&self, drawn: &RunSetup) -> DiskProfile {
-        let base = drawn.settings.disk.profile;
-        let has_base = |linux: &LinuxFs| DiskProfile::Linux(*linux).base() == base;
-        let linux =
-            if self.defaults_to_linux() { LinuxFs::ALL.into_iter().find(has_base) } else { self.stated_linux(base) };
-        linux.map_or(DiskProfile::Abstract(base), DiskProfile::Linux)
-    }
-
-    /// [`Model::conditions`], with the file system of a run.
-    pub(crate) fn drawn_conditions(&self, drawn: &RunSetup) -> Conditions {
-        let mut conditions = self.conditions();
-        conditions.disk.linux = self.drawn_profile(drawn).linux();
-        conditions
     }
 
     /// Whether the profile is left open and a server is an executable. Its user can rarely change what it syncs, so
