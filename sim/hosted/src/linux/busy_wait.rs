@@ -6,6 +6,7 @@
 //! From then on, a thread that starts from the same place is stepped, and sleeps whenever it has passed a head a few times.
 //!
 //! So the run depends only on which slices overrun, and a loop that nothing else interrupts does that on every machine.
+//! A finite computation that overruns is tried again at full speed, and fails the run whether or not it then finishes.
 
 use super::call::Wait;
 use super::{Next, Os};
@@ -50,6 +51,10 @@ pub struct BusyWaits {
     origins: Vec<usize>,
     sleeps_before_retry: u32,
     has_left_a_loop: bool,
+    /// Whether the running thread has slept in a loop since its last call.
+    was_interrupted: bool,
+    /// Whether an interrupted thread has computed for so long that a faster machine might not have interrupted it.
+    is_borderline: bool,
     /// Whether the incarnation has ended only to be rewound.
     pub wants_rewind: bool,
 }
@@ -88,6 +93,8 @@ impl Default for BusyWaits {
             origins: Vec::new(),
             sleeps_before_retry: SLEEPS_BEFORE_RETRY,
             has_left_a_loop: false,
+            was_interrupted: false,
+            is_borderline: false,
             wants_rewind: false,
         }
     }
@@ -130,6 +137,7 @@ impl BusyWaits {
     /// Counts a tick of processor time. Returns whether the slice has overrun.
     pub fn tick(&mut self) -> bool {
         self.ticks += 1;
+        self.is_borderline |= self.was_interrupted && self.ticks > self.ticks_max / 2;
         self.ticks > self.ticks_max
     }
 }
@@ -150,6 +158,7 @@ impl Os {
         let busy = &mut self.busy;
         let thread = &mut self.threads.running_mut().busy;
         let origin = *thread.origin.get_or_insert(stack_pointer % PAGE);
+        busy.was_interrupted = thread.sleeps > 0;
         let is_retry = thread.sleeps >= busy.sleeps_before_retry;
         let Some(repeats) = self.outside.tape.overruns_of(busy.slice).checked_sub(1) else {
             return if busy.origins.contains(&origin) && !is_retry { FIRST_ROUND } else { Mode::Free };
@@ -182,15 +191,13 @@ impl Os {
     pub(super) fn leave_busy_wait(&mut self) -> bool {
         let has_slept = std::mem::take(&mut self.threads.running_mut().busy).sleeps > 0;
         self.busy.has_left_a_loop |= has_slept;
-        // A faster machine might have finished this loop within the limit, and without any sleep.
-        let is_unrepeatable = has_slept && self.busy.ticks > self.busy.ticks_max / 2;
-        if is_unrepeatable {
+        if self.busy.is_borderline {
             self.fail_in_program(format!(
                 "a thread computed for about {SPIN_SECONDS} s without a system call, so the run depends on the speed \
                  of this machine: call `sched_yield` in its loop"
             ));
         }
-        !is_unrepeatable
+        !self.busy.is_borderline
     }
 
     /// Lets other threads run. The sleeps grow, so that a long wait costs few.
