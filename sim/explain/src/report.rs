@@ -13,7 +13,8 @@ use crate::record;
 use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
-use scenario::internal::{Blame, Model, RunSetup};
+use scenario::engine::Engine;
+use scenario::internal::{Blame, DiskNeeds, Model, RunResult, RunSetup};
 use scenario::{Exit, Registry};
 
 /// An explained run.
@@ -78,6 +79,18 @@ impl Report {
             Err(why) => report.alone = Some(why),
         }
         report
+    }
+
+    /// Adds to the facts what the failure needs from its disk. Call it after the story is made, which ranks its steps
+    /// by the oracle's facts.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn diagnose_disk(&mut self, scenario: &Model, registry: &Registry) -> Option<DiskNeeds> {
+        let mut result = RunResult::from(&self.failing.verdict);
+        scenario.diagnose_disk(registry, &mut result, None, &Engine::run);
+        self.failing.verdict.facts.clone_from(&result.facts);
+        result.disk
     }
 
     /// Adds the places in the code that experiments on `tracee` set apart, or why there are none.

@@ -1,6 +1,7 @@
 //! The result of one run.
 
 use crate::blame::Blame;
+use crate::disk_needs::DiskNeeds;
 use crate::engine::{End, Engine, Phase};
 use crate::exit::Exit;
 use crate::file::Model;
@@ -9,6 +10,7 @@ use crate::judge::Judge;
 use crate::panics::Interruption;
 use crate::replay_token::ReplayToken;
 use crate::running::ErrorExit;
+use crate::tested::Tested;
 use crate::token::quoted_for_shell;
 use crate::verdict::Verdict;
 use crate::{host_files, program};
@@ -31,6 +33,9 @@ pub struct RunResult {
     /// The number of the run's behaviour, unless it is this build's latest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) behaviour: Option<u32>,
+    /// What the failure needs from its disk, once [`Model::diagnose_disk`] has found that out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskNeeds>,
     /// Whose fault the failure is; `None` if the run has not failed.
     #[serde(default)]
     pub blame: Option<Blame>,
@@ -46,6 +51,9 @@ pub struct RunResult {
     /// In a sweep, what it was the first run to learn about this machine's files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<HostInput>,
+    /// What its oracles tested. A sweep needs all details, and the key `tested` has those that are stable.
+    #[serde(default, rename = "promises", skip_serializing_if = "Tested::is_empty")]
+    pub tested: Tested,
 }
 
 /// A finished run.
@@ -62,13 +70,23 @@ pub struct FinishedRun {
 impl RunResult {
     /// Completes the measurements of a run with how it ended and what its oracles found.
     pub fn judged(measured: Verdict, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> RunResult {
-        let mut verdict = measured.completed(scenario, seed, end, judge);
+        let (mut tested, warnings) = judge.tested();
+        if *end == End::Hopeless {
+            tested.excuse();
+        }
+        let mut verdict = measured.completed(scenario, seed, end, judge, &tested);
+        if *end == End::Converged {
+            let outstanding = judge.outstanding().filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
+            verdict.warnings.extend(warnings.into_iter().chain(outstanding));
+        }
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         RunResult {
+            disk: None,
             verdict,
             host_files,
             behaviour,
+            tested,
             blame: blame(end, judge),
             excused: *end == End::Hopeless,
             error_exits: judge.error_exits.clone(),
@@ -98,7 +116,7 @@ impl RunResult {
     /// The result of a run that differed when it was repeated.
     pub fn not_deterministic(self, difference: Vec<String>) -> RunResult {
         let verdict = self.verdict.not_deterministic(difference);
-        RunResult { verdict, blame: Some(Blame::Program), excused: false, ..self }
+        RunResult { verdict, blame: Some(Blame::Program), excused: false, disk: None, ..self }
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.
@@ -140,6 +158,9 @@ impl RunResult {
         if let Some(entry) = self.released_entry() {
             object["coverage"][entry] = 1.into();
         }
+        if !self.tested.is_empty() {
+            object["tested"] = self.tested.to_json();
+        }
         object["exit"] = self.exit.code().into();
         object["replay"] = self.replay().into();
         object
@@ -148,8 +169,18 @@ impl RunResult {
     /// The verdict as a JSON object, without details that only a sweep needs.
     pub fn object(&self) -> Value {
         let mut object = self.record();
-        let details =
-            ["facts", "evidence", "idle", "coverage", "explored", "host_files", "behaviour", "excuses", "inputs"];
+        let details = [
+            "facts",
+            "evidence",
+            "idle",
+            "coverage",
+            "explored",
+            "promises",
+            "host_files",
+            "behaviour",
+            "excuses",
+            "inputs",
+        ];
         if let Some(object) = object.as_object_mut() {
             object.retain(|key, _| !details.contains(&&**key));
         }

@@ -2,7 +2,7 @@
 
 use super::tally::Tally;
 use scenario::Exit;
-use scenario::internal::Blame;
+use scenario::internal::{Blame, Tested};
 use scenario::units::counted;
 
 /// The most distinct error exits of one scenario in a brief report.
@@ -85,6 +85,11 @@ impl<'t> Digest<'t> {
         parts.join(", ")
     }
 
+    /// What the oracles tested in all runs.
+    pub fn tested(self) -> &'t Tested {
+        &self.0.tested
+    }
+
     /// What deserves a look although it fails no run.
     pub fn notices(self, detail: Detail) -> Vec<String> {
         let Tally { notices, counts, .. } = self.0;
@@ -102,6 +107,9 @@ impl<'t> Digest<'t> {
 
     /// How many runs failed with this signature, the facts of the first, and whose fault it is.
     pub fn failure_lines(self, signature: &str) -> Vec<String> {
-        self.0.groups[signature].lines().chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
+        let group = &self.0.groups[signature];
+        let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
+        let needs = needs.map(|(label, runs)| format!("needed by {runs} of these {} runs: {label}", group.count));
+        group.lines().chain(needs).chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
     }
 }

@@ -4,8 +4,10 @@
 
 use super::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
+use kernel::internal::used_weaknesses;
+use scenario::Registry;
 use scenario::engine::Alarm;
-use scenario::internal::Model;
+use scenario::internal::{FinishedRun, Model};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -33,6 +35,17 @@ impl RunLimit {
         }
         let guard = self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path));
         work(Some(alarm(self.limit, &guard)))
+    }
+
+    /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
+    pub fn diagnose_disk(&self, scenario: &Model, registry: &Registry, run: &mut FinishedRun) {
+        let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
+        scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|mut engine| {
+            self.watch(scenario, 2, &what, |alarm| {
+                engine.alarm = alarm;
+                engine.run()
+            })
+        });
     }
 }
 
