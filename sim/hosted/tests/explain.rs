@@ -42,7 +42,9 @@ fn an_answer_before_the_sync() {
 
 #[test]
 fn a_handler_that_is_cancelled_at_an_await() {
-    let sim = shop(|| serve(Bug::Cancels)).with("disk = { write = \"1ms..400ms\" }").with(&often("process_crash"));
+    // Finding a place takes several failing seeds, and this behaviour is known to have them.
+    let sim = shop(|| serve(Bug::Cancels)).with("behaviour = 3");
+    let sim = sim.with("disk = { write = \"1ms..400ms\" }").with(&often("process_crash"));
     check(&sim, "once/O3", Bug::Cancels, "answer");
 }
 

@@ -34,6 +34,11 @@ pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
     Some(all)
 }
 
+/// Drops the crashes that still wait for an effect, which healing would carry out.
+pub fn cancel_pending_crashes(world: &mut World) {
+    world.cancel_pending_crashes();
+}
+
 /// Like [`World::new`], with typed slots in place of `settings.faults`.
 pub fn world_with_slots(plan: Arc<Plan>, settings: &Settings, slots: Vec<Slot>, seed: u64) -> World {
     World::with_slots(plan, settings, slots, seed)

@@ -475,6 +475,8 @@ impl Engine {
         if let Phase::Storm(until) = self.phase {
             self.check = check.cloned();
             self.slice = None;
+            // The fork shows the harm that is done already, so a crash that has yet to happen must not.
+            kernel::internal::cancel_pending_crashes(&mut self.world);
             self.heal();
             // The fork has more work left than the run had, so it also gets the unused time.
             if let Phase::Calm(deadline) = &mut self.phase {

@@ -31,9 +31,9 @@ impl World {
         let effects_left = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
         let power = fault.kind == FaultKind::PowerLoss;
         let crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
-        // A timed fault gets no second chance, so it waits for a victim that is down.
+        // A fault that occurs once gets no second chance, so it waits for a victim that is down.
         let awaits_restart =
-            self.slots[slot].is_timed() && self.faults.victims(slot).len() == 1 && !self.can_hit(victim, crash);
+            self.slots[slot].limit == 1 && self.faults.victims(slot).len() == 1 && !self.can_hit(victim, crash);
         if self.has_faithful_faults() && (is_deferred || awaits_restart) {
             self.defer(victim, crash, self.deferral_max(occurrence));
         } else if is_deferred {
