@@ -259,7 +259,7 @@ impl Session<'_, '_> {
             LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
         self.protect(&scenario)?;
-        for warning in scenario.fallback_warnings() {
+        for warning in scenario.fallback_warnings().into_iter().chain(scenario.behaviour_warning()) {
             self.console.note(format!("warning: {warning}"));
         }
         Ok(scenario)

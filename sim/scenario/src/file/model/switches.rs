@@ -32,6 +32,21 @@ impl Model {
         self.seed.is_some() && (self.expect.signature.is_some() || !self.expect.reached.is_empty())
     }
 
+    /// Warns if the file has an older behaviour that it does not state, although `shrink` has not written it.
+    pub fn behaviour_warning(&self) -> Option<String> {
+        let is_doubtful = self.behaviour() != Behaviour::LATEST && self.expect.signature.is_none();
+        let is_unstated = |source: String| self.with_stated_behaviour(&source) != source;
+        (is_doubtful && input::source(&self.path).is_ok_and(is_unstated)).then(|| {
+            format!(
+                "{} has `seed` and `expect.reached`, so it runs as in earlier releases: add `behaviour = {}` to keep \
+                 that run, or `behaviour = {}` for all corrections of the simulator",
+                self.path,
+                self.behaviour().number(),
+                Behaviour::LATEST.number()
+            )
+        })
+    }
+
     /// Adds this scenario's behaviour to its source, unless that states one or takes it from another file.
     pub fn with_stated_behaviour(&self, source: &str) -> String {
         let table = toml::de::DeTable::parse_recoverable(source).0;
