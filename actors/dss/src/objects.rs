@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 /// Requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ask {
-    /// Creates an object, unless there is one with this key (`If-None-Match: *`).
+    /// Creates an object, unless there is one with this key (`If-None-Match: *`). A store may replace an object
+    /// that it reports as [`Answer::Damaged`].
     Put {
         /// Its key.
         key: String,

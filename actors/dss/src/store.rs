@@ -194,7 +194,8 @@ impl Store {
     }
 
     fn put(&mut self, call: Call<Ask>, key: String, bytes: &Blob, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if self.find(&key, ctx)?.is_some() {
+        let existing = self.find(&key, ctx)?;
+        if existing.is_some_and(|name| !is_damaged(name, ctx)) {
             call.reply(Answer::Exists, ctx);
             return Ok(());
         }
@@ -205,6 +206,11 @@ impl Store {
         let content = (key, self.received(bytes, ctx));
         match self.create(&content, ctx) {
             Ok(name) => {
+                if let Some(damaged) = existing {
+                    // If the removal fails, the next start prefers the newer file.
+                    let _ = ctx.disk().unlink(&damaged.to_string());
+                    ctx.mark(mark!("objects.repaired", key = content.0.as_str()));
+                }
                 self.objects.insert(content.0.clone(), name);
                 ctx.emit(Fact::Stored { key: content.0 });
                 call.reply(Answer::Stored, ctx);
@@ -310,6 +316,11 @@ fn read(name: Name, ctx: &mut Ctx<'_, Store>) -> Result<Option<(String, Option<B
         read = Some((key, (number == 2).then_some(bytes)));
     }
     Ok(read)
+}
+
+/// Whether a reader of this file would get [`Answer::Damaged`].
+fn is_damaged(name: Name, ctx: &mut Ctx<'_, Store>) -> bool {
+    matches!(read(name, ctx), Ok(None | Some((_, None))) | Err(DiskError::Io))
 }
 
 fn refused(error: DiskError) -> Halt {

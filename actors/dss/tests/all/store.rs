@@ -107,6 +107,12 @@ fn a_damaged_object_is_never_reported_as_absent() {
         let expected = if spoilt == (0..1) { bytes(&[7; 5], 2_000) } else { Some(Answer::Damaged) };
         assert_eq!(ask(&mut store, get("a", 0, 5), &mut disk), expected, "{spoilt:?}");
         assert_eq!(ask(&mut boot(&mut disk), get("a", 0, 5), &mut disk), expected, "{spoilt:?} after a start");
+
+        // Only a damaged object is replaced by another upload.
+        let answer = if spoilt == (0..1) { Answer::Exists } else { Answer::Stored };
+        assert_eq!(ask(&mut boot(&mut disk), put("a", &large), &mut disk), Some(answer), "{spoilt:?}");
+        disk.power_loss();
+        assert_eq!(ask(&mut boot(&mut disk), get("a", 0, 5), &mut disk), bytes(&[7; 5], 2_000), "{spoilt:?}");
     }
 }
 

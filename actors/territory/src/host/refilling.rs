@@ -1,4 +1,4 @@
-//! Puts [spares](super::spare) back into a store that has lost them, and removes those of retired snapshots.
+//! Puts [spares](super::spare) back into a store that has lost or damaged them, and removes those of retired snapshots.
 //!
 //! A host does this for every territory that it has served, because after a crash the territory may be another host's.
 
@@ -102,6 +102,10 @@ impl Refiller {
         let territory = self.unread.last().map(|spare| spare.territory);
         while let Some(spare) = self.unread.pop_if(|spare| Some(spare.territory) == territory) {
             if let Some(location) = usable.iter().find_map(|found| spare.location_of(&found.record)) {
+                // A recovery ends with a new snapshot. Until then, damage to any part of this one may be holding it up.
+                if territory != self.served && spare.location_of(&usable[0].record).is_some() {
+                    self.doubtful.insert(spare.clone());
+                }
                 if territory != self.served || self.doubtful.contains(&spare) {
                     let location = location.to_owned();
                     self.passes.push(Pass { spare, location, number: 0, bytes: Vec::new(), offset: 0, has_put: false });
@@ -118,7 +122,7 @@ impl Refiller {
 
     fn on_object(&mut self, answer: &Answer, ctx: &mut Ctx<'_, Host>) {
         let Some(pass) = self.passes.last_mut() else { unreachable!("only a pass asks the store") };
-        if *answer == Answer::Absent {
+        if matches!(answer, Answer::Absent | Answer::Damaged) {
             pass.has_put = true;
             self.doubtful.insert(pass.spare.clone());
             let bytes = std::mem::take(&mut pass.bytes).into();
