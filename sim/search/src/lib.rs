@@ -19,10 +19,12 @@ pub mod detection;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::crash_points::base::{BaseRun, CrashTarget};
+    pub use crate::run_limit::RunLimit;
     pub use crate::sweep::digest::{Detail, Digest};
-    pub use crate::sweep::run_limit::RunLimit;
 }
 #[doc(hidden)]
 pub mod prove;
+mod run_limit;
 pub mod shrink;
 pub mod sweep;
+mod watchdog;

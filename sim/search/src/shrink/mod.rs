@@ -44,7 +44,7 @@ pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, meas
 pub use dimension::Shape;
 pub use size::Size;
 
-use crate::sweep::run_limit::RunLimit;
+use crate::run_limit::RunLimit;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;

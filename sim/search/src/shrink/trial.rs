@@ -8,7 +8,7 @@
 
 use super::Options;
 use super::failure::{Failure, Outcome};
-use crate::sweep::run_limit::RunLimit;
+use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
 use kernel::{Decision, Step};

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 
 /// The variable with which `mutants` tells a sweep the most runs to do, and to report after a signal as after its last run.
 #[doc(hidden)]
-pub const TRIAL_RUNS: &str = super::watchdog::TRIAL_RUNS;
+pub const TRIAL_RUNS: &str = crate::watchdog::TRIAL_RUNS;
 
 /// A guess leaves out a scenario that would get less than this part of the largest portion.
 const LEAST: f64 = 0.05;

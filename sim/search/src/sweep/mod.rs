@@ -34,10 +34,8 @@ pub mod reach;
 #[doc(hidden)]
 pub mod recipe;
 pub mod reports;
-pub(crate) mod run_limit;
 mod schedule;
 pub mod tally;
-mod watchdog;
 
 #[doc(hidden)]
 pub use error::Stopped;
@@ -47,6 +45,7 @@ pub use schedule::{CHUNK, Shard};
 
 pub use crate::compat::{Watcher, sweep};
 
+use crate::watchdog::Watchdog;
 use contract::time::Duration;
 use error::Error;
 use journal::Past;
@@ -58,7 +57,6 @@ use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 use tally::Tally;
-use watchdog::Watchdog;
 
 /// Receives the result of each run, in seed order.
 ///

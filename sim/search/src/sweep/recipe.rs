@@ -4,8 +4,8 @@ pub use crate::compat::Recipe;
 
 use super::changed;
 use super::error::Error;
-use super::watchdog::{Guard, Watchdog};
 use crate::sweep::Options;
+use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
@@ -162,7 +162,7 @@ impl<'a> SeedRunner<'a> {
 
     /// An alarm for a run that starts now on this thread.
     pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
-        self.limit.map(|limit| super::run_limit::alarm(limit, guard))
+        self.limit.map(|limit| crate::run_limit::alarm(limit, guard))
     }
 }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// The variable that is set in the sweeps that `mutants` starts.
-pub(super) const TRIAL_RUNS: &str = "STORMPROOF_TRIAL_RUNS";
+pub(crate) const TRIAL_RUNS: &str = "STORMPROOF_TRIAL_RUNS";
 /// The folder in which Linux describes the calling thread.
 const THIS_THREAD: &str = "/proc/thread-self";
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
@@ -22,7 +22,7 @@ const ALLOWED_MIN: Duration = Duration::from_secs(15);
 const FAILURES_MAX: usize = 100;
 
 /// The thread of a job.
-pub(super) struct Thread {
+pub(crate) struct Thread {
     folder: Option<PathBuf>,
     children: ChildTime,
     /// How often it was found blocked in its current slice.
@@ -36,20 +36,20 @@ impl Thread {
     }
 
     /// How long it and its executables have run on a processor, if the system says so. Linux does.
-    pub(super) fn processor_time(&self) -> Option<Duration> {
+    pub(crate) fn processor_time(&self) -> Option<Duration> {
         let text = std::fs::read_to_string(self.folder.as_ref()?.join("schedstat")).ok()?;
         Some(Duration::from_nanos(text.split(' ').next()?.parse().ok()?) + self.children.get())
     }
 
     /// Records that it begins a slice.
-    pub(super) fn note_progress(&self) {
+    pub(crate) fn note_progress(&self) {
         self.blocked_samples.store(0, Relaxed);
     }
 }
 
 /// Watches the runs of one command. Its thread ends after the last clone is dropped.
 #[derive(Clone)]
-pub(super) struct Watchdog {
+pub(crate) struct Watchdog {
     limit: Duration,
     state: Arc<Mutex<State>>,
 }
@@ -74,7 +74,7 @@ struct Job {
 }
 
 /// A job is watched until this is dropped.
-pub(super) struct Guard<'w> {
+pub(crate) struct Guard<'w> {
     state: &'w Mutex<State>,
     id: u64,
     pub thread: Arc<Thread>,
@@ -82,7 +82,7 @@ pub(super) struct Guard<'w> {
 
 impl Watchdog {
     /// `limit` is the processor time of one run, or zero for any.
-    pub(super) fn start(limit: Duration) -> Watchdog {
+    pub(crate) fn start(limit: Duration) -> Watchdog {
         let state = Arc::default();
         // `mutants` detects a stuck run itself, and would misread the exit.
         if !limit.is_zero() && std::env::var_os(TRIAL_RUNS).is_none() {
@@ -93,7 +93,7 @@ impl Watchdog {
     }
 
     /// Gives this thread the time of so many runs.
-    pub(super) fn watch(&self, scenario: &Model, runs: u32, description: String) -> Guard<'_> {
+    pub(crate) fn watch(&self, scenario: &Model, runs: u32, description: String) -> Guard<'_> {
         let thread = Thread::current();
         let job = Job {
             thread: Arc::clone(&thread),
@@ -110,7 +110,7 @@ impl Watchdog {
     }
 
     /// Keeps a failure for the last message, because a stuck sweep prints no report.
-    pub(super) fn note_failure(&self, verdict: &RunResult) {
+    pub(crate) fn note_failure(&self, verdict: &RunResult) {
         let failures = &mut lock(&self.state).failures;
         if failures.len() < FAILURES_MAX {
             let signature = verdict.signature.as_deref().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
-use super::watchdog::{Guard, Watchdog};
+use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
 use kernel::internal::used_weaknesses;
 use scenario::Registry;
@@ -51,7 +51,7 @@ impl RunLimit {
 
 /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
 /// does not turn slow runs into failures.
-pub(super) fn alarm(limit: Duration, guard: &Guard<'_>) -> Alarm {
+pub(crate) fn alarm(limit: Duration, guard: &Guard<'_>) -> Alarm {
     let start = Instant::now();
     let thread = Arc::clone(&guard.thread);
     let worked = thread.processor_time();
