@@ -41,7 +41,7 @@ impl Blame {
 
     /// The headline of a failure that has this blame and this exit.
     pub fn headline(self, exit: Exit) -> String {
-        self.label().map_or_else(|| exit.headline(), str::to_uppercase)
+        self.label().filter(|_| exit != Exit::NotDeterministic).map_or_else(|| exit.headline(), str::to_uppercase)
     }
 
     /// The culprit, as a phrase.

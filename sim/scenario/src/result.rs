@@ -116,7 +116,9 @@ impl RunResult {
     /// The result of a run that differed when it was repeated.
     pub fn not_deterministic(self, difference: Vec<String>) -> RunResult {
         let verdict = self.verdict.not_deterministic(difference);
-        RunResult { verdict, blame: Some(Blame::Program), excused: false, disk: None, ..self }
+        // An actor must be deterministic by itself, whereas it is the simulator's job to make an executable so.
+        let blame = if self.host_files.is_some() { Blame::Simulator } else { Blame::Program };
+        RunResult { verdict, blame: Some(blame), excused: false, disk: None, ..self }
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.
@@ -209,6 +211,7 @@ fn blame(end: &End, judge: &Judge) -> Option<Blame> {
         (End::Converged | End::Hopeless, _) => None,
         (End::Exhausted | End::Late, _) => Some(Blame::Limit),
         (End::Panicked(_), Some(Interruption::Failed(blame))) => Some(blame),
+        (End::Panicked(_), Some(Interruption::Diverged)) => Some(Blame::Simulator),
         (End::Violated | End::NotConverged | End::Panicked(_), _) => Some(Blame::Program),
     }
 }

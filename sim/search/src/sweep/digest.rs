@@ -97,12 +97,20 @@ impl<'t> Digest<'t> {
         let excuses = |most| notices.excuses.lines(counts.runs, "had a check excused", most);
         match detail {
             Detail::Brief if self.is_excused() => [self.0.warnings(), exits(EXITS_SHOWN), excuses(1)].concat(),
-            Detail::Brief => [self.0.warnings(), exits(EXITS_SHOWN)].concat(),
+            Detail::Brief => [self.0.warnings(), exits(EXITS_SHOWN), Vec::from_iter(self.usual_doubt())].concat(),
             Detail::Full => {
                 let doubts = notices.doubts.lines(counts.runs, "proved nothing", usize::MAX);
                 [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), excuses(usize::MAX), doubts].concat()
             }
         }
+    }
+
+    /// Says why most runs were inconclusive, if the scenario passes all the same.
+    fn usual_doubt(self) -> Option<String> {
+        let is_weak =
+            self.0.vacuous * 2 > self.0.counts.runs && self.0.groups.is_empty() && self.0.outcome().0 == Exit::Passed;
+        let usual = self.0.notices.doubts.commonest().filter(|_| is_weak)?;
+        Some(format!("most runs were inconclusive; seed {}: {}", usual.first_seed, usual.message))
     }
 
     /// How many runs failed with this signature, the facts of the first, and whose fault it is.
@@ -111,5 +119,26 @@ impl<'t> Digest<'t> {
         let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
         let needs = needs.map(|(label, runs)| format!("needed by {runs} of these {} runs: {label}", group.count));
         group.lines().chain(needs).chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use scenario::verdict::Verdict;
+
+    #[test]
+    fn no_warning_hides_another_and_a_mostly_inconclusive_pass_says_why() {
+        let mut tally = Tally::default();
+        tally.add(&Verdict { warnings: ["a 1", "a 2", "b"].map(String::from).into(), ..Verdict::default() });
+        for seed in [1, 2] {
+            tally.add(&Verdict { seed, exit: Exit::Vacuous, facts: vec!["missed".to_owned()], ..Verdict::default() });
+        }
+        let expected = [
+            "1 of 3 runs passed with a warning, the first with seed 0: a 1",
+            "1 of 3 runs passed with a warning, the first with seed 0: b",
+            "most runs were inconclusive; seed 1: missed",
+        ];
+        assert_eq!(Digest::of(&tally).notices(Detail::Brief), expected);
     }
 }

@@ -5,7 +5,7 @@ use scenario::internal::RunResult;
 use scenario::panics::without_numbers;
 use scenario::units::counted;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most distinct notices of one kind that are kept, to bound memory.
 const DISTINCT_MAX: usize = 1_000;
@@ -43,19 +43,26 @@ impl Notices {
             return;
         }
         self.excused += u64::from(run.excused && run.exit == Exit::Passed);
-        for (kind, message) in [
-            (&mut self.warnings, run.warnings.iter().find(|warning| !run.excuses.contains(warning))),
-            (&mut self.excuses, run.excuses.first()),
-            (&mut self.doubts, run.facts.first().filter(|_| run.exit == Exit::Vacuous)),
-        ] {
-            if let Some(message) = message {
-                kind.add(without_numbers(message), message, run.seed);
-            }
+        self.warnings.add_all(run.warnings.iter().filter(|warning| !run.excuses.contains(warning)), run.seed);
+        self.excuses.add_all(run.excuses.iter(), run.seed);
+        if run.exit == Exit::Vacuous {
+            self.doubts.add_all(run.facts.iter(), run.seed);
         }
     }
 }
 
 impl Distinct {
+    /// Adds the messages of one run. Those that differ only in their numbers count once.
+    fn add_all<'m>(&mut self, messages: impl Iterator<Item = &'m String>, seed: u64) {
+        let mut seen = BTreeSet::new();
+        for message in messages {
+            let signature = without_numbers(message);
+            if seen.insert(signature.clone()) {
+                self.add(signature, message, seed);
+            }
+        }
+    }
+
     fn add(&mut self, signature: String, message: &str, seed: u64) {
         if let Some(notice) = self.0.get_mut(&signature) {
             notice.runs += 1;
@@ -69,6 +76,11 @@ impl Distinct {
         let mut list = Vec::from_iter(self.0.values());
         list.sort_by_key(|notice| notice.first_seed);
         list
+    }
+
+    /// The notice of the most runs.
+    pub fn commonest(&self) -> Option<&Notice> {
+        self.0.values().max_by_key(|notice| notice.runs)
     }
 
     /// A line for each of the first `most` notices, which says that some of `total` runs `did` something.

@@ -480,8 +480,8 @@ impl Tally {
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
         if why.is_empty() && self.vacuous == self.counts.runs && !self.is_regression && !self.is_brief {
-            let first = self.notices.doubts.list().into_iter().take(1);
-            why.extend(first.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
+            let usual = self.notices.doubts.commonest();
+            why.extend(usual.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
         }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
