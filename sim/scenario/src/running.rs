@@ -2,14 +2,14 @@
 //!
 //! Nothing here passes through the world, so it changes no event and no fingerprint.
 
-use crate::panics::{self, Interruption, Unwound, without_numbers};
+use crate::panics::{self, Interruption, Unwound};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::fmt::{Display, Formatter};
 use std::sync::Arc;
 
-/// The most distinct error exits that one run keeps.
-const EXITS_MAX: usize = 32;
+/// The most distinct error exits that one run keeps, so that one crash loop cannot fill a summary.
+const EXITS_MAX: usize = 8;
 
 /// A server has exited with an error. That fails no run, because a fault may be a good reason to give up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,9 +62,11 @@ impl ErrorExit {
         });
     }
 
-    /// Identifies exits of the same kind, which differ only in the numbers that they printed.
+    /// Identifies exits of the same kind, which differ only in the numbers, addresses and ids that they printed.
     pub fn signature(&self) -> String {
-        format!("{} {} {}", self.role, self.status, without_numbers(&self.output.join("\n")))
+        let words = self.output.iter().flat_map(|line| line.split(|c: char| !c.is_alphanumeric()));
+        let words: String = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())).collect();
+        format!("{} {} {words}", self.role, self.status)
     }
 
     pub(crate) fn add_to(self, exits: &mut Vec<ErrorExit>) {

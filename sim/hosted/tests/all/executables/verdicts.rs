@@ -74,7 +74,7 @@ fn the_run_limit_stops_a_program_that_computes_while_no_virtual_time_passes() {
 #[test]
 fn each_distinct_error_exit_of_a_server_is_listed_once() {
     let server = "echo >>starts; case $(wc -l <starts) in
-        1) echo order 17 is missing; exit 1;; 2) echo order 4 is missing; exit 1;;
+        1) echo order 17 is missing; exit 1;; 2) echo order 0xc4f is missing; exit 1;;
         3) printf 'negative balance\\n at a\\n at b\\n at c\\n'; exit 1;; 4) kill -KILL $$;; esac";
     let said = project(server, "exec sleep 5").expect(Exit::Passed, "sweep @/test.toml --seeds 1..3");
     let said = said.replace("\n    ", " | ");

@@ -6,7 +6,7 @@ use super::message::{Outcome, Range};
 use super::{ATTEMPTS_MAX, Lease, OUTAGE_TIMEOUT, RECOVERED, WorkQueue};
 use crate::sweep::Options;
 use crate::sweep::recipe::{RUNS_A_SEED, SeedRunner};
-use crate::sweep::watchdog::Watchdog;
+use crate::watchdog::Watchdog;
 use contract::time::{Duration, nanos};
 use scenario::file::Strategy;
 use scenario::internal::{Model, RunResult};
