@@ -13,6 +13,9 @@ export STORMPROOF_RESULTS=$target/results.tsv STORMPROOF_SKIPS=$target/skipped.t
 : >"$STORMPROOF_RESULTS"
 : >"$STORMPROOF_SKIPS"
 
+# The compiler's allocator is faster with huge pages, which many distributions give only on request.
+huge_pages=${MALLOC_CONF-thp:always,metadata_thp:always}
+
 # tests/unoptimised has the test programs of these crates.
 selection=(--workspace --locked --tests)
 while read -r crate; do
@@ -34,7 +37,7 @@ run_lanes() {
 
 run_doc_tests() {
     local code=0 said=$target/doc-tests.txt
-    cargo test --quiet --workspace --locked --doc --no-fail-fast >"$said" 2>&1 || code=$?
+    MALLOC_CONF=$huge_pages cargo test --quiet --workspace --locked --doc --no-fail-fast >"$said" 2>&1 || code=$?
     printf '%s\tdoc tests\t%s\n' $code "$(grep '^test result: ' "$said" | xargs)" >>"$STORMPROOF_RESULTS"
     if ((code == 0)); then
         echo 'ok      doc tests'
@@ -44,8 +47,7 @@ run_doc_tests() {
     fi
 }
 
-# The compiler's allocator is faster with huge pages, which many distributions give only on request.
-MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} cargo build --profile test "${selection[@]}"
+MALLOC_CONF=$huge_pages cargo build --profile test "${selection[@]}"
 status=0
 echo '== The framework'
 run_lanes framework
