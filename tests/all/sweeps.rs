@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 /// Seeds 0 to 3 of `scenarios/fast`, on eight threads.
-pub static FIRST_SEEDS: LazyLock<Sweep> = LazyLock::new(|| Sweep::of(&files("scenarios/fast"), 0..4, 8));
+pub static FIRST_SEEDS: LazyLock<Sweep> = LazyLock::new(|| Sweep::of(&files("scenarios/fast"), 0..4, 8, &[]));
 
 /// A sweep in which no run failed.
 pub struct Sweep {
@@ -32,10 +32,11 @@ pub struct RunResult {
 }
 
 impl Sweep {
-    pub fn of(files: &[String], seeds: Range<u64>, jobs: usize) -> Sweep {
+    pub fn of(files: &[String], seeds: Range<u64>, jobs: usize, flags: &[&str]) -> Sweep {
         let out = format!("{}/sweep-{}-{seeds:?}-{jobs}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
         let mut args = vec!["sweep".to_owned(), "--json".to_owned()];
         args.extend([format!("--seeds={seeds:?}"), format!("--jobs={jobs}"), format!("--out={out}")]);
+        args.extend(flags.iter().map(ToString::to_string));
         args.extend(files.iter().map(|file| root().join(file).display().to_string()));
         let (printed, exit) = stormproof(&scenarios::registry(), &args.iter().map(String::as_str).collect::<Vec<_>>());
         assert!([Exit::Passed.into(), Exit::Vacuous.into()].contains(&exit), "{printed}");
@@ -45,8 +46,9 @@ impl Sweep {
         let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).expect("a summary");
         let mut complaints = BTreeMap::new();
         for swept in summary["scenarios"].as_array().expect("a list of scenarios") {
-            let why = swept["why"].as_array().expect("a list of complaints");
-            complaints.insert(swept["scenario"].as_str().expect("a path").to_owned(), why.clone());
+            let mut why = swept["why"].as_array().expect("a list of complaints").clone();
+            why.extend(faults_miss_the_work(swept).then(|| "its faults miss the work".into()));
+            complaints.insert(swept["scenario"].as_str().expect("a path").to_owned(), why);
         }
         assert_eq!(complaints.len(), files.len());
         let parse = |line: &str| RunResult { line: line.to_owned(), ..serde_json::from_str(line).expect("a result") };
@@ -60,7 +62,17 @@ impl Sweep {
     }
 }
 
-/// A scenario gets more seeds only until each of its faults has fired. `make sweep` runs 10,000 of each.
+/// Applies the sweep's warning to a few runs of a scenario; the sweep itself warns only from 16 runs on.
+fn faults_miss_the_work(swept: &Value) -> bool {
+    let count = |key: &str| swept[key].as_u64().expect("a count");
+    let scenario = std::fs::read_to_string(swept["scenario"].as_str().expect("a path")).expect("it was swept");
+    // A few seeds, such as 0, have no fault on purpose. So one such run is allowed, and its share is left out.
+    let (runs, faultless) = (count("runs"), count("runs_without_faults"));
+    let is_below_half = 2 * count("operations_under_faults") * runs < count("operations") * (runs - faultless);
+    scenario.contains("[[fault]]") && (faultless > 1 || is_below_half)
+}
+
+/// A scenario gets more seeds only until its faults have fired and met the work. `make sweep` runs 10,000 of each.
 #[test]
 fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
     let mut open = FIRST_SEEDS.complaints.clone();
@@ -70,7 +82,7 @@ fn a_sweep_of_the_fast_folder_passes_with_every_fault_kind_fired() {
             return;
         }
         assert!(first < 40, "{open:#?}");
-        let next = Sweep::of(&open.keys().cloned().collect::<Vec<_>>(), first..first + 4, 2);
+        let next = Sweep::of(&open.keys().cloned().collect::<Vec<_>>(), first..first + 4, 2, &[]);
         for (file, complaints) in &mut open {
             // A complaint is settled by any range that does not repeat it.
             complaints.retain(|why| next.complaints[file].contains(why));

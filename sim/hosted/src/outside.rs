@@ -6,7 +6,7 @@ use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
-use contract::internal::ProcessEvent;
+use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Update};
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
@@ -24,6 +24,11 @@ pub const DIVERGED: &str = "the program is not deterministic: it acted different
     and in an executable for RDRAND or a file that has changed during the run";
 /// The most that one incarnation may make the simulator remember.
 pub const HISTORY_MAX: usize = 2 << 30;
+
+/// Ends the run because a program has departed from its tape.
+pub fn diverge() -> ! {
+    scenario::internal::Interruption::Diverged.raise(DIVERGED)
+}
 /// About what the oracles keep of a mark.
 const MARK_BYTES: usize = 512;
 
@@ -50,6 +55,7 @@ enum Answer {
     Names(Arc<[String]>),
     Stat(Stat),
     Space(Space),
+    Metadata(Box<InodeMetadata>),
 }
 
 /// The history of an incarnation.
@@ -62,9 +68,22 @@ pub struct Tape {
     bytes: usize,
     /// See [`WATCH_DISK`].
     watches_disk: bool,
+    /// The numbers of the slices that have reached the time limit: see `linux::busy_wait`.
+    pub overruns: Vec<u64>,
+}
+
+/// A replay that goes on as the live incarnation from the last overrun of its tape.
+struct Rewind {
+    /// The host is withheld until then, because it has already seen the earlier effects of this turn.
+    host: Lent,
+    digest: Digest,
 }
 
 impl Tape {
+    pub fn overruns_of(&self, slice: u64) -> usize {
+        self.overruns.iter().filter(|it| **it == slice).count()
+    }
+
     #[inline]
     fn push(&mut self, entry: Entry) {
         self.bytes += size_of::<Entry>()
@@ -140,6 +159,7 @@ impl Random {
 pub struct Outside {
     /// Absent during a replay.
     host: Lent,
+    rewind: Option<Rewind>,
     pub tape: Tape,
     /// How many entries have been replayed.
     replayed: usize,
@@ -182,6 +202,7 @@ impl Outside {
         let tape = Tape { digest: Digest::default(), ..tape };
         Outside {
             host: Lent::default(),
+            rewind: None,
             tape,
             replayed: 0,
             now: Time::ZERO,
@@ -196,15 +217,32 @@ impl Outside {
         }
     }
 
-    /// Drops the previous loan. Nothing else moves a loan, so none outlasts its turn.
+    /// Drops the previous loan. No loan leaves this struct, so none outlasts its turn.
     #[inline]
     pub fn set_host(&mut self, host: Lent) {
-        self.host = host;
+        *self.rewind.as_mut().map_or(&mut self.host, |rewind| &mut rewind.host) = host;
+    }
+
+    /// Makes this replay a rewind. `digest` is that of the tape at its last overrun.
+    pub fn begin_rewind(&mut self, digest: Digest) {
+        self.rewind = Some(Rewind { host: Lent::default(), digest });
+    }
+
+    pub fn is_rewinding(&self) -> bool {
+        self.rewind.is_some()
+    }
+
+    /// Hands the host back if a rewind has reached its slice, and the program has acted as before.
+    pub fn end_rewind_at(&mut self, slice: u64) {
+        let is_at_end = self.tape.overruns.last() == Some(&slice) && self.tape.get(self.replayed).is_none();
+        if let Some(rewind) = self.rewind.take_if(|rewind| is_at_end && rewind.digest == self.tape.digest) {
+            self.host = rewind.host;
+        }
     }
 
     /// The next turn of a replay; `None` at its end.
     pub fn next_turn(&mut self) -> Option<(Time, Input)> {
-        let Entry::Turn { now, input } = self.tape.get(self.replayed)? else { panic!("{DIVERGED}") };
+        let Entry::Turn { now, input } = self.tape.get(self.replayed)? else { diverge() };
         self.replayed += 1;
         Some((*now, input.clone()))
     }
@@ -313,7 +351,7 @@ impl Outside {
 
     fn number_from_tape(&mut self) -> u64 {
         let Some(Entry::Answer { answer: Ok(Answer::Number(number)), .. }) = self.tape.get(self.replayed) else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         self.replayed += 1;
         *number
@@ -347,7 +385,7 @@ impl Outside {
     fn ask(&mut self, request: impl Hash, ask: impl FnOnce(&mut dyn contract::Host) -> Answered) -> Answered {
         request.hash(&mut self.tape.digest);
         let Some(host) = self.host.get() else {
-            let Some(Entry::Answer { now, owed, answer }) = self.tape.get(self.replayed) else { panic!("{DIVERGED}") };
+            let Some(Entry::Answer { now, owed, answer }) = self.tape.get(self.replayed) else { diverge() };
             (self.now, self.owed, self.replayed) = (*now, *owed, self.replayed + 1);
             return answer.clone();
         };
@@ -374,9 +412,7 @@ impl Outside {
         request: impl Hash,
         ask: impl FnOnce(&mut dyn contract::Host) -> Result<u64, DiskError>,
     ) -> Result<u64, DiskError> {
-        let Answer::Number(number) = self.ask(request, |host| ask(host).map(Answer::Number))? else {
-            panic!("{DIVERGED}")
-        };
+        let Answer::Number(number) = self.ask(request, |host| ask(host).map(Answer::Number))? else { diverge() };
         Ok(number)
     }
 
@@ -386,9 +422,24 @@ impl Outside {
 
     pub fn space_of(&mut self, volume: Volume) -> Result<Space, DiskError> {
         let Answer::Space(space) = self.ask("space", |host| volume.storage(host).space().map(Answer::Space))? else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         Ok(space)
+    }
+
+    pub fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
+        let answer = self.ask(inode, |host| {
+            let metadata = host.machine().map(|machine| machine.inode_metadata(inode));
+            Ok(Answer::Metadata(Box::new(metadata.unwrap_or_default())))
+        });
+        let Ok(Answer::Metadata(metadata)) = answer else { panic!("{DIVERGED}") };
+        *metadata
+    }
+
+    pub fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
+        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
+            machine.set_attributes(inode, attributes, update);
+        }
     }
 
     /// Syncs some bytes of a file, or all of them where that is not possible.
@@ -441,9 +492,9 @@ impl Storage for Outside {
         let bytes: &[u8] = match &answer {
             Answer::Bytes(bytes) => bytes,
             Answer::Zeros(count) => &vec![0; *count],
-            _ => panic!("{DIVERGED}"),
+            _ => diverge(),
         };
-        into.get_mut(..bytes.len()).expect(DIVERGED).copy_from_slice(bytes);
+        into.get_mut(..bytes.len()).unwrap_or_else(|| diverge()).copy_from_slice(bytes);
         Ok(bytes.len())
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
@@ -490,13 +541,13 @@ impl Storage for Outside {
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         let volume = self.volume(path);
         let answer = self.ask(path, |host| volume.storage(host).list(path).map(|names| Answer::Names(names.into())));
-        let Answer::Names(names) = answer? else { panic!("{DIVERGED}") };
+        let Answer::Names(names) = answer? else { diverge() };
         Ok(names.to_vec())
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
         let volume = self.volume(path);
         let Answer::Stat(stat) = self.ask(path, |host| volume.storage(host).stat(path).map(Answer::Stat))? else {
-            panic!("{DIVERGED}")
+            diverge()
         };
         Ok(Stat { inode: stat.inode + u64::from(volume.base()), ..stat })
     }

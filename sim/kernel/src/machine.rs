@@ -11,6 +11,7 @@ use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
+use contract::internal::{Attributes, InodeId, InodeMetadata, Update};
 use contract::machine::{Conditions, DiskTiming, Machine};
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
 use std::ops::Range;
@@ -33,6 +34,9 @@ impl World {
     pub(crate) fn empty_disk(&self) -> FileSystem {
         let mut disk = FileSystem::of(&self.settings.disk);
         disk.set_guarantees(self.conditions.disk);
+        if let Some(experiment) = self.nodes.iter().find_map(|node| node.disk.experiment) {
+            disk.begin_experiment(experiment);
+        }
         disk
     }
 
@@ -49,6 +53,11 @@ impl ProcessHost<'_> {
     pub(crate) fn prepare_disk(&mut self, blueprint: &dyn Blueprint) -> Result<(), Halt> {
         let Some(files) = blueprint.initial_files() else { return Ok(()) };
         self.disk().install(files).map_err(|error| Halt::new(format!("cannot put its files on the disk: {error}")))
+    }
+
+    fn file_system_of(&mut self, inode: InodeId) -> Option<&mut FileSystem> {
+        let node = &mut self.world.nodes[self.node];
+        if inode.is_in_memory { node.tmpfs.as_mut().map(|tmpfs| &mut tmpfs.files) } else { Some(&mut node.disk) }
     }
 
     /// Ends the run before a change of about this many bytes lets a program's files fill the simulator's memory.
@@ -119,6 +128,21 @@ impl Machine for ProcessHost<'_> {
         self.disk().keep_names(path, sync)
     }
 
+    fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
+        self.file_system_of(inode).map(|files| files.metadata(inode.number)).unwrap_or_default()
+    }
+
+    fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
+        let doer = Doer { process: self.process, stamp: self.local, event: self.world.now };
+        if let Some(files) = self.file_system_of(inode) {
+            files.set_attributes(inode.number, attributes, update, doer);
+        }
+    }
+
+    fn first_use_of_disk(&mut self, now: Duration) -> Duration {
+        self.disk().first_use(now)
+    }
+
     fn tmpfs(&mut self) -> &mut dyn Storage {
         let doer = Doer { process: self.process, stamp: self.local, event: self.world.now };
         let incarnation = self.world.processes[self.process].incarnation;
@@ -141,9 +165,10 @@ impl Machine for ProcessHost<'_> {
 
     fn is_cut_off(&self, peer: ProcessId) -> bool {
         let Some(other) = self.world.topology.find(peer).filter(|node| *node != self.node) else { return false };
-        let net = &self.world.net;
-        let cut = net.cut_between(self.node, other).and_then(|slot| self.world.slots.get(slot)?.fault());
-        cut.is_some_and(|fault| fault.variant == Some(FaultVariant::Unreachable))
+        let considered = if self.world.has_faithful_faults() { usize::MAX } else { 1 };
+        let cuts = self.world.net.cuts_between(self.node, other).take(considered);
+        let mut faults = cuts.filter_map(|slot| self.world.slots.get(slot)?.fault());
+        faults.any(|fault| fault.variant == Some(FaultVariant::Unreachable))
     }
 
     fn room_left(&self) -> u64 {

@@ -7,6 +7,7 @@
 //! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
 
 mod copies;
+mod overtime;
 mod steps;
 
 use crate::draw;
@@ -15,13 +16,16 @@ use crate::file::{Fork, Model};
 use crate::judge::Judge;
 use crate::liveness::{AT_THE_END, Check};
 use crate::operator;
-use crate::panics;
+use crate::panics::{self, Interruption};
 use crate::registry::Registry;
+use crate::running;
 use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
+use kernel::internal::Behaviour;
 use kernel::{Progress, World};
+use oracles::Panel;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -60,10 +64,14 @@ pub struct Engine {
     follows: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
-    /// Whether to explain that. It takes as long as the last phase did, so searches leave it out.
+    /// The world shortly before the deadline, so that the explanation need not repeat the whole liveness phase.
+    checkpoint: Option<Box<World>>,
+    /// Whether to explain why the run did not converge. That repeats its end, so searches leave it out.
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
+    /// The oracles at a moment of rest in overtime, and the number of clients that were at work then.
+    rested: Option<(Panel, usize)>,
     /// The knob that the seed has set to a far end of its range, if any.
     far_knob: Option<String>,
     warnings: Vec<String>,
@@ -151,7 +159,7 @@ impl Engine {
         if scenario.options.swarm.threads == Some(false) {
             world.simplify_threads();
         }
-        world.set_conditions(scenario.conditions());
+        world.set_conditions(scenario.drawn_conditions(drawn));
         if let Some(date) = scenario.date() {
             world.set_date(date);
         }
@@ -178,7 +186,9 @@ impl Engine {
             check: None,
             follows: None,
             healed: None,
+            checkpoint: None,
             explains: true,
+            rested: None,
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             warnings: Vec::new(),
             alarm: None,
@@ -210,12 +220,14 @@ impl Engine {
         let setting = self.setting();
         let core = self.core();
         let healed_at = self.healed_at();
-        let Engine { world, judge, phase, healed, explains, warnings, history, .. } = self;
+        let Engine { world, judge, phase, healed, checkpoint, explains, warnings, history, .. } = self;
         let Phase::Over(end) = phase else { unreachable!("the run is over") };
-        let waits = match (&end, healed) {
-            (End::NotConverged, Some(healed)) if explains => {
+        // A world that falls idle ends before its deadline, and then the checkpoint may be too late.
+        let checkpoint = checkpoint.filter(|it| it.now() + stalls::LOOK_BACK <= world.now());
+        let waits = match (&end, checkpoint.or(healed)) {
+            (End::NotConverged, Some(earlier)) if explains => {
                 // The handlers run again, and so do the panics that the scenario expects of children.
-                panics::caught(|| stalls::explain(*healed, &world, &core)).unwrap_or_default()
+                panics::caught(|| stalls::explain(*earlier, &world, &core)).unwrap_or_default()
             }
             _ => Vec::new(),
         };
@@ -232,7 +244,17 @@ impl Engine {
         // First the forks and liveness checks that are due in this slice.
         while self.perform_next_stop(limit) {}
         let Some(progress) = self.run_to(limit) else { return };
+        if self.is_checkpoint_due() {
+            self.checkpoint = Some(Box::new(self.world.clone()));
+        }
         self.end_slice(progress);
+    }
+
+    /// Whether the next slice enters the time that the explanation of a missed deadline analyses.
+    fn is_checkpoint_due(&self) -> bool {
+        let Phase::Calm(deadline) = self.phase else { return false };
+        let horizon = self.world.now() + stalls::LOOK_BACK;
+        self.explains && (horizon..horizon + SLICE).contains(&deadline)
     }
 
     /// Runs to `limit` within the current phase, for callers that inject faults themselves. `None` once it is over.
@@ -240,7 +262,7 @@ impl Engine {
         if self.is_over() {
             return None;
         }
-        let ran = panics::caught(|| self.world.run_until(limit));
+        let ran = self.run_handlers(|world| world.run_until(limit));
         self.check_marks(ran)
     }
 
@@ -249,8 +271,17 @@ impl Engine {
         self.history.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
+    /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
+    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
+        let ran = running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
+        ran.map_err(|unwound| {
+            self.judge.interruption = Some(unwound.reason);
+            if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }
+        })
+    }
+
     /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn check_marks<T>(&mut self, ran: Result<T, panics::Caught>) -> Option<T> {
+    fn check_marks<T>(&mut self, ran: Result<T, End>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
         self.judge.note_faults(&self.world);
         if let Some(copy_oracles) = &mut self.copy_oracles {
@@ -264,7 +295,7 @@ impl Engine {
         match ran {
             // The marks precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
-            Err(caught) => self.phase = Phase::Over(End::Panicked(caught)),
+            Err(end) => self.phase = Phase::Over(end),
             Ok(ran) => return Some(ran),
         }
         None
@@ -344,7 +375,9 @@ impl Engine {
         let copy_oracles = self.take_undecided_copy_oracles();
         let is_up = |deadline: Time| self.world.now() >= deadline || progress == Progress::Idle;
         match self.phase {
-            _ if progress == Progress::Exhausted => self.phase = Phase::Over(End::Exhausted),
+            _ if progress == Progress::Exhausted => {
+                self.phase = self.end_overtime().unwrap_or(Phase::Over(End::Exhausted));
+            }
             Phase::Storm(deadline) => self.end_safety_slice(is_up(deadline)),
             Phase::Calm(deadline) => self.end_liveness_slice(is_up(deadline)),
             Phase::Over(_) => {}
@@ -369,10 +402,10 @@ impl Engine {
 
     fn end_liveness_slice(&mut self, is_time_up: bool) {
         // `is_at_rest` ends the run if the lists of files break an invariant.
-        if self.is_at_rest() {
+        if self.is_at_rest() && !self.needs_overtime() {
             self.phase = self.finish();
         } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget()) {
-            self.phase = self.give_up();
+            self.phase = self.end_overtime().unwrap_or_else(|| self.give_up());
         }
     }
 
@@ -459,8 +492,8 @@ impl Engine {
 
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
-        if let Err(caught) = panics::caught(|| self.world.heal_core(&core)) {
-            self.phase = Phase::Over(End::Panicked(caught));
+        if let Err(end) = self.run_handlers(|world| world.heal_core(&core)) {
+            self.phase = Phase::Over(end);
             return;
         }
         // Oracles must not wait for processes that stay broken.
@@ -472,7 +505,9 @@ impl Engine {
         for process in self.world.lost() {
             self.judge.excuse(process);
         }
-        self.judge.note_healing(self.world.now());
+        if self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS {
+            self.judge.note_healing(self.world.now());
+        }
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
     }

@@ -8,11 +8,14 @@
 //!
 //! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
+mod blame;
 mod causes;
 mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
+mod disk_diagnosis;
+mod disk_needs;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;
@@ -24,6 +27,7 @@ pub mod file;
 pub mod foreign;
 #[doc(hidden)]
 pub mod host_files;
+mod host_inputs;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
@@ -42,8 +46,10 @@ pub mod program;
 #[doc(hidden)]
 pub mod registry;
 mod replay_token;
+mod replayed;
 mod result;
 pub mod run;
+mod running;
 #[doc(hidden)]
 pub mod schema;
 mod setup_warnings;
@@ -51,6 +57,7 @@ mod setup_warnings;
 pub mod stalls;
 #[doc(hidden)]
 pub mod template;
+mod tested;
 #[doc(hidden)]
 pub mod token;
 mod undecided;

@@ -1,17 +1,20 @@
 //! The result of one run, for reports and JSON.
 
+use crate::blame::Blame;
 use crate::engine::End;
 use crate::exit::Exit;
 use crate::file::{Fork, Model, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
-use crate::panics::without_numbers;
+use crate::panics::{Caught, Interruption, without_numbers};
+use crate::tested::Tested;
 use crate::token::Token;
 use crate::undecided::how_to_decide;
 use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
 use contract::plan::Plan;
+use kernel::internal::Behaviour;
 use kernel::{FaultCount, FaultKind};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -91,7 +94,7 @@ pub struct Explored {
 
 impl Verdict {
     /// Completes a measured verdict with how the run ended and what its oracles found.
-    pub(crate) fn completed(self, scenario: &Model, seed: u64, end: &End, judge: &Judge) -> Verdict {
+    pub(crate) fn completed(self, scenario: &Model, seed: u64, end: &End, judge: &Judge, tested: &Tested) -> Verdict {
         let mut verdict = Verdict {
             scenario: scenario.path.clone(),
             hash: scenario.hash,
@@ -125,13 +128,11 @@ impl Verdict {
                     Time(verdict.virtual_time)
                 )];
             }
-            End::Panicked(caught) => {
-                verdict.exit = Exit::Panicked;
-                verdict.signature = Some(caught.signature());
-                verdict.facts = vec![caught.to_string()];
-            }
+            End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
-                verdict.vacuous(judge);
+                // A saved failure was shrunk to what its bug needs, and an unrecoverable run ends early.
+                let is_exempt = scenario.saved_seed() == Some(seed) || *end == End::Hopeless;
+                verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
         }
@@ -202,6 +203,20 @@ impl Verdict {
         self.evidence.clone_from(&violation.events);
     }
 
+    fn unwound(&mut self, scenario: &Model, caught: &Caught, reason: Option<Interruption>) {
+        let (exit, label) = match reason {
+            Some(Interruption::Diverged) => (Exit::NotDeterministic, Some("a replay differs")),
+            Some(Interruption::Failed(Blame::Machine)) => (Exit::Infrastructure, Blame::Machine.label()),
+            Some(Interruption::Failed(blame)) => (Exit::Panicked, blame.label()),
+            Some(Interruption::Late) | None => (Exit::Panicked, None),
+        };
+        self.exit = exit;
+        // The stored files and tokens of earlier releases know each of these failures as a panic.
+        let label = label.filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
+        self.signature = Some(label.map_or_else(|| caught.signature(), |label| format!("{label}: {}", caught.shape())));
+        self.facts = vec![caught.to_string()];
+    }
+
     fn not_converged(&mut self, judge: &Judge) {
         self.exit = Exit::NotConverged;
         let pending = judge.panel.pending();
@@ -215,15 +230,20 @@ impl Verdict {
         self.facts = pending.into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")).collect();
     }
 
-    /// Marks a run that passed as vacuous if a requested fault never took effect, an oracle judged nothing or left
-    /// something undecided, or no operation succeeded although nothing was in its way.
-    fn vacuous(&mut self, judge: &Judge) {
-        let unmet = self.faults.iter().filter(|(_, count)| count.asked > 0 && count.fired == 0);
+    /// Marks a run that passed as vacuous if none of its faults took effect, a scripted fault missed, an oracle tested
+    /// nothing or left something undecided, or no operation succeeded although nothing was in its way.
+    fn vacuous(&mut self, scenario: &Model, judge: &Judge, tested: Option<&Tested>) {
+        // A file that names its seed has scripted all faults of that run.
+        let needs_all = self.is_undisturbed() || scenario.seed == Some(self.seed);
+        let is_needed = |kind| needs_all || scenario.scripted_faults().any(|(_, scripted)| scripted == kind);
+        let unmet = self.faults.iter().filter(|(kind, count)| count.asked > 0 && count.fired == 0 && is_needed(*kind));
         let unmet = unmet.map(|(kind, count)| {
             format!("fault {} was requested {} and never took effect", kind.name(), counted(count.asked, "time"))
         });
         let idle = judge.idle_oracles();
-        self.facts = unmet.chain(idle.iter().map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        let unexplained = idle.iter().filter(|oracle| !tested.is_some_and(|tested| tested.explains(oracle)));
+        self.facts = unmet.chain(unexplained.map(|oracle| format!("oracle {oracle} judged nothing"))).collect();
+        self.facts.extend(tested.into_iter().flat_map(Tested::run_gaps));
         for (oracle, count) in &self.undecided {
             self.facts.push(format!(
                 "oracle {oracle} left {} undecided: {}",
@@ -238,6 +258,15 @@ impl Verdict {
         if !self.facts.is_empty() {
             self.exit = Exit::Vacuous;
         }
+    }
+}
+
+impl Model {
+    /// The slot and the kind of each fault that has `at`. A strategy scripts faults of its own, which may well miss.
+    pub(crate) fn scripted_faults(&self) -> impl Iterator<Item = (usize, FaultKind)> {
+        let faults = self.faults.iter().enumerate().filter(|_| is_usual(&self.strategy));
+        let scripted = faults.filter(|(_, fault)| fault.scripted && !fault.is_disabled());
+        scripted.filter_map(|(slot, fault)| Some((slot, fault.fault_kind()?)))
     }
 }
 

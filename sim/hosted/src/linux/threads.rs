@@ -1,6 +1,6 @@
 //! Which thread runs next, and futexes. The seed decides.
 
-use super::call::{Call, Reply, Stop, Wait, errno, refuse};
+use super::call::{Call, Reply, Stop, Wait, errno, exceed, refuse};
 use super::ids::Handle;
 use super::pending::ThreadSignals;
 use super::{Os, UNLISTED};
@@ -36,6 +36,14 @@ enum State {
     Ended,
 }
 
+/// What `busy_wait` knows about a thread since its last system call.
+#[derive(Default)]
+pub(crate) struct BusyThread {
+    /// The stack pointer at that call, within its page. Threads that run the same code have the same one.
+    pub origin: Option<usize>,
+    pub sleeps: u32,
+}
+
 pub struct Thread {
     /// `gettid` returns this number. A main thread has the id of its process.
     pub number: u32,
@@ -52,6 +60,7 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
+    pub(crate) busy: BusyThread,
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
     pub repeats_atomic: bool,
@@ -106,6 +115,7 @@ impl Threads {
             priority: PRIORITIES as i64 / 2,
             was_stopped: false,
             spins: 0,
+            busy: BusyThread::default(),
             atomics: 0,
             repeats_atomic: false,
             signals: ThreadSignals::default(),
@@ -334,7 +344,7 @@ impl Os {
 
     pub fn spawn(&mut self, start: Option<Start>) -> Result<ThreadId, Stop> {
         if self.threads.count() >= THREADS_MAX {
-            return refuse(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
+            return exceed(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
         }
         let thread = self.threads.spawn(start, self.process().id);
         self.threads[thread].niceness = self.threads.running_mut().niceness;

@@ -5,12 +5,14 @@
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
 mod book;
+mod busy_waits;
 mod conformance;
 mod corners;
 mod datagrams;
 mod disk;
 mod executables;
 mod failures;
+mod file_systems;
 mod files;
 mod harness;
 mod launch;

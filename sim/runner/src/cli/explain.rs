@@ -8,7 +8,7 @@ use explain::locate::{self, tracee};
 use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
 use scenario::Exit;
-use scenario::internal::{Model, RunResult, RunSetup};
+use scenario::internal::{DiskNeeds, Model, RunSetup};
 use scenario::run::Keep;
 use search::checkout;
 use serde_json::json;
@@ -81,7 +81,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         session.console.say(story.json(&report));
         return Ok(report.failing.verdict.exit);
     }
-    let report = report(session, args, &scenario, &drawn)?;
+    let mut report = report(session, args, &scenario, &drawn)?;
     let mut story = Story::of_run(&report, &scenario, session.registry, &drawn);
     if let Some((name, commit)) = args.since.as_deref().zip(since).filter(|_| report.failing.verdict.failed()) {
         session.console.note(format!("building {name}"));
@@ -90,22 +90,25 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
             Err(why) => session.console.note(format!("warning: the run was not repeated at {name}: {why}")),
         }
     }
+    let disk = report.diagnose_disk(&scenario, session.registry);
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {
         write(session, path, &page::html_with_story(&report, &story))?;
     }
     if let Some(path) = &args.perfetto {
-        write(session, path, &perfetto::trace(&report.failing, &report.slice).to_string())?;
+        let mut trace = perfetto::trace(&report.failing, &report.slice);
+        trace["otherData"]["replay"] = story.result(&report).replay().into();
+        write(session, path, &trace.to_string())?;
     }
     if args.text {
-        session.console.say(story::text_around(&report, &story.lines(&report)).trim_end());
+        session.console.say(story.whole_text(&report).trim_end());
     } else if args.json {
-        session.console.say(json(&report, &story));
+        session.console.say(json(&report, &story, disk));
     } else {
         say(session, &report, &story);
         // A shrunk file names its run already, and is shorter than a token.
         if scenario.saved_seed() != Some(seed) {
-            session.console.say(format!("replay: {}", report.failing.verdict.replay()));
+            session.console.say(format!("replay: {}", story.result(&report).replay()));
         }
     }
     Ok(report.failing.verdict.exit)
@@ -151,9 +154,12 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
     Ok(())
 }
 
-fn json(report: &Report, story: &Story) -> serde_json::Value {
+fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
-    let mut object = RunResult::from(&failing.verdict).record();
+    let mut result = story.result(report);
+    result.disk = disk;
+    let mut object = result.record();
+    object["blame"] = json!(story.blame());
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();
     let deciding = curve.as_ref().and_then(|curve| curve.deciding(failing));

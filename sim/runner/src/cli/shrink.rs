@@ -4,7 +4,7 @@ use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, wr
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::internal::Model;
+use scenario::internal::{DiskNeeds, Model};
 use scenario::units::counted;
 use scenario::{Exit, parallel, units};
 use search::shrink::{self, Options, Progress, Reduction};
@@ -38,6 +38,8 @@ pub struct ShrinkArgs {
     /// Prints one JSON object and nothing else.
     #[arg(long, help_heading = "Output")]
     json: bool,
+    #[command(flatten)]
+    limit: super::run::LimitArgs,
 }
 
 /// Shrinks the failure, writes the scenario file and prints a summary.
@@ -55,7 +57,9 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let result = shrink::reduce(&interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let limit = args.limit.start();
+    let result =
+        shrink::reduce_within(&limit, &interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
     let shrunk = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)
@@ -105,11 +109,15 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
         let Reduction { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
-        return session.console.say(json!({
+        let mut object = json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
             "steps": steps, "minimal": minimal, "file": file, "text": text,
-        }));
+        });
+        if let Some(disk) = &shrunk.disk {
+            object["disk"] = json!(disk);
+        }
+        return session.console.say(object);
     }
     let console = &mut *session.console;
     let Some(file) = file else {
@@ -121,7 +129,8 @@ fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shru
     if shrunk.minimal {
         console.say_as(Tone::Good, "certified 1-minimal: no single part can be removed");
     } else {
-        let line = "not certified: the search was stopped, and this is the smallest so far (see --time)";
+        let line =
+            "not certified: the search was stopped, and this is the smallest so far (see --time and --run-limit)";
         console.say_as(Tone::Doubtful, line);
     }
     console.say(format!("wrote {file}, a regression test for `explain`, `debug` and `replay`"));
@@ -138,5 +147,6 @@ fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
     let after = time(shrunk.after.virtual_time);
     lines.push(format!("{:<14} {before:>10} {after:>10}", "virtual time"));
     lines.push(format!("{} in {:.1} s", counted(shrunk.runs, "run"), elapsed.as_secs_f64()));
+    lines.extend(shrunk.disk.iter().flat_map(DiskNeeds::lines));
     lines
 }

@@ -16,6 +16,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     explicit.aim = None;
     explicit.like = None;
     explicit.hardware = Hardware::of(&drawn.settings);
+    explicit.set_profile(scenario.drawn_profile(drawn));
     explicit.limits.restart = drawn.settings.restart;
     explicit.limits.safety = drawn.safety;
     // Three things still depend on the seed: the choices, the lowered limits, and the cores that copies heal.
@@ -33,8 +34,8 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     switches.threads = scenario.options.swarm.threads;
     if has_programs {
         explicit.set_conditions(scenario.conditions());
-        explicit.pin_behaviour();
     }
+    explicit.pin_behaviour();
     explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.slots).enumerate() {

@@ -11,6 +11,7 @@
 //! | remove stretches of time | `timeline` | steps go together with the faults that met them |
 //! | script | `script` | each remaining occurrence of a fault has a fixed node and time |
 //! | tune | `knobs` | knob values that shorten the run |
+//! | strengthen the disk | `disk` | the strongest file system on which it still fails |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
 //! | write the file | `reached`, `comment` | a commented scenario with the marks that it must reach, checked by running it |
 //!
@@ -22,6 +23,7 @@
 mod comment;
 mod control;
 pub(crate) mod dimension;
+mod disk;
 mod envelope;
 pub(crate) mod explicit;
 mod failure;
@@ -42,11 +44,12 @@ pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, meas
 pub use dimension::Shape;
 pub use size::Size;
 
+use crate::sweep::run_limit::RunLimit;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::Failure;
-use scenario::internal::{FinishedRun, Model};
+use scenario::internal::{Blame, DiskNeeds, FinishedRun, Model, RunSetup};
 use scenario::run::Keep;
 use scenario::{Exit, Registry};
 use search::Search;
@@ -112,6 +115,8 @@ pub struct Reduction {
     /// What the file says about a stall.
     pub stall: Option<String>,
     pub steps: StepCounts,
+    /// What the shrunk run needs from its disk.
+    pub disk: Option<DiskNeeds>,
 }
 
 impl Reduction {
@@ -158,11 +163,27 @@ pub fn reduce(
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Reduction, Refusal> {
+    reduce_within(&RunLimit::new(Duration::ZERO), stop, scenario, registry, seed, options, on_progress)
+}
+
+/// Like [`reduce`], and gives up each run that exceeds `limit`.
+///
+/// Internal.
+#[doc(hidden)]
+pub fn reduce_within(
+    limit: &RunLimit,
+    stop: &AtomicBool,
+    scenario: &Model,
+    registry: &Registry,
+    seed: u64,
+    options: &Options,
+    on_progress: &mut dyn FnMut(Progress),
+) -> Result<Reduction, Refusal> {
     let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
-    let first = scenario.run_drawn(registry, &drawn);
+    let first = first_run(limit, scenario, registry, &drawn)?;
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
@@ -185,8 +206,8 @@ pub fn reduce(
     let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
     let steps_before = failing.steps.len() as u64;
     let mut search =
-        Search::new(Trials::new(failure, &failing, options, stop), start, failing, options.effort, on_progress);
-    let minimal = search.run();
+        Search::new(Trials::new(failure, &failing, options, limit, stop), start, failing, options.effort, on_progress);
+    let minimal = search.run() && !search.trials.has_given_up;
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
     let found = Reduction {
@@ -201,12 +222,36 @@ pub fn reduce(
         minimal,
         stall,
         steps,
+        disk: None,
     };
-    finish(scenario, registry, found, &taken)
+    finish(limit, scenario, registry, found, &taken)
+}
+
+/// Makes the run that is to be shrunk. Refuses a failure that its seed does not decide.
+fn first_run(
+    limit: &RunLimit,
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+) -> Result<FinishedRun, Refusal> {
+    let what = format!("seed {}", drawn.seed);
+    let first = limit.watch(scenario, 2, &what, |alarm| {
+        let mut engine = scenario.checked_engine(registry, drawn);
+        engine.alarm = alarm;
+        scenario.finish(drawn.seed, engine.run())
+    });
+    if first.verdict.is_reproducible() {
+        return Ok(first);
+    }
+    let mut lines =
+        vec![format!("{what} of {} cannot be shrunk, because its failure is not reproducible", scenario.path)];
+    lines.extend(first.verdict.facts.iter().cloned().chain(first.verdict.blame.map(Blame::line)));
+    Err(Refusal { exit: first.verdict.exit, why: lines.join("\n  ") })
 }
 
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
 fn finish(
+    limit: &RunLimit,
     origin: &Model,
     registry: &Registry,
     mut shrunk: Reduction,
@@ -224,6 +269,8 @@ fn finish(
     let mut last = shrunk.scenario.run_with_details(registry, &drawn);
     let size = Size::of_run(&shrunk.scenario, &drawn, &last.world, &last.verdict);
     shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
+    limit.diagnose_disk(&shrunk.scenario, registry, &mut last);
+    shrunk.disk.clone_from(&last.verdict.disk);
     shrunk.text = comment::text(origin, &shrunk, &last, taken);
     let read = Model::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;

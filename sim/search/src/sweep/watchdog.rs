@@ -3,9 +3,8 @@
 //! A run checks its time limit between two slices, so a stuck run never does. No thread can be stopped safely from outside.
 //! So another thread names the run and exits.
 
-use super::changed;
 use contract::time::Duration;
-use scenario::internal::{ChildTime, Model, RunResult};
+use scenario::internal::{Blame, ChildTime, Model, RunResult};
 use scenario::{Exit, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -13,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+/// The variable that is set in the sweeps that `mutants` starts.
+pub(super) const TRIAL_RUNS: &str = "STORMPROOF_TRIAL_RUNS";
 /// The folder in which Linux describes the calling thread.
 const THIS_THREAD: &str = "/proc/thread-self";
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
@@ -46,7 +47,7 @@ impl Thread {
     }
 }
 
-/// Watches the runs of one sweep. Its thread ends after the last clone is dropped.
+/// Watches the runs of one command. Its thread ends after the last clone is dropped.
 #[derive(Clone)]
 pub(super) struct Watchdog {
     limit: Duration,
@@ -84,7 +85,7 @@ impl Watchdog {
     pub(super) fn start(limit: Duration) -> Watchdog {
         let state = Arc::default();
         // `mutants` detects a stuck run itself, and would misread the exit.
-        if !limit.is_zero() && std::env::var_os(changed::TRIAL_RUNS).is_none() {
+        if !limit.is_zero() && std::env::var_os(TRIAL_RUNS).is_none() {
             let state = Arc::downgrade(&state);
             parallel::in_background(move || exit_when_stuck(&state));
         }
@@ -150,6 +151,7 @@ impl State {
         let culprit = if job.may_block { "a program, a handler" } else { "a handler" };
         lines.push(format!("error: time limit: {culprit} or an oracle does not return; given up after {seconds} s"));
         lines.push(format!("stuck: {}", job.description));
+        lines.push(Blame::Limit.line());
         lines.push("help: a debugger shows where it is stuck; if it is only slow, raise --run-limit".to_owned());
         Some(lines.join("\n"))
     }

@@ -5,7 +5,7 @@
 
 use crate::inspect::Fact;
 use component::Oracle;
-use component::oracle::Violation;
+use component::oracle::{Promises, Violation};
 use contract::Observed;
 use std::collections::BTreeMap;
 
@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Erasure {
     /// By contents, which several records may share.
     versions: BTreeMap<u64, Vec<Version>>,
+    /// For each account, the keys and positions in `versions` of the records that it has not deleted.
+    live: BTreeMap<String, Vec<(u64, usize)>>,
     trees: BTreeMap<String, u64>,
     /// Whether each account is active, from each message on.
     activity: BTreeMap<String, BTreeMap<u64, bool>>,
@@ -20,6 +22,8 @@ pub(crate) struct Erasure {
     last_deletion: u64,
     inspected: u64,
     is_inspecting: bool,
+    /// The latest message as of which a reply was searched for deleted records.
+    searched: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -36,19 +40,20 @@ impl Erasure {
             self.activity.entry(did.to_owned()).or_default().insert(seq, kind == "on");
         }
         let changes: BTreeMap<&str, &str> = records.iter().filter_map(|it| it.rsplit_once(':')).collect();
-        for version in self.versions.values_mut().flatten().filter(|it| it.did == did && it.deleted.is_none()) {
+        let live = self.live.entry(did.to_owned()).or_default();
+        live.retain(|(cid, position)| {
+            let version = &mut self.versions.entry(*cid).or_default()[*position];
             if kind == "deleted" || kind == "sync" && is_new_tree || changes.contains_key(&*version.path) {
                 version.deleted = Some(seq);
                 self.last_deletion = seq;
             }
-        }
+            version.deleted.is_none()
+        });
         for (path, cid) in changes {
             if let Ok(cid @ 1..) = cid.parse() {
-                self.versions.entry(cid).or_default().push(Version {
-                    did: did.to_owned(),
-                    path: path.to_owned(),
-                    deleted: None,
-                });
+                let versions = self.versions.entry(cid).or_default();
+                live.push((cid, versions.len()));
+                versions.push(Version { did: did.to_owned(), path: path.to_owned(), deleted: None });
             }
         }
         self.last = seq;
@@ -80,6 +85,7 @@ impl Oracle for Erasure {
             Fact::Took { seq, .. } if seq <= self.last => {}
             Fact::Took { seq, did, kind, records, tree } => self.take(seq, &did, &kind, &records, tree),
             Fact::Received { as_of, records } => {
+                self.searched = self.searched.max(as_of);
                 if let Some(record) = self.forbidden(&records, as_of, |did| self.is_active(did, as_of)) {
                     return Err(Self::broken("B3", "a reply contains a deleted record", record));
                 }
@@ -102,5 +108,11 @@ impl Oracle for Erasure {
     fn waits_for(&self) -> Option<String> {
         (self.is_inspecting && self.inspected < self.last_deletion)
             .then(|| format!("the erasure of what message {} deletes", self.last_deletion))
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        let deleted = || self.versions.values().flatten().filter_map(|version| version.deleted);
+        let searched = deleted().filter(|seq| *seq <= self.searched.max(self.inspected)).count();
+        Some(Promises::new(deleted().count(), "deleted", searched, "searched for"))
     }
 }
