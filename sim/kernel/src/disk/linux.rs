@@ -82,7 +82,7 @@ impl FileSystem {
         match (self.guarantees.linux, logged.first()) {
             (Some(LinuxFs::Btrfs), Some(first)) => self.cover_after(first - 1, |it| logged.contains(&it.order), sync),
             (Some(LinuxFs::Ext4 | LinuxFs::Xfs), _) if commits => {
-                self.cover_after(committed, Pending::is_metadata, sync)
+                self.cover_after(committed, Pending::is_metadata, sync);
             }
             _ => {}
         }

@@ -129,7 +129,7 @@ impl<const ROW: usize> Judge for Isolation<ROW> {
             Fact::Began => _ = self.0.workloads.insert(seen.process),
             Fact::Healed => self.0.recoveries.push(Recovery::Healing),
             Fact::History(fact) => {
-                self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })?
+                self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })?;
             }
         }
         Ok(())
