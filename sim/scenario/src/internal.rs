@@ -2,6 +2,7 @@
 
 pub use crate::blame::Blame;
 pub use crate::child_time::ChildTime;
+pub use crate::disk_needs::DiskNeeds;
 pub use crate::draw::setup::RunSetup;
 pub use crate::file::model::{FaultEntry, Model, NodeGroup};
 pub use crate::host_inputs::{Aspect, HostInput, hash_file};
@@ -9,5 +10,6 @@ pub use crate::panics::{Interruption, Unwound};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};
 pub use crate::running::{ErrorExit, check_alarm};
+pub use crate::tested::Tested;
 pub use crate::undecided::how_to_decide;
 pub use kernel::internal::Behaviour;

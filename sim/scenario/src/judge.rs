@@ -10,13 +10,16 @@ use crate::panics::Interruption;
 use crate::registry::Registry;
 use crate::running::ErrorExit;
 use crate::setup_warnings::SetupWarnings;
+use crate::tested::{Exposure, Finding, Tested, unread};
 use crate::work::Work;
+use contract::history::INVOKE;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
-use oracles::internal::{announce_healing, check_spelling};
+use oracles::convergence::BEGAN;
+use oracles::internal::{announce_healing, check_spelling, outstanding};
 use oracles::{Oracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +29,11 @@ const DONE: &str = "workload.done";
 /// The mark that a host emits when a process starts.
 const BOOT: &str = "system.boot";
 
+const ONLY_CONVERGENCE: &str = "no oracle tested a promise, so only crashes and stalls could fail: report the facts of \
+    an oracle, or set `expect.oracles = [\"convergence\"]` if the programs check themselves";
+const CLIENT_AT_WORK: &str = "a client was not done within `limits.liveness` and `limits.events`: raise them, \
+    or add \"convergence\" to `expect.oracles` to make that a failure";
+
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
 pub struct Judge {
@@ -34,6 +42,7 @@ pub struct Judge {
     /// It stands outside the panel, because it also hears of faults and may warn.
     alarms: Alarms,
     causes: Causes,
+    exposure: Exposure,
     work: Work,
     /// Only for a scenario with executables.
     setup: Option<SetupWarnings>,
@@ -47,6 +56,8 @@ pub struct Judge {
     named: bool,
     clients: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
+    /// The clients that have begun work and are not done. Others only watch, and may never say that they are done.
+    working: BTreeSet<ProcessId>,
     /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
     kinds: Vec<Kind>,
     violation: Option<Violation>,
@@ -62,6 +73,8 @@ struct Kind {
     /// See [`Panel::readers`].
     readers: Arc<[usize]>,
     is_history: bool,
+    /// Whether it shows that a client has work to finish.
+    is_work: bool,
     /// See [`Alarms::reads_undeclared`].
     concerns_alarms: bool,
 }
@@ -96,6 +109,7 @@ impl Judge {
             panel: Panel::new(&kinds),
             alarms: Alarms::default(),
             causes: Causes::new(scenario),
+            exposure: Exposure::new(scenario),
             work: Work::default(),
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
@@ -104,6 +118,7 @@ impl Judge {
             named,
             clients,
             done: BTreeSet::new(),
+            working: BTreeSet::new(),
             kinds: Vec::new(),
             violation: None,
             still_waits: false,
@@ -113,6 +128,7 @@ impl Judge {
     /// Learns which faults have begun in a simulated world. Call it before passing on that world's new marks.
     pub(crate) fn note_faults(&mut self, world: &World) {
         self.causes.tell(world, &mut self.alarms);
+        self.exposure.follow(world);
         if let Some(setup) = &mut self.setup {
             setup.follow(world);
         }
@@ -127,6 +143,10 @@ impl Judge {
         let kind = self.count(&seen.mark.kind);
         if seen.mark.kind == DONE {
             self.done.insert(seen.process);
+            self.working.remove(&seen.process);
+            if self.working.is_empty() {
+                self.exposure.note_clients_done(seen.at);
+            }
         } else if seen.mark.kind == BOOT {
             self.done.remove(&seen.process);
         } else if seen.mark.kind == host_files::MARK {
@@ -135,7 +155,11 @@ impl Judge {
         if let Some(setup) = &mut self.setup {
             setup.see(seen);
         }
+        self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
+        if kind.is_work && self.clients.contains(&seen.process) && !self.done.contains(&seen.process) {
+            self.working.insert(seen.process);
+        }
         if kind.is_history {
             self.work.see(&seen.mark);
         } else if kind.concerns_alarms || seen.mark.meaning().is_some() {
@@ -157,6 +181,7 @@ impl Judge {
                 count: 1,
                 readers: self.panel.readers(name).into(),
                 is_history: Work::reads(name),
+                is_work: matches!(&**name, BEGAN | INVOKE | "log.acked" | "delivery.acked"),
                 concerns_alarms: Alarms::reads_undeclared(name),
             });
             return self.kinds.len() - 1;
@@ -172,6 +197,7 @@ impl Judge {
     /// Tells the oracles that the faults have ended, so that they can demand what was promised before.
     pub(crate) fn note_healing(&mut self, at: Time) {
         if self.violation.is_none() {
+            self.still_waits = false;
             self.violation = announce_healing(&mut self.panel, at).err();
         }
     }
@@ -179,6 +205,7 @@ impl Judge {
     /// Excuses a process that stays broken for good: nothing waits for it any more.
     pub fn excuse(&mut self, process: ProcessId) {
         self.clients.remove(&process);
+        self.working.remove(&process);
         self.panel.excuse(process);
         self.still_waits = false;
     }
@@ -203,6 +230,40 @@ impl Judge {
     /// Whether no oracle is waiting.
     pub fn converged(&self) -> bool {
         !self.panel.is_waiting()
+    }
+
+    pub(crate) fn working_clients(&self) -> usize {
+        self.working.len()
+    }
+
+    /// What a healed run should still wait for, although no oracle demands it.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn outstanding(&self) -> Option<String> {
+        if self.working.is_empty() { outstanding(&self.panel) } else { Some(CLIENT_AT_WORK.to_owned()) }
+    }
+
+    /// What the oracles have tested, and their own warnings.
+    pub(crate) fn tested(&self) -> (Tested, Vec<String>) {
+        let (mut tested, warnings) = Tested::of(&self.panel, self.named, &self.exposure);
+        let has_executables = self.setup.is_some();
+        let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
+        if !self.named {
+            // Assertions and exit codes are checks too. But an executable reports operations to have them checked.
+            let is_gap = has_executables && self.work.actions().next().is_some();
+            tested.note_if_idle(finding(is_gap, ONLY_CONVERGENCE.to_owned()));
+        }
+        let ignored = self.kinds.iter().filter(|kind| kind.readers.is_empty());
+        for complaint in ignored.filter_map(|kind| unread::kind(&kind.name, has_executables)) {
+            tested.note_unread(finding(has_executables, complaint));
+        }
+        let actions = self.work.actions().filter(|_| has_executables);
+        for complaint in actions.filter_map(|action| unread::action(action, &self.panel.names())) {
+            // Another oracle may check the same operations by other facts.
+            tested.note_unread(finding(tested.is_idle(), complaint));
+        }
+        (tested, warnings)
     }
 
     /// Checks what must hold at quiescence. Call it once, when the system has converged.

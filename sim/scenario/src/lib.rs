@@ -14,6 +14,8 @@ mod child_time;
 mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
+mod disk_diagnosis;
+mod disk_needs;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;
@@ -55,6 +57,7 @@ mod setup_warnings;
 pub mod stalls;
 #[doc(hidden)]
 pub mod template;
+mod tested;
 #[doc(hidden)]
 pub mod token;
 mod undecided;

@@ -113,11 +113,13 @@ pub fn one(
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
-    Ok(limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
+    let mut finished = limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
         engine.alarm = alarm;
         run_out(session, &mut engine, is_quiet);
         scenario.finish(seed, engine.run())
-    }))
+    });
+    limit.diagnose_disk(scenario, session.registry, &mut finished);
+    Ok(finished)
 }
 
 fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {

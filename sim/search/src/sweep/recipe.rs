@@ -4,11 +4,12 @@ pub use crate::compat::Recipe;
 
 use super::changed;
 use super::error::Error;
-use super::watchdog::{Guard, Watchdog};
 use crate::sweep::Options;
+use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
+use kernel::internal::used_weaknesses;
 use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
@@ -92,14 +93,32 @@ impl<'a> SeedRunner<'a> {
             (None, None) => Cow::Borrowed(&self.scenario),
         };
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-        let FinishedRun { verdict, mut world, .. } = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
+        let first = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
+        let used = used_weaknesses(&first.world);
+        let mut verdict = self.rechecked(scenario, first, &guard)?;
+        drop(guard);
+        // The cause of a planted defect is known.
+        if !scenario.is_negative() {
+            scenario.diagnose_disk(self.registry, &mut verdict, used, &|mut engine| {
+                let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
+                engine.alarm = self.alarm(&guard);
+                engine.run()
+            });
+        }
+        Ok(verdict)
+    }
+
+    /// The result of a run, after a second run if its seed is in the sample.
+    fn rechecked(&self, scenario: &Model, first: FinishedRun, guard: &Guard<'_>) -> Result<RunResult, PlanError> {
+        let FinishedRun { verdict, mut world, .. } = first;
+        let seed = verdict.seed;
         if !self.rechecks(seed) || !verdict.is_reproducible() {
             return Ok(verdict);
         }
         let details = world.take_details();
         drop(world);
         // The second run does not memoize, so an impure memoized function makes it differ.
-        let mut again = self.run_once(scenario, seed, &guard)?;
+        let mut again = self.run_once(scenario, seed, guard)?;
         let details_again = again.world.take_details();
         if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
             return Ok(verdict);
@@ -143,7 +162,7 @@ impl<'a> SeedRunner<'a> {
 
     /// An alarm for a run that starts now on this thread.
     pub(super) fn alarm(&self, guard: &Guard<'_>) -> Option<Alarm> {
-        self.limit.map(|limit| super::run_limit::alarm(limit, guard))
+        self.limit.map(|limit| crate::run_limit::alarm(limit, guard))
     }
 }
 

@@ -28,6 +28,7 @@ fn scenario(tally: &Tally) -> Value {
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
             "blame": tally.first_failure(signature).blame,
+            "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
             "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
         })
     };
@@ -44,6 +45,7 @@ fn scenario(tally: &Tally) -> Value {
         "scenario": tally.path, "verdict": Digest::of(tally).word(), "why": why, "negative": tally.is_negative(),
         "blame": Digest::of(tally).failure().map(|(blame, _)| blame),
         "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
+        "tested": tally.tested.to_json(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,
@@ -106,7 +108,10 @@ fn test_case(tally: &Tally) -> String {
         let (tag, kind) = other_culprit(tally).map_or(("failure", exit.word()), |blame| ("error", blame.word()));
         case += &format!("      <{tag} type=\"{kind}\" message=\"{headline}\">{details}\n      </{tag}>\n");
     }
-    let notes: Vec<String> = std::iter::once(tally.summary()).chain(Digest::of(tally).notices(Detail::Brief)).collect();
+    let notes: Vec<String> = std::iter::once(tally.summary())
+        .chain(tally.tested.lines())
+        .chain(Digest::of(tally).notices(Detail::Brief))
+        .collect();
     case + &format!("      <system-out>{}</system-out>\n    </testcase>\n", xml(&notes.join("\n")))
 }
 

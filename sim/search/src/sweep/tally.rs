@@ -16,7 +16,7 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{Blame, RunResult, how_to_decide};
+use scenario::internal::{Blame, RunResult, Tested, how_to_decide};
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +86,7 @@ pub struct Tally {
     usual: BTreeMap<String, Share>,
     pub(super) amounts: Amounts,
     pub(super) notices: Notices,
+    pub(super) tested: Tested,
     /// For each oracle, the passed runs in which it had nothing to check.
     idle: BTreeMap<Name, u64>,
     undecided: BTreeMap<Name, Undecided>,
@@ -104,6 +105,8 @@ pub struct Tally {
     negative: Option<Negative>,
     /// The whole result of the first failure in each of the `groups`.
     firsts: BTreeMap<String, RunResult>,
+    /// For each of the `groups`, how many of its runs need each set of weaknesses from the disk.
+    pub(super) disk_needs: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
 /// The statistics of a strategy.
@@ -236,6 +239,7 @@ impl Tally {
         self.pressure.add(verdict);
         self.amounts.add(verdict);
         self.notices.add(verdict);
+        self.tested.add(&verdict.tested);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
         for mark in verdict.coverage.keys() {
@@ -368,6 +372,9 @@ impl Tally {
         if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {
             lines.extend(self.pressure.warning(self.obstacle));
         }
+        if self.is_typical() && !self.is_brief {
+            lines.extend(self.tested.sweep_findings().1.iter().map(|warning| format!("warning: {warning}")));
+        }
         lines.extend(self.amounts.warnings());
         for (oracle, &idle) in &self.idle {
             // An oracle that was idle in all runs makes the result vacuous instead.
@@ -407,9 +414,12 @@ impl Tally {
             group.count += 1;
         } else if self.groups.len() < GROUPS_MAX {
             self.groups.insert(signature.clone(), Group { count: 1, first: verdict.clone().into() });
-            self.firsts.insert(signature, verdict.clone());
+            self.firsts.insert(signature.clone(), verdict.clone());
         } else {
             self.unlisted += 1;
+        }
+        if let Some(needs) = verdict.disk.as_ref().filter(|_| self.groups.contains_key(&signature)) {
+            *self.disk_needs.entry(signature).or_default().entry(needs.label()).or_default() += 1;
         }
         if let Some(negative) = &mut self.negative {
             negative.found.get_or_insert_with(|| verdict.clone());
@@ -440,9 +450,12 @@ impl Tally {
             let name = action.name();
             lines.push(format!("action {name} was never done in {runs}: ask for it earlier, or run more seeds"));
         }
-        for (oracle, idle) in self.idle.iter().filter(|(_, idle)| **idle == self.passed) {
+        for (oracle, idle) in
+            self.idle.iter().filter(|(oracle, idle)| **idle == self.passed && !self.tested.explains(oracle))
+        {
             lines.push(format!("oracle {oracle} judged nothing in {}", counted(idle, "run")));
         }
+        lines.extend(self.tested.sweep_findings().0);
         lines.extend(demanded::missed(&self.demanded, &self.reached, self.counts.runs));
         lines
     }
@@ -467,8 +480,8 @@ impl Tally {
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
         if why.is_empty() && self.vacuous == self.counts.runs && !self.is_regression && !self.is_brief {
-            let first = self.notices.doubts.list().into_iter().take(1);
-            why.extend(first.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
+            let usual = self.notices.doubts.commonest();
+            why.extend(usual.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
         }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }
@@ -479,7 +492,7 @@ impl Tally {
         if self.is_regression {
             return missed();
         }
-        let mut why = if self.is_brief { missed() } else { self.unmet_requests() };
+        let mut why = if self.is_brief { [missed(), self.tested.setup_gaps()].concat() } else { self.unmet_requests() };
         let runs = self.counts.runs;
         for (mark, share) in &self.usual {
             if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {

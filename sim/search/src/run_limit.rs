@@ -2,10 +2,12 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run that takes too long is given up")]
 
-use super::watchdog::{Guard, Watchdog};
+use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
+use kernel::internal::used_weaknesses;
+use scenario::Registry;
 use scenario::engine::Alarm;
-use scenario::internal::Model;
+use scenario::internal::{FinishedRun, Model};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -34,11 +36,22 @@ impl RunLimit {
         let guard = self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path));
         work(Some(alarm(self.limit, &guard)))
     }
+
+    /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
+    pub fn diagnose_disk(&self, scenario: &Model, registry: &Registry, run: &mut FinishedRun) {
+        let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
+        scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|mut engine| {
+            self.watch(scenario, 2, &what, |alarm| {
+                engine.alarm = alarm;
+                engine.run()
+            })
+        });
+    }
 }
 
 /// An alarm for a run that starts now on this thread. Waiting for a processor does not count, so that a busy machine
 /// does not turn slow runs into failures.
-pub(super) fn alarm(limit: Duration, guard: &Guard<'_>) -> Alarm {
+pub(crate) fn alarm(limit: Duration, guard: &Guard<'_>) -> Alarm {
     let start = Instant::now();
     let thread = Arc::clone(&guard.thread);
     let worked = thread.processor_time();
