@@ -11,6 +11,7 @@ pub struct Promises(Report);
 
 /// The contents of [`Promises`], for the code that gives verdicts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Report {
     /// The number of promises.
     pub made: usize,

@@ -130,8 +130,9 @@ impl Verdict {
             }
             End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
-                // A saved failure was shrunk to what its bug needs, and an unrecoverable run ends early.
-                let is_exempt = scenario.saved_seed() == Some(seed) || *end == End::Hopeless;
+                // A regression test keeps only what its bug needs, and an unrecoverable run ends early.
+                let is_regression = scenario.expect.signature.is_some() || !scenario.expect.reached.is_empty();
+                let is_exempt = (is_regression && scenario.seed == Some(seed)) || *end == End::Hopeless;
                 verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
