@@ -394,7 +394,8 @@ fn a_long_story_fits_one_screen_and_keeps_the_step_that_wrote_the_value() {
 #[test]
 fn a_power_loss_has_its_true_time_and_a_sound_recovery_forgets_nothing() {
     let mut cut_short = 0;
-    for key in 0..24 {
+    // Only the first request comes before the fault's deadline, and one key in 24 hits its append.
+    for key in 0..96 {
         let fault = format!("[[fault]]\nkind = \"power_loss\"\nat = \"10ms\"\nlasts = \"10ms\"\nkey = {key}");
         let (report, story) = told(&parse(&adding(&[3, 3, 3, 3, 7, 3], &fault)));
         let lines = story.lines(&report);

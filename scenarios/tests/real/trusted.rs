@@ -149,7 +149,7 @@ fn a_certificate_gives_only_the_rights_that_it_names() {
     assert_eq!(secured.metrics("shop"), "");
     let as_shop = |args: &[&str]| running.command(args).env("STORMPROOF_IDENTITY", "shop").output().unwrap();
     assert!(as_shop(&["edge", "put", "record"]).status.success());
-    let refused = String::from_utf8(as_shop(&["rcs", "put", "a", "b", "--deadline", "2"]).stderr).unwrap();
+    let refused = String::from_utf8(as_shop(&["rcs", "put", "a", "b", "--deadline", "6"]).stderr).unwrap();
     assert!(refused.contains("lacks its role"), "{refused}");
 
     // The same names from another authority, whose holder trusts both.

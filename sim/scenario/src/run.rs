@@ -102,7 +102,7 @@ impl Model {
             verdict.facts.extend(time_limit(self, &world));
         }
         // An excused loss ends a run early, and a fix may end that of a saved failure before its last fault.
-        if !verdict.failed() && !verdict.excused && self.seed != Some(seed) {
+        if !verdict.failed() && !verdict.excused && !self.is_saved_run(seed) {
             for sentence in missed_faults(self, &world) {
                 verdict.exit = Exit::Vacuous;
                 verdict.facts.push(sentence);

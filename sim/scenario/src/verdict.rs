@@ -131,8 +131,7 @@ impl Verdict {
             End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
             End::Converged | End::Hopeless => {
                 // A regression test keeps only what its bug needs, and an unrecoverable run ends early.
-                let is_regression = scenario.expect.signature.is_some() || !scenario.expect.reached.is_empty();
-                let is_exempt = (is_regression && scenario.seed == Some(seed)) || *end == End::Hopeless;
+                let is_exempt = scenario.is_saved_run(seed) || *end == End::Hopeless;
                 verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
@@ -234,8 +233,8 @@ impl Verdict {
     /// Marks a run that passed as vacuous if none of its faults took effect, a scripted fault missed, an oracle tested
     /// nothing or left something undecided, or no operation succeeded although nothing was in its way.
     fn vacuous(&mut self, scenario: &Model, judge: &Judge, tested: Option<&Tested>) {
-        // A file that names its seed has scripted all faults of that run.
-        let needs_all = self.is_undisturbed() || scenario.seed == Some(self.seed);
+        // A saved run has scripted all of its faults.
+        let needs_all = self.is_undisturbed() || scenario.is_saved_run(self.seed);
         let is_needed = |kind| needs_all || scenario.scripted_faults().any(|(_, scripted)| scripted == kind);
         let unmet = self.faults.iter().filter(|(kind, count)| count.asked > 0 && count.fired == 0 && is_needed(*kind));
         let unmet = unmet.map(|(kind, count)| {
@@ -263,6 +262,11 @@ impl Verdict {
 }
 
 impl Model {
+    /// Whether the file keeps the run of this seed as a failure or a regression test.
+    pub(crate) fn is_saved_run(&self, seed: u64) -> bool {
+        self.seed == Some(seed) && self.stores_a_run()
+    }
+
     /// The slot and the kind of each fault that has `at`. A strategy scripts faults of its own, which may well miss.
     pub(crate) fn scripted_faults(&self) -> impl Iterator<Item = (usize, FaultKind)> {
         let faults = self.faults.iter().enumerate().filter(|_| is_usual(&self.strategy));
