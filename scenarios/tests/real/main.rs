@@ -21,6 +21,7 @@ mod service;
 mod snapshot;
 mod territory;
 mod trusted;
+mod undelivered;
 mod workspace;
 
 use running::program;

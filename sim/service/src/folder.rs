@@ -9,7 +9,7 @@
 //! | `status.json` | the state of the running node, written every second |
 //! | `recordings/` | see [`crate::recordings`] |
 //! | `node.log` | what it wrote when `stormproof cluster` started it |
-//! | `staged/`, `restoring` | a restore that has not finished |
+//! | `staged/`, `undelivered/`, `restoring` | a restore that has not finished |
 //! | `replaced-N/` | the data that `cluster restore` or `cluster replace` set aside |
 
 use crate::StartError;

@@ -38,7 +38,7 @@ pub(super) fn copy_node(from: &Path, to: &Path, node: &str) -> Result<Listing> {
     Ok(listing)
 }
 
-fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()> {
+pub(super) fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()> {
     if from.metadata().at(from)?.is_file() {
         listing.insert(format!("{name}\t{}", copy_file(from, to)?));
         return Ok(());

@@ -14,8 +14,10 @@ mod placeholders;
 mod restore;
 #[cfg(test)]
 mod tests;
+mod undelivered;
 
 pub(crate) use restore::{last_restore, restore};
+pub(crate) use undelivered::Undelivered;
 
 use crate::cluster::{Cluster, Node};
 use crate::folder;
@@ -47,6 +49,7 @@ pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Resu
         let data = cluster.data.display();
         bail!("{name} has no data in {data}: start it once, or name only the nodes of this machine");
     }
+    check_others(cluster, nodes)?;
     let _locks = lock_stopped(cluster, nodes)?;
     for node in nodes {
         let path = cluster.folder(node);
@@ -91,9 +94,8 @@ fn check_apart(cluster: &Cluster, backup: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the whole cluster is stopped. `nodes` cannot start until the result is dropped.
+/// Checks that `nodes` are stopped. They cannot start until the result is dropped.
 fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>> {
-    check_others(cluster, nodes)?;
     let mut locks = Vec::new();
     for node in nodes {
         let path = cluster.folder(node);

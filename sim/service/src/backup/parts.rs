@@ -50,15 +50,30 @@ pub(super) fn restored_cookies(
 /// Refuses to replace the data of another cluster that has the same name.
 pub(super) fn check_same_cluster(cluster: &Cluster, nodes: &[&Node], source: &Path) -> Result<()> {
     for Node { name, .. } in nodes {
-        if let Ok(saved) = stored::read_cookie(&source.join(name), name)
-            && let Ok(present) = stored::read_cookie(&cluster.data.join(name), name)
-            && !saved.roster.disputed(&present.roster).is_empty()
-        {
+        if is_other_cluster(cluster, name, source) {
             let remedy = "use another backup, or add --force to replace the present cluster";
             bail!("{} is from another cluster than the data of {name}: {remedy}", source.display());
         }
     }
     Ok(())
+}
+
+fn is_other_cluster(cluster: &Cluster, node: &str, source: &Path) -> bool {
+    saved_and_present(cluster, node, source)
+        .is_some_and(|[saved, present]| !saved.roster.disputed(&present.roster).is_empty())
+}
+
+/// Whether the present disk of `node` is from another cluster than the backup. Its own stamp can prove that it is not.
+pub(super) fn is_foreign_disk(cluster: &Cluster, node: &str, source: &Path) -> bool {
+    let is_same_disk = saved_and_present(cluster, node, source).is_some_and(|[saved, present]| {
+        saved.stamp.is_some() && Cookie::new(node, present.stamp, saved.roster).own_mismatch().is_none()
+    });
+    !is_same_disk && is_other_cluster(cluster, node, source)
+}
+
+fn saved_and_present(cluster: &Cluster, node: &str, source: &Path) -> Option<[Cookie; 2]> {
+    let read = |root: &Path| stored::read_cookie(&root.join(node), node).ok();
+    Some([read(source)?, read(&cluster.data)?])
 }
 
 /// The files of a running node are copied at different moments, and may not fit each other.

@@ -5,8 +5,10 @@
 //! folder, which may be a file system of its own.
 
 use super::files::{self, At, Listing};
-use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, lock_stopped, parts, placeholders};
+use super::undelivered::{self, Undelivered};
+use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, check_others, lock_stopped, parts, placeholders};
 use crate::cluster::{Cluster, Node};
+use crate::edges::is_edge;
 use crate::folder::{self, BACKUP, RESTORING};
 use crate::identity::last_run;
 use crate::identity::stored::{self, ROSTER};
@@ -30,6 +32,8 @@ pub(crate) struct Restored {
     pub(crate) verified: bool,
     /// The subfolder of each node that has its previous data, if there was any.
     pub(crate) kept: Option<String>,
+    /// What became of each edge's undelivered records.
+    pub(crate) undelivered: Vec<(String, Undelivered)>,
 }
 
 /// Puts the backup in `source` in the place of the data of `nodes`, and records the time `at` on their disks.
@@ -48,6 +52,12 @@ pub(crate) fn restore(
         check_source(cluster, node, source)?;
     }
     placeholders::verify(source)?;
+    let has_rejoined = nodes.iter().all(|node| is_edge(cluster, &node.name) && has_joined(&cluster.folder(node), at));
+    if !has_rejoined {
+        // An edge that is left out may keep running, because it joins the restore by itself.
+        let left_out = cluster.nodes.iter().filter(|node| without.contains(&node.name) && is_edge(cluster, &node.name));
+        check_others(cluster, &Vec::from_iter(nodes.iter().copied().chain(left_out)))?;
+    }
     let _locks = lock_stopped(cluster, nodes)?;
     if !force {
         parts::check_same_cluster(cluster, nodes, source)?;
@@ -59,18 +69,32 @@ pub(crate) fn restore(
     let folders: Vec<PathBuf> = nodes.iter().map(|node| cluster.folder(node)).collect();
     let resumed = folders.iter().any(|folder| folder.join(RESTORING).exists());
     let restore = Restore { cluster, source, checksums, at, resumed };
+    if has_rejoined {
+        return restore.add_records(nodes);
+    }
     // Every node is staged before any is switched, so that a damaged backup or a full disk changes nothing.
-    if let Err(why) = nodes.iter().zip(&cookies).try_for_each(|(node, cookie)| restore.stage(node, &cookie.roster)) {
+    let staged = nodes.iter().zip(&cookies).try_for_each(|(node, cookie)| restore.stage(node, &cookie.roster));
+    let undelivered = staged.and_then(|()| restore.carry_records(nodes)).map_err(|why| {
         // The next restore removes what remains.
         for folder in &folders {
             let _ = fs::remove_dir_all(folder.join(STAGED));
+            let _ = undelivered::release(folder);
         }
-        bail!("{why:#}\n  nothing was changed");
-    }
+        anyhow!("{why:#}\n  nothing was changed")
+    })?;
     let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders));
     let kept = switched.map_err(|why| anyhow!("{why:#}\n  the restore is unfinished: run it again"))?;
     last_run::forget(cluster);
-    Ok(Restored { verified: restore.checksums.is_some(), kept })
+    for folder in &folders {
+        // If the files stay, the next restore removes them.
+        let _ = undelivered::release(folder);
+    }
+    Ok(Restored { verified: restore.checksums.is_some(), kept, undelivered })
+}
+
+/// Whether the node in `folder` already belongs to the restore at that time.
+fn has_joined(folder: &Path, at: Wall) -> bool {
+    last_restore(folder) == Some(at) && !folder.join(RESTORING).exists()
 }
 
 /// `None` for a plain copy of the data directory.
@@ -98,7 +122,12 @@ fn read_checksums(cluster: &Cluster, source: &Path) -> Result<Option<Listing>> {
 fn check_source(cluster: &Cluster, node: &Node, source: &Path) -> Result<()> {
     let path = source.join(&node.name);
     if let Some(missing) = ["node.toml", "disk"].map(|name| path.join(name)).iter().find(|path| !path.exists()) {
-        let remedy = "use a complete backup with the [nodes] of its time, or name only the nodes of this machine";
+        let mut remedy =
+            "use a complete backup with the [nodes] of its time, or name only the nodes of this machine".to_owned();
+        if is_edge(cluster, &node.name) {
+            remedy +=
+                &format!("\n  to keep this edge as it is, name the other nodes and add `--without {}`", node.name);
+        }
         bail!("{} is missing: {remedy}", missing.display());
     }
     if let Some(flaw) = folder::flaw(&path, &cluster.name, &node.name) {
@@ -117,7 +146,38 @@ struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
+    /// Adds the present records of the edges among `nodes` to their staged disks.
+    fn carry_records(&self, nodes: &[&Node]) -> Result<Vec<(String, Undelivered)>> {
+        let mut carried = Vec::new();
+        for node in nodes.iter().filter(|node| is_edge(self.cluster, &node.name)) {
+            let folder = self.cluster.folder(node);
+            let is_foreign = parts::is_foreign_disk(self.cluster, &node.name, self.source);
+            let records = undelivered::carry(&folder, &folder.join(STAGED), is_foreign).map_err(|why| {
+                let remedy = "make room for them, or move an unreadable file away to give up its records";
+                anyhow!("cannot keep the undelivered records of {}: {why:#}: {remedy}", node.name)
+            })?;
+            files::hand_over(&folder, &self.cluster.data)?;
+            carried.push((node.name.clone(), records));
+        }
+        Ok(carried)
+    }
+
+    /// Gives edges that have joined this restore the records that they held in the backup. Their identities stay.
+    fn add_records(&self, edges: &[&Node]) -> Result<Restored> {
+        let mut added = Vec::new();
+        for edge in edges {
+            let folder = self.cluster.folder(edge);
+            let staged = self.copy_verified(edge)?;
+            added.push((edge.name.clone(), undelivered::add(&staged, &folder)?));
+            fs::remove_dir_all(&staged).at(&staged)?;
+            undelivered::release(&folder)?;
+            files::hand_over(&folder, &self.cluster.data)?;
+        }
+        Ok(Restored { verified: self.checksums.is_some(), kept: None, undelivered: added })
+    }
+
+    /// Copies the node's part of the backup into its folder, and returns the path of the copy.
+    fn copy_verified(&self, node: &Node) -> Result<PathBuf> {
         let present = self.cluster.folder(node);
         self.check_present(node, &present)?;
         let staged = present.join(STAGED);
@@ -125,6 +185,12 @@ impl Restore<'_> {
             fs::remove_dir_all(&staged).at(&staged)?;
         }
         self.verify(node, &files::copy_node(&self.source.join(&node.name), &staged, &node.name)?)?;
+        Ok(staged)
+    }
+
+    fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
+        let present = self.cluster.folder(node);
+        let staged = self.copy_verified(node)?;
         let last = last_restore(&staged).max(last_restore(&present));
         if let Some(last) = last.filter(|&last| last > self.at || (last == self.at && !self.resumed)) {
             let remedy = "correct the clock or --at; if the recorded time is wrong, set --at a day after it, with --ignore-clock";

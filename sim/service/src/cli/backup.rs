@@ -1,7 +1,8 @@
 //! `stormproof cluster backup` and `restore`.
 
-use crate::backup;
+use crate::backup::{self, Undelivered};
 use crate::cluster::{Cluster, Node};
+use crate::edges::is_edge;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use contract::Wall;
@@ -69,7 +70,32 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
     if let Some(kept) = restored.kept {
         output::say(format_args!("their previous data is in {}/*/{kept}", cluster.data.display()));
     }
+    for (edge, records) in restored.undelivered {
+        report_records(&edge, records);
+    }
+    for edge in args.without.iter().filter(|name| is_edge(cluster, name)) {
+        output::say(format_args!(
+            "{edge} keeps its undelivered records, and delivers them when it reaches the primary\n  \
+             if it held records at the time of the backup, stop it after that, and restore it with the same --at"
+        ));
+    }
     Ok(())
+}
+
+fn report_records(edge: &str, records: Undelivered) {
+    match records {
+        Undelivered::Kept(0) | Undelivered::Foreign(0) => {}
+        Undelivered::Kept(bytes) => {
+            output::say(format_args!("{edge} keeps its undelivered records ({bytes} bytes), and will deliver them"));
+        }
+        Undelivered::Foreign(bytes) => eprintln!(
+            "warning: {edge} will not deliver the records in its previous data ({bytes} bytes), \
+             because they are from another cluster"
+        ),
+        Undelivered::Added(bytes) => output::say(format_args!(
+            "{edge} had joined this restore already: it keeps its records, and gets those of the backup ({bytes} bytes)"
+        )),
+    }
 }
 
 /// The roles whose data is in an engine, and so not in a backup.

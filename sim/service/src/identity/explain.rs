@@ -3,6 +3,7 @@
 use super::stored;
 use crate::StartError;
 use crate::cluster::{Cluster, Node};
+use crate::edges::is_edge;
 use contract::admission::Mismatch;
 use std::path::Path;
 
@@ -35,6 +36,11 @@ pub(super) fn rejection(cluster: &Cluster, node: &Node, mismatch: Mismatch, witn
         _ => format!("is not the current disk of {name}, according to {others}"),
     };
     let remedy = match mismatch {
+        Mismatch::OtherRestore | Mismatch::OtherBackup | Mismatch::OtherCluster if is_edge(cluster, name) => &format!(
+            "mount the right volume, or finish the restore on all machines; if this edge's records do belong to that \
+             cluster, deliver them with `{} --keep-data`",
+            replace_command(cluster, node)
+        ),
         Mismatch::OtherRestore | Mismatch::OtherBackup => {
             "stop all nodes, and run `cluster restore` on every machine with the same backup and the same new --at"
         }

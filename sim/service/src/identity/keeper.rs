@@ -2,7 +2,7 @@
 
 use super::first_file::FirstFile;
 use super::gate::NodeGate;
-use super::{explain, last_run, peers, stored};
+use super::{explain, last_run, peers, rejoin, stored};
 use crate::{Cluster, Monitor, StartError, backup, folder};
 use component::operator::{RESTORED, restore_record};
 use contract::admission::{Cookie, Mismatch};
@@ -64,11 +64,12 @@ impl<'a> Keeper<'a> {
                 format!("mount the right volume, or run `{replace}` (with --keep-data if the data is current)");
             StartError::Invalid(format!("{why}: {remedy}"))
         })?;
+        let voters = rejoin::reconcile(cluster, &mut cookie, &peers::all(cluster, node, trust.clone()).await);
         if cookie.is_behind(&last_run::read(cluster)) {
             let witness = last_run::path(cluster).unwrap_or_default().display().to_string();
             return Err(explain::rejection(cluster, described, Mismatch::Outdated, &[witness]));
         }
-        let admitted = cookie.admit(&peers::all(cluster, node, trust.clone()).await);
+        let admitted = cookie.admit(&voters);
         admitted.map_err(|it| explain::rejection(cluster, described, it.mismatch, &it.witnesses))?;
         check_size(cluster, node, &mut cookie)?;
         Ok(Keeper { cluster, node, trust, gate: Arc::new(NodeGate::new(cluster, path, cookie)) })
@@ -187,7 +188,8 @@ impl<'a> Keeper<'a> {
         self.gate.state().disputed = false;
         let peers =
             peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie()), wait_max).await;
-        let admitted = self.gate.state().cookie.admit(&peers);
+        let voters = rejoin::reconcile(self.cluster, &mut self.gate.state().cookie, &peers);
+        let admitted = self.gate.state().cookie.admit(&voters);
         let node = &self.cluster.nodes[self.node];
         admitted.map_err(|it| explain::rejection(self.cluster, node, it.mismatch, &it.witnesses))?;
         let mut refused = Vec::new();

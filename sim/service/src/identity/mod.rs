@@ -7,6 +7,7 @@ mod keeper;
 pub(crate) mod last_run;
 mod peers;
 pub(crate) mod permit;
+mod rejoin;
 mod replace;
 pub(crate) mod stored;
 #[cfg(test)]

@@ -1,11 +1,12 @@
 //! Exactly once (E2) across restores: a restore takes back what was confirmed since the backup, and nothing else.
+//! If it leaves the edges out, it takes back only what the ledger has applied since the backup.
 //!
 //! It reads the operator's commands, which never overlap with each other, a backup or a restore. Other clients do overlap with them,
 //! so their records count from the moment when an edge accepts them.
 
 use component::Oracle;
 use component::oracle::{Promises, Violation};
-use contract::Observed;
+use contract::{Observed, ProcessId};
 use std::collections::BTreeSet;
 
 component::facts! {
@@ -37,9 +38,24 @@ pub(crate) struct Confirmed {
     /// Accepted after the latest reading began, which may therefore miss them.
     too_new: BTreeSet<u64>,
     ledger: BTreeSet<u64>,
+    ledger_at_backup: BTreeSet<u64>,
+    /// A restore removed these from the ledger. An edge may still confirm a retry of one, and count it as delivered.
+    taken_back: BTreeSet<u64>,
+    buffers: BTreeSet<ProcessId>,
+    backed_up: BTreeSet<ProcessId>,
 }
 
 impl Confirmed {
+    fn restored(&mut self) {
+        let leaves_edges_out = !self.buffers.is_empty() && self.buffers.is_disjoint(&self.backed_up);
+        if leaves_edges_out {
+            self.taken_back.extend(self.ledger.difference(&self.ledger_at_backup));
+            self.owed.retain(|id| !self.taken_back.contains(id));
+        } else {
+            self.owed.clone_from(&self.owed_at_backup);
+        }
+    }
+
     fn read_back(&self, ids: &[u64]) -> Result<(), Violation> {
         let mut read = BTreeSet::new();
         if let Some(id) = ids.iter().find(|id| !read.insert(**id)) {
@@ -62,8 +78,9 @@ impl Oracle for Confirmed {
     const ABOUT: &'static str = "each confirmed record reaches the ledger once, unless a restore takes it back";
     const INVARIANTS: &'static [&'static str] = &["E2", Violation::MARKS];
 
-    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
+            Fact::Confirmed { id } | Fact::Accepted { id, .. } if self.taken_back.contains(&id) => {}
             Fact::Confirmed { id } => _ = self.owed.insert(id),
             Fact::Accepted { id, .. } => {
                 if self.owed.insert(id) {
@@ -74,9 +91,13 @@ impl Oracle for Confirmed {
             Fact::ReadBack { ids } => return self.read_back(&ids),
             Fact::Applied { id, .. } => _ = self.ledger.insert(id),
             Fact::Found { place, ids } if place.ends_with("/ledger") => self.ledger = ids.into_iter().collect(),
-            Fact::Found { .. } => {}
-            Fact::BackedUp {} => self.owed_at_backup.clone_from(&self.owed),
-            Fact::Restored {} => self.owed.clone_from(&self.owed_at_backup),
+            Fact::Found { .. } => _ = self.buffers.insert(seen.process),
+            Fact::BackedUp {} => {
+                self.backed_up.insert(seen.process);
+                self.owed_at_backup.clone_from(&self.owed);
+                self.ledger_at_backup.clone_from(&self.ledger);
+            }
+            Fact::Restored {} => self.restored(),
         }
         Ok(())
     }

@@ -42,3 +42,17 @@ fn a_reading_may_miss_only_records_that_were_accepted_after_it_began() {
         reader put.read_back ids=[]   <- E2";
     check(oracle::<Confirmed>(), story);
 }
+
+#[test]
+fn a_restore_without_the_edges_takes_back_only_delivered_records() {
+    let story = "
+        edge custody.found place=edge-0/staging ids=[]
+        primary operator.backed_up
+        put put.confirmed id=1
+        put put.confirmed id=2
+        primary edge.ledger_applied id=1 lsn=1
+        primary operator.restored
+        reader put.read_back ids=[2]
+        reader put.read_back ids=[]   <- E2";
+    check(oracle::<Confirmed>(), story);
+}

@@ -1,0 +1,62 @@
+//! A restore keeps the records of which an edge has the only copy.
+
+use crate::running::Running;
+use std::time::SystemTime;
+
+const SETTINGS: &str = "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '20ms'\n";
+
+fn run(setup: &Running, commands: &[&str]) {
+    for command in commands {
+        setup.expect(&format!("cluster {command}"), 0, "");
+    }
+}
+
+fn await_delivery(setup: &Running) {
+    run(setup, &["check edge-0 --wait --deadline 60"]);
+}
+
+/// The backup has one record at the edge, which then reaches a primary that loses its disk. Forty more wait at the
+/// running edge. Returns the ids of both groups.
+fn lose_primary(test: &str) -> (Running, [String; 2]) {
+    let setup = Running::prepare(test, &["edge-0", "primary-0"], SETTINGS);
+    run(&setup, &["up edge-0"]);
+    let saved = setup.expect("edge put monday", 0, "");
+    run(&setup, &["down", "up primary-0", "down", "backup monday", "up"]);
+    await_delivery(&setup);
+    run(&setup, &["down"]);
+    std::fs::remove_dir_all(setup.folder.join("data/primary-0")).unwrap();
+    // The check has cordoned the edge.
+    let _ = std::fs::remove_file(setup.folder.join("data/edge-0/disk/cordoned"));
+    run(&setup, &["up edge-0"]);
+    let waiting = setup.feed(&["edge", "put", "--deadline", "60"], &"tuesday\n".repeat(40), 0);
+    (setup, [saved, waiting])
+}
+
+#[track_caller]
+fn assert_delivered(setup: &Running, ids: &str) {
+    await_delivery(setup);
+    let status = setup.check(&Vec::from_iter(["edge", "status"].into_iter().chain(ids.lines())), 0);
+    assert_eq!(status.matches("delivered").count(), ids.lines().count(), "{status}");
+}
+
+#[test]
+fn a_restored_edge_delivers_its_present_records_and_those_of_the_backup() {
+    let (setup, ids) = lose_primary("restored-edge");
+    run(&setup, &["down"]);
+    setup.expect("cluster restore monday", 0, "edge-0 keeps its undelivered records");
+    run(&setup, &["up"]);
+    assert_delivered(&setup, &ids.concat());
+}
+
+#[test]
+fn an_edge_that_runs_through_a_restore_rejoins_and_can_get_the_records_of_the_backup() {
+    let (setup, [saved, waiting]) = lose_primary("absent-edge");
+    let restore = format!("cluster restore monday --at {}", SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs());
+    setup.expect(&format!("{restore} primary-0 --without edge-0"), 0, "edge-0 keeps its undelivered records");
+    run(&setup, &["up primary-0"]);
+    assert_delivered(&setup, &waiting);
+    run(&setup, &["down edge-0"]);
+    setup.expect(&format!("{restore} edge-0"), 0, "gets those of the backup");
+    run(&setup, &["up"]);
+    assert_delivered(&setup, &saved);
+}
