@@ -47,6 +47,7 @@ pub fn registry() -> Registry {
             Arc::new(journal::crash_points::LogFiles::Guarded),
             Arc::new(consensus::testing::crash_points::WalFiles),
             Arc::new(edge::testing::crash_points::BufferFiles),
+            Arc::new(edge::testing::crash_points::BacklogFiles::default()),
             Arc::new(edge::testing::crash_points::LedgerFiles),
             Arc::new(dss::testing::crash_points::StoreFiles),
             Arc::new(workspace::testing::crash_points::LedgerFiles),

@@ -77,21 +77,34 @@ pub const METRICS: &[Role] = &[
 /// The number of records in the places whose names end with `end`. A record in two places counts twice.
 fn records_in(end: &'static str) -> Level {
     let mut places: BTreeMap<String, u64> = BTreeMap::new();
+    // Each file of the backlog is a place, so the sum is kept and not recomputed.
+    let mut total = 0;
     Box::new(move |mark| {
-        let place = || mark.text("place").map(str::to_owned);
-        match &*mark.kind {
-            "custody.found" => _ = places.insert(place()?, records(mark)),
-            // A new staging file replaces the one before; the other places grow.
-            "custody.stored" if place()?.ends_with("/staging") => _ = places.insert(place()?, records(mark)),
-            "custody.stored" => *places.entry(place()?).or_default() += records(mark),
-            "custody.moved" => {
-                let moved = places.remove(mark.text("from")?).unwrap_or_default();
-                places.insert(mark.text("to")?.to_owned(), moved);
+        let mut replace = |place: &str, count: u64| {
+            let before = if count == 0 { places.remove(place) } else { places.insert(place.to_owned(), count) };
+            let before = before.unwrap_or_default();
+            if place.ends_with(end) {
+                total = total + count - before;
             }
-            "custody.removed" => _ = places.remove(&place()?),
+            before
+        };
+        let place = || mark.text("place");
+        match &*mark.kind {
+            "custody.found" => replace(place()?, records(mark)),
+            // A new staging file replaces the one before; the other places grow.
+            "custody.stored" if place()?.ends_with("/staging") => replace(place()?, records(mark)),
+            "custody.stored" => {
+                let before = replace(place()?, 0);
+                replace(place()?, before + records(mark))
+            }
+            "custody.moved" => {
+                let moved = replace(mark.text("from")?, 0);
+                replace(mark.text("to")?, moved)
+            }
+            "custody.removed" => replace(place()?, 0),
             _ => return None,
-        }
-        Some(places.iter().filter(|(place, _)| place.ends_with(end)).map(|(_, records)| records).sum())
+        };
+        Some(total)
     })
 }
 

@@ -9,13 +9,20 @@ use std::collections::BTreeSet;
 pub const DIRECTORY: &str = ".";
 /// Payload limit of a batch, in bytes: a batch and its ids must fit one append.
 pub const BATCH_BYTES: usize = 256 * 1024;
+/// Payload limit of a batch in a sealed file. Damage costs a whole batch, so these are short.
+const SEALED_BATCH_BYTES: usize = 4_096;
 
 /// Splits `records` into slices that each fit one batch; none is empty.
 pub fn batches(records: &[Record]) -> impl Iterator<Item = &[Record]> {
+    // A single record always fits: `record_bytes_max` is below the batch limit.
+    split(records, BATCH_BYTES)
+}
+
+/// Splits `records` into slices of at most `bytes`, or of a single longer record.
+pub(crate) fn split(records: &[Record], bytes: usize) -> impl Iterator<Item = &[Record]> {
     let mut rest = records;
     std::iter::from_fn(move || {
-        // A single record always fits: `record_bytes_max` is below the batch limit.
-        let (batch, after) = rest.split_at(fitting(rest, BATCH_BYTES));
+        let (batch, after) = rest.split_at(fitting(rest, bytes));
         rest = after;
         (!batch.is_empty()).then_some(batch)
     })
@@ -156,7 +163,12 @@ impl Store {
 /// Syncs the seals that the previous process left unsynced in the files of a log. Recovery does not rely on this, but a
 /// power loss during it then has far fewer outcomes, so that `stormproof exhaust` can try them all.
 pub(crate) fn sync_seals(log: &'static str, disk: &mut Disk<'_>) {
-    for name in Names::new(0).find(log, disk).unwrap_or_default() {
+    sync_seals_of(&Names::new(0).find(log, disk).unwrap_or_default(), disk);
+}
+
+/// Like [`sync_seals`], for files that are already listed.
+pub(crate) fn sync_seals_of(files: &[Name], disk: &mut Disk<'_>) {
+    for name in files {
         if let Ok(file) = disk.open(&name.to_string(), Open::Write) {
             let _ = disk.sync(file);
             disk.close(file);
@@ -173,14 +185,31 @@ fn create(name: Name, records: &[Record], disk: &mut Disk<'_>) -> Result<Segment
         // Boot knows that a first batch cannot be torn. A later one needs a seal to show that.
         if batches(records).count() > 1 { draft.add::<Record>(&[]) } else { Ok(()) }
     });
-    made.map_err(|failure| match failure {
+    made.map_err(|failure| abandon(name, failure, disk))
+}
+
+/// Creates and closes a file that holds exactly `records`, and ends with a seal.
+pub(crate) fn create_sealed(name: Name, records: &[Record], disk: &mut Disk<'_>) -> Result<(), Failure> {
+    let made = Segment::create(name, disk, |draft| {
+        for batch in split(records, SEALED_BATCH_BYTES) {
+            draft.add(batch)?;
+        }
+        draft.add::<Record>(&[])
+    });
+    made.map_err(|failure| abandon(name, failure, disk))?.close(disk);
+    Ok(())
+}
+
+/// Gives up a file whose creation has failed.
+fn abandon(name: Name, failure: Failure, disk: &mut Disk<'_>) -> Failure {
+    match failure {
         Failure::Unknown(error) => {
             // The file may exist after all. Its records are then stored elsewhere too, or were never accepted.
             let _ = disk.unlink(&name.to_string());
             Failure::Refused(error)
         }
         other => other,
-    })
+    }
 }
 
 #[cfg(test)]

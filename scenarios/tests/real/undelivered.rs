@@ -3,7 +3,8 @@
 use crate::running::Running;
 use std::time::SystemTime;
 
-const SETTINGS: &str = "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '20ms'\n";
+const SETTINGS: &str =
+    "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '20ms'\nsegment_bytes = 1024\n";
 
 fn run(setup: &Running, commands: &[&str]) {
     for command in commands {

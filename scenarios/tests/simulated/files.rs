@@ -8,7 +8,7 @@ use contract::disk::{Stat, Storage};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
 use dss::files::StoreFiles;
-use edge::testing::crash_points::{BufferFiles, LedgerFiles};
+use edge::testing::crash_points::{BacklogFiles, BufferFiles, LedgerFiles};
 use journal::crash_points::LogFiles;
 use kernel::Profile;
 use runner::exhaust::{Options, Report, explore};
@@ -51,6 +51,15 @@ fn the_append_processs_files_are_right_under_every_profile() {
 #[test]
 fn the_buffers_files_are_right_under_every_profile() {
     assert_right(&BufferFiles);
+}
+
+#[test]
+fn the_backlogs_files_are_right_under_every_profile() {
+    for (word, profile) in Profile::ALL {
+        // It takes three operations to remove a file of the backlog.
+        let report = run(&BacklogFiles::default(), profile, 3);
+        assert_eq!((report.failure, report.counts.omitted), (None, 0), "{word}");
+    }
 }
 
 #[test]

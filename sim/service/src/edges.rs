@@ -7,7 +7,7 @@ use crate::Cluster;
 use contract::Protocol;
 
 /// The names of the files that hold an edge's records begin with these.
-const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-"];
+const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-", "backlog1.log-"];
 
 pub(crate) fn is_edge(cluster: &Cluster, node: &str) -> bool {
     serves(cluster, node, "edge.drain/1")

@@ -26,11 +26,12 @@ impl Buffer {
             return Ended::Stale;
         };
         self.settle_stranded(&commit.delivered, ctx);
+        self.backlog.settle(&commit.delivered, &self.config.places, ctx);
         if self.is_cordoned {
             self.confirm_waiting(&commit.delivered, ctx);
         }
         let mut undelivered = left_over(&held, commit, ctx);
-        // Stranded and waiting records stay where they are.
+        // Backlogged, stranded and waiting records stay where they are.
         undelivered.retain(|record| self.staging.holds(record.id));
         // Staging may hold the only copy, so it goes only after the undelivered records are durable again.
         let flushed = self.requeue(&undelivered, ctx);

@@ -1,4 +1,5 @@
-//! The first phase of a pass: collects all records in one durable staging file, then hands them out in pages.
+//! The first phase of a pass: collects the recent records in one durable staging file, then hands them out in pages,
+//! along with one file of the backlog.
 
 use super::{Buffer, Volatile, planted};
 use crate::gate::Entry;
@@ -10,6 +11,9 @@ use component::{Call, Ctx};
 use contract::{DiskError, Halt, mark};
 use journal::Failure;
 use std::collections::BTreeSet;
+
+/// A pass yields at most this many stranded records, so that its ids fit into one message.
+const STRANDED_PER_PASS: usize = 16_384;
 
 impl Buffer {
     /// Returns the requested page if the worker's pass holds the gate.
@@ -74,6 +78,7 @@ impl Buffer {
 
     /// The records of a new pass.
     fn collect(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Record>, Failure> {
+        self.spill_oversized(ctx);
         let may_strand = !self.defects.has(storage::Defect::NeedsSpaceToDeliver);
         let mut records = match self.prepare(ctx) {
             Err(Failure::Refused(DiskError::NoSpace | DiskError::ReadOnly)) if may_strand => {
@@ -83,7 +88,8 @@ impl Buffer {
             staged => staged?,
         };
         let staged = records.len();
-        records.extend(self.stranded.records.values().cloned());
+        records.extend(self.stranded.records.values().take(STRANDED_PER_PASS).cloned());
+        records.extend(self.backlog.next_records(&self.config.places, ctx)?);
         if self.is_cordoned {
             let room = self.config.records_max.saturating_sub(records.len());
             for record in self.waiting.records().take(room) {

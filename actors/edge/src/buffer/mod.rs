@@ -2,8 +2,9 @@
 //!
 //! A record is accepted once it is synced in the active log or, if that fails, in the quarantine log. If both fail, it
 //! stays in memory as a volatile write error, and its client waits and retries. The two phases of a pass (`drain`,
-//! `commit`) run under one gate; `recovery` runs at boot.
+//! `commit`) run under one gate; `recovery` runs at boot. Records that exceed one segment wait in the `backlog`.
 
+mod backlog;
 mod commit;
 mod cordon;
 mod drain;
@@ -21,6 +22,7 @@ use crate::message::{
 use crate::places::Places;
 use crate::planted::{Planted, storage};
 use crate::storage::{Store, weight};
+use backlog::Backlog;
 use component::{Call, Ctx, Service};
 use contract::{Addr, Duration, Halt, mark};
 use journal::{Names, Reserve};
@@ -42,9 +44,9 @@ component::config! {
     pub struct Config {
         places: Places = node(),
         workers: Vec<Addr<Nudge>> = here("worker"),
-        segment_bytes: u64 = bytes(65_536, 1_024..=1 << 20, "size of the active and quarantine logs at which new records wait"),
+        segment_bytes: u64 = bytes(65_536, 1_024..=1 << 20, "size of the active and quarantine logs at which they move to the backlog"),
         record_bytes_max: usize = bytes(4_096, 1_024..=65_536, "longest payload of a record"),
-        records_max: usize = count(4_096, 64..=65_536, "records in custody at which new records wait"),
+        records_max: usize = count(4_096, 64..=100_000_000, "records in custody at which new records wait"),
         volatile_max: usize = count(256, 1..=4_096, "most unacknowledged records that are kept in memory"),
         batch_records: usize = count(32, 1..=64, "records in a page of a pass"),
         batch_bytes: usize = bytes(65_536, 1_024..=262_144, "payload in a page of a pass; one record is always given"),
@@ -75,6 +77,7 @@ pub struct Buffer {
     active: Store,
     quarantine: Store,
     staging: Store,
+    backlog: Backlog,
     stranded: Stranded,
     reserve: Reserve,
     /// Whether it confirms only records that the primary has.
@@ -116,7 +119,8 @@ impl Service for Buffer {
                 let ended = self.on_commit(call.from, &question, ctx);
                 call.reply(ended, ctx);
                 // A nudge during the pass had no effect. After a pass without progress, the workers' timers back off.
-                if ended == Ended::Committed && !question.delivered.is_empty() && !self.waiting.is_empty() {
+                let has_more = !self.waiting.is_empty() || !self.backlog.ids().is_empty();
+                if ended == Ended::Committed && !question.delivered.is_empty() && has_more {
                     self.nudged = false;
                     self.nudge(ctx);
                 }
@@ -187,23 +191,23 @@ impl Buffer {
     /// The number of records in custody. A record in two places counts twice.
     fn held(&self) -> usize {
         let stored = self.active.ids().len() + self.quarantine.ids().len() + self.staging.ids().len();
-        stored + self.stranded.records.len() + self.volatile.len()
+        stored + self.backlog.ids().len() + self.stranded.records.len() + self.volatile.len()
     }
 
-    /// The limit that makes a new record of `bytes` wait for a drain, if any.
+    /// The limit that makes a new record of `bytes` wait for a drain, if any. Spills a full segment to make room.
     fn limit_for(&mut self, bytes: usize, ctx: &mut Ctx<'_, Self>) -> Option<&'static str> {
         if self.held() >= self.config.records_max {
             return Some("records_max");
         }
-        if self.active.bytes() + self.quarantine.bytes() >= self.config.segment_bytes {
-            return Some("segment_bytes");
-        }
-        if self.defects.has(storage::Defect::NeedsSpaceToDeliver) {
-            return None;
-        }
-        // A pass or a boot may write all records once more.
+        // A pass, a spill or a boot may write the records outside the backlog once more.
         let copy = self.active.bytes() + self.quarantine.bytes() + self.staging.bytes();
-        (!self.reserve.admits(copy + bytes as u64, ctx)).then_some("disk")
+        if !self.defects.has(storage::Defect::NeedsSpaceToDeliver) && !self.reserve.admits(copy + bytes as u64, ctx) {
+            return Some("disk");
+        }
+        if self.is_segment_full() {
+            self.spill_segment(ctx);
+        }
+        self.is_segment_full().then_some("disk")
     }
 
     /// Keeps a record that no file took in memory, if there is room.
@@ -220,10 +224,12 @@ impl Buffer {
 
     fn locate(&self, question: &Locate) -> Located {
         // Clients take records in memory as a sign of a failing disk, so other waiting records do not count.
-        let without_space = if self.reserve.is_full() && !self.is_cordoned { self.waiting.records().len() } else { 0 };
+        let cannot_spill = self.is_segment_full() && self.held() < self.config.records_max;
+        let is_disk_failing = self.reserve.is_full() || cannot_spill;
+        let without_space = if is_disk_failing && !self.is_cordoned { self.waiting.records().len() } else { 0 };
         let places = [
             (Place::Staged, self.staging.ids().len() + self.stranded.records.len()),
-            (Place::Buffered, self.active.ids().len()),
+            (Place::Buffered, self.active.ids().len() + self.backlog.ids().len()),
             (Place::Quarantined, self.quarantine.ids().len()),
             (Place::Memory, self.volatile.len() + without_space),
         ];
@@ -242,13 +248,16 @@ impl Buffer {
                 return Some(place);
             }
         }
+        if self.backlog.ids().contains(&id) {
+            return Some(Place::Buffered);
+        }
         let is_in_memory = self.volatile.contains_key(&id) || self.waiting.holds(id);
         self.stranded.place_of(id).or(is_in_memory.then_some(Place::Memory))
     }
 
     /// Whether a file holds the record durably.
     fn is_durable(&self, id: u64) -> bool {
-        self.active.holds(id) || self.quarantine.holds(id) || self.staging.holds(id)
+        self.active.holds(id) || self.quarantine.holds(id) || self.staging.holds(id) || self.backlog.ids().contains(&id)
     }
 
     /// Makes the records durable in the active log or, failing that, in quarantine; returns the place that took them.

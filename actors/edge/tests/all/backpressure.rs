@@ -3,13 +3,14 @@
 use crate::buffer::{A, config, plan};
 use crate::support::{Rig, addr};
 use component::RequestMessage;
-use contract::Duration;
+use contract::{DiskError, Duration};
 use edge::buffer::Config;
 use edge::message::{Commit, Locate, Nudge, Place};
 
-/// A buffer whose active log takes two records and at which three can wait, after it was offered six.
+/// A buffer whose active log takes two records and cannot be spilled, after it was offered six. Three can wait.
 fn overfilled() -> Rig {
     let mut rig = Rig::new(plan(Config { segment_bytes: 45, ..config(&[]) }));
+    rig.world.disk.fail("create", "backlog", 100, DiskError::Io);
     for id in [1, 2, 3, 3, 4, 5, 6] {
         rig.ingest(id);
     }

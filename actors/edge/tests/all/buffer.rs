@@ -397,8 +397,9 @@ fn names_that_cannot_be_synced_after_a_rename_halt_the_buffer() {
 }
 
 #[test]
-fn backpressure_begins_at_the_segment_size_and_ends_with_a_drain() {
+fn backpressure_begins_at_a_segment_that_cannot_be_spilled_and_ends_with_a_drain() {
     let mut rig = Rig::new(plan(Config { segment_bytes: 45, ..config(&[]) }));
+    rig.world.disk.fail("create", "backlog", 100, DiskError::Io);
     rig.ingest(1);
     rig.ingest(2);
     assert_eq!(rig.ingest(3), None);

@@ -58,7 +58,7 @@ fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
 }
 
 /// Marks of rare paths. Rot needs faults that an edge does not survive; tests/buffer.rs and tests/ledger.rs cover it.
-const RARE: [&str; 23] = [
+const RARE: [&str; 24] = [
     "edge.asked_again",
     "edge.commit_aborted",
     "edge.drain_refused",
@@ -66,6 +66,7 @@ const RARE: [&str; 23] = [
     "edge.gate_busy",
     "edge.gate_taken_over",
     "edge.requeued",
+    "edge.spilled",
     "edge.stale_commit",
     "edge.stale_page",
     "edge.staging_resumed",

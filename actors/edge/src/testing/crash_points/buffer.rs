@@ -2,7 +2,7 @@
 
 use super::{SIZES, record};
 use crate::buffer::{Buffer, Config};
-use crate::message::{Commit, Drain, Ingest, Ingested, PassId, Record};
+use crate::message::{Commit, Drain, Ingest, Ingested, Locate, PassId, Record};
 use crate::places::Places;
 use crate::planted::Planted;
 use component::alone::Alone;
@@ -13,6 +13,11 @@ use std::collections::BTreeSet;
 /// The ingest buffer of one edge node. Its worker acts only through operations.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BufferFiles;
+
+/// An ingest buffer whose segment is so small that every record passes through the backlog.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct BacklogFiles;
 
 /// A request of a client or a worker.
 #[derive(Clone, Debug)]
@@ -144,6 +149,48 @@ impl FileProtocol for BufferFiles {
             }
         }
         Ok(())
+    }
+}
+
+impl FileProtocol for BacklogFiles {
+    type Op = Op;
+    type Ack = Vec<u64>;
+    type State = Running;
+    type Found = BTreeSet<u64>;
+    type Model = Model;
+
+    fn name(&self) -> &'static str {
+        "edge-backlog"
+    }
+
+    fn about(&self) -> &'static str {
+        "the backlog of an offline edge: spill, drain, commit"
+    }
+
+    fn operations(&self, step: usize) -> Vec<Op> {
+        vec![Op::Ingest(record(step as u64 + 1, SIZES[0])), Op::Drain, Op::Commit { delivered: true }]
+    }
+
+    fn recover(&self, disk: &mut Disk<'_>) -> Result<(Running, BTreeSet<u64>), String> {
+        let mut buffer = Alone::<Buffer>::boot(Config { segment_bytes: 1, ..config() }, disk)?;
+        // A pass would yield only one file, and would change the disk.
+        let ids = 1..=config().records_max as u64;
+        let located = buffer.ask(Locate(ids.clone().collect()), disk)?.ok_or("a client was not answered")?;
+        let found = ids.zip(located.records).filter_map(|(id, place)| place.and(Some(id))).collect();
+        Ok((Running { buffer, pass: None }, found))
+    }
+
+    fn apply(&self, running: &mut Running, op: &Op, disk: &mut Disk<'_>) -> Result<Vec<u64>, String> {
+        BufferFiles.apply(running, op, disk)
+    }
+
+    fn judge(&self, model: &mut Model, event: Event<'_, Self>) -> Result<(), String> {
+        let event = match event {
+            Event::Acknowledged(op, ack) => Event::Acknowledged(op, ack),
+            Event::Cut(op) => Event::Cut(op),
+            Event::Found(found) => Event::Found(found),
+        };
+        BufferFiles.judge(model, event)
     }
 }
 

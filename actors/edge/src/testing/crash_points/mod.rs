@@ -3,12 +3,13 @@
 //! | protocol | code under test | promise |
 //! |---|---|---|
 //! | [`BufferFiles`] | [`crate::buffer`] and [`crate::storage`]: append, rotate, drain, quarantine, commit, boot | an accepted record is found until the primary has it (E1, E3) |
+//! | [`BacklogFiles`] | the same buffer with a segment of one record: spill, delivery from the backlog, boot | the same |
 //! | [`LedgerFiles`] | [`crate::ledger`]: append, repair at boot | an applied record is found once, at its number (E2) |
 
 mod buffer;
 pub(crate) mod ledger;
 
-pub use buffer::BufferFiles;
+pub use buffer::{BacklogFiles, BufferFiles};
 pub use ledger::LedgerFiles;
 
 use crate::message::Record;

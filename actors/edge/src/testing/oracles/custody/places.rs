@@ -10,7 +10,7 @@ pub(super) enum PlaceKind {
     Ledger,
     /// `staging`: checked by E3.
     Staging,
-    /// `active`, `quarantine`: must be empty at quiescence.
+    /// `active`, `quarantine` and the files of the backlog: must be empty at quiescence.
     Transit,
     /// Any other.
     Other,
@@ -22,6 +22,7 @@ impl PlaceKind {
             Some("ledger") => PlaceKind::Ledger,
             Some("staging") => PlaceKind::Staging,
             Some("active" | "quarantine") => PlaceKind::Transit,
+            Some(file) if file.starts_with("backlog") => PlaceKind::Transit,
             _ => PlaceKind::Other,
         }
     }

@@ -510,3 +510,10 @@ fn what_an_excused_process_accepted_must_still_be_delivered_and_not_be_lost() {
         edge custody.removed place=edge-0/active       <- E1",
     );
 }
+
+#[test]
+fn a_backlog_file_must_stay_until_its_records_are_delivered_and_then_go() {
+    let spilled = "edge custody.stored place=edge-0/backlog1.log-2 ids=[17]\nedge custody.removed place=edge-0/active";
+    after_accepted(&format!("{spilled}\nedge custody.removed place=edge-0/backlog1.log-2   <- E1"));
+    after_accepted(&format!("{spilled}\nprimary edge.ledger_applied id=17 lsn=0\npending edge-0/backlog1.log-2"));
+}

@@ -1,0 +1,204 @@
+//! The backlog: immutable files for the records that exceed one segment. Memory holds only their ids.
+//!
+//! A full store is *spilled*: it is copied to backlog files, and removed once they are durable. Each pass yields the
+//! oldest file along with staging. A file is never rewritten, and is removed once all its records are delivered, so
+//! neither a request nor a pass costs more with the length of the backlog.
+//!
+//! Boot can trust these files, because their content was synced before they got their names. If a name is not durable,
+//! the spill did not finish, so its source still exists. That is why a copy in staging takes precedence at boot.
+
+use super::drain::discard;
+use super::{Buffer, Config};
+use crate::message::Record;
+use crate::places::Places;
+use crate::storage::{DIRECTORY, Store, create_sealed, split};
+use component::Ctx;
+use contract::mark::Meaning;
+use contract::{Disk, DiskError, mark};
+use journal::{Contents, Failure, Name, Names, Segment};
+use std::collections::{BTreeSet, VecDeque};
+
+/// The base name of the files, with the version of their format. `cluster restore` knows it too.
+pub(super) const LOG: &str = "backlog1.log";
+/// A segment is also full with this many records, so that the ids of a pass fit into one message.
+const SEGMENT_RECORDS: usize = 4_096;
+/// A backlog file, or a store at the start of a pass, holds at most this many segments.
+const FILE_SEGMENTS: usize = 2;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Backlog {
+    /// The files in the order of delivery. None of them is kept open.
+    files: VecDeque<BacklogFile>,
+    /// The undelivered records. Each is in at least one of the files.
+    ids: BTreeSet<u64>,
+    /// The records that the latest pass took from the first file.
+    yielded: Vec<u64>,
+}
+
+/// One file. Its name is also its place in marks.
+#[derive(Clone, Copy, Debug)]
+struct BacklogFile {
+    name: Name,
+    /// The number of readable records, which reveals later damage.
+    records: usize,
+}
+
+impl Backlog {
+    /// Reads the files one at a time, and reports their records. `staging` must be durable.
+    pub(super) fn recover(
+        names: Vec<Name>,
+        staging: &Store,
+        places: &Places,
+        ctx: &mut Ctx<'_, Buffer>,
+    ) -> Result<Backlog, DiskError> {
+        let mut backlog = Backlog::default();
+        for name in names {
+            let contents = read(name, &mut ctx.disk())?;
+            // The file was complete when it got its name, so a missing seal is damage and not a torn write.
+            if contents.lost.is_some() || contents.groups.last().is_none_or(|last| !last.entries.is_empty()) {
+                let rot = mark!("edge.rot", place = "backlog", kept_as = format!("{name}-damaged"));
+                ctx.mark(rot.with_meaning(Meaning::Damage));
+                name.set_aside(&mut ctx.disk())?;
+            }
+            let mut ids = Vec::from_iter(contents.into_entries().map(|record| record.id));
+            let file = BacklogFile { name, records: ids.len() };
+            ids.retain(|id| !staging.holds(*id));
+            if ids.is_empty() {
+                remove(name, places, ctx);
+            } else {
+                places.found(&name.to_string(), &ids, ctx);
+                backlog.files.push_back(file);
+                backlog.ids.extend(ids);
+            }
+        }
+        Ok(backlog)
+    }
+
+    pub(super) fn ids(&self) -> &BTreeSet<u64> {
+        &self.ids
+    }
+
+    /// The undelivered records of the first file that has any, for a new pass.
+    pub(super) fn next_records(&mut self, places: &Places, ctx: &mut Ctx<'_, Buffer>) -> Result<Vec<Record>, Failure> {
+        self.yielded.clear();
+        while let Some(&file) = self.files.front() {
+            let contents = match read(file.name, &mut ctx.disk()) {
+                Ok(contents) => contents,
+                Err(DiskError::NotFound) => return Err(file.damaged_at(None)),
+                Err(error) => {
+                    // An unreadable file must not block the others.
+                    ctx.mark(mark!("edge.drain_refused", error = error.to_string()));
+                    self.files.rotate_left(1);
+                    break;
+                }
+            };
+            let lost = contents.lost;
+            let mut records = Vec::from_iter(contents.into_entries());
+            if records.len() != file.records {
+                // The buffer halts, and the next boot finds out which records remain.
+                return Err(file.damaged_at(lost));
+            }
+            records.retain(|record| self.ids.contains(&record.id));
+            if !records.is_empty() {
+                self.yielded.extend(records.iter().map(|record| record.id));
+                return Ok(records);
+            }
+            self.files.pop_front();
+            remove(file.name, places, ctx);
+        }
+        Ok(Vec::new())
+    }
+
+    /// Forgets delivered records, and removes the file of the pass after its last one.
+    pub(super) fn settle(&mut self, delivered: &[u64], places: &Places, ctx: &mut Ctx<'_, Buffer>) {
+        for id in delivered {
+            self.ids.remove(id);
+        }
+        let yielded = std::mem::take(&mut self.yielded);
+        let is_done = !yielded.is_empty() && yielded.iter().all(|id| !self.ids.contains(id));
+        if is_done && let Some(file) = self.files.pop_front() {
+            remove(file.name, places, ctx);
+        }
+    }
+
+    /// Moves the records of `store` here. After an error the store stays as it is.
+    fn spill(&mut self, store: &mut Store, config: &Config, names: &mut Names, ctx: &mut Ctx<'_, Buffer>) {
+        match self.copy(store, config, names, ctx) {
+            Ok(()) => {
+                ctx.mark(mark!("edge.spilled", place = store.place, records = store.ids().len()));
+                discard(store, &config.places, ctx);
+            }
+            Err(failure) => ctx.mark(mark!("edge.write_failed", place = "backlog", error = failure.to_string())),
+        }
+    }
+
+    fn copy(
+        &mut self,
+        store: &Store,
+        config: &Config,
+        names: &mut Names,
+        ctx: &mut Ctx<'_, Buffer>,
+    ) -> Result<(), Failure> {
+        let mut records = store.read_back(&mut ctx.disk())?;
+        // An earlier attempt may have copied some of them.
+        records.retain(|record| !self.ids.contains(&record.id));
+        let file_bytes = (config.segment_bytes as usize).saturating_mul(FILE_SEGMENTS);
+        for part in split(&records, file_bytes).flat_map(|part| part.chunks(FILE_SEGMENTS * SEGMENT_RECORDS)) {
+            let name = names.next(LOG);
+            create_sealed(name, part, &mut ctx.disk())?;
+            config.places.stored(&name.to_string(), part, ctx);
+            self.files.push_back(BacklogFile { name, records: part.len() });
+            self.ids.extend(part.iter().map(|record| record.id));
+        }
+        Ok(())
+    }
+}
+
+impl BacklogFile {
+    fn damaged_at(&self, entry: Option<u64>) -> Failure {
+        Failure::Damaged { file: self.name.to_string(), entry: entry.unwrap_or(self.name.first) }
+    }
+}
+
+impl Buffer {
+    pub(super) fn is_segment_full(&self) -> bool {
+        self.active.bytes() + self.quarantine.bytes() >= self.config.segment_bytes
+            || self.active.ids().len() + self.quarantine.ids().len() >= SEGMENT_RECORDS
+    }
+
+    /// Makes room for new records, unless the disk refuses.
+    pub(super) fn spill_segment(&mut self, ctx: &mut Ctx<'_, Self>) {
+        for store in [&mut self.active, &mut self.quarantine].into_iter().filter(|store| store.exists()) {
+            self.backlog.spill(store, &self.config, &mut self.names, ctx);
+        }
+        self.nudge(ctx);
+    }
+
+    /// Bounds the next pass. Each restart and each failed pass merges stores, which would otherwise grow without limit.
+    pub(super) fn spill_oversized(&mut self, ctx: &mut Ctx<'_, Self>) {
+        assert!(self.gate.holder().is_none(), "no pass depends on staging");
+        for store in [&mut self.staging, &mut self.quarantine, &mut self.active] {
+            if store.bytes() > self.config.segment_bytes.saturating_mul(FILE_SEGMENTS as u64)
+                || store.ids().len() > FILE_SEGMENTS * SEGMENT_RECORDS
+            {
+                self.backlog.spill(store, &self.config, &mut self.names, ctx);
+            }
+        }
+    }
+}
+
+fn read(name: Name, disk: &mut Disk<'_>) -> Result<Contents<Record>, DiskError> {
+    let (file, contents) = Segment::open(name, disk)?;
+    file.close(disk);
+    Ok(contents)
+}
+
+/// If the file stays or reappears, the next boot reads it again, and the ledger drops the duplicates.
+fn remove(name: Name, places: &Places, ctx: &mut Ctx<'_, Buffer>) {
+    let path = name.to_string();
+    places.removed(&path, ctx);
+    if let Err(error) = ctx.disk().unlink(&path) {
+        ctx.mark(mark!("edge.unlink_failed", place = "backlog", error = error.to_string()));
+    }
+    let _ = ctx.disk().sync_dir(DIRECTORY);
+}

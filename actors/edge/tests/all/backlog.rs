@@ -1,0 +1,114 @@
+//! An offline buffer that holds many segments.
+
+use crate::buffer::{A, config, plan};
+use crate::support::Rig;
+use contract::DiskError;
+use edge::buffer::Config;
+use edge::message::{Ingested, Locate};
+use std::collections::BTreeSet;
+
+/// A pass has at most two segments from staging and two from the backlog.
+const PASS_MAX: usize = 12;
+
+/// A buffer for 100 records, whose segment is full with two.
+fn rig() -> Rig {
+    Rig::new(plan(Config { segment_bytes: 45, ..config(&[]) }))
+}
+
+/// Runs a pass that delivers at most `count` records, and returns those.
+fn pass(rig: &mut Rig, count: usize) -> Option<Vec<u64>> {
+    let page = rig.try_open(A)?;
+    let (pass, mut ids) = rig.rest_of(A, page);
+    assert!(ids.len() <= PASS_MAX, "{ids:?}");
+    let failed = ids.split_off(count.min(ids.len()));
+    rig.commit(A, pass, &ids, &failed);
+    Some(ids)
+}
+
+/// Delivers all records, one in each pass, and returns them in ascending order.
+fn deliver(rig: &mut Rig) -> Vec<u64> {
+    let mut ids = Vec::from_iter(std::iter::from_fn(|| pass(rig, 1)).take(1_000).flatten());
+    ids.sort_unstable();
+    ids
+}
+
+#[test]
+fn only_the_setting_limits_a_buffer_across_failed_passes_and_restarts() {
+    for restart_every in [1, 7, 1_000] {
+        let mut rig = rig();
+        for id in 1..=100 {
+            let calls = rig.world.disk.calls.len();
+            assert_eq!(rig.ingest(id), Some(Ingested::Accepted), "record {id}");
+            pass(&mut rig, 0);
+            assert!(rig.world.disk.calls.len() - calls < 60, "record {id}");
+            if id % restart_every == 0 {
+                rig.power_loss();
+                rig.boot().unwrap();
+            }
+        }
+        assert_eq!((rig.ingest(1), rig.ingest(101)), (Some(Ingested::Accepted), None));
+        assert_eq!(rig.ask(A, 0, Locate(Vec::new())).unwrap().total(), 100);
+        assert_eq!(deliver(&mut rig), Vec::from_iter(1..=101));
+        assert!(rig.world.disk.paths().is_empty());
+        rig.assert_unbroken();
+    }
+}
+
+#[test]
+fn a_backlog_fills_most_of_a_disk_and_is_delivered_without_a_free_byte() {
+    let mut rig = rig();
+    rig.world.disk.set_capacity(2_000);
+    let accepted = Vec::from_iter((1..).take_while(|id| rig.ingest(*id).is_some()));
+    assert!(rig.world.disk.used() > 1_600);
+    rig.world.disk.set_capacity(0);
+    rig.power_loss();
+    rig.boot().unwrap();
+    assert_eq!((deliver(&mut rig), rig.world.disk.used()), (accepted, 0));
+}
+
+#[test]
+fn a_long_log_from_a_larger_setting_is_delivered_in_short_passes() {
+    let mut before = Rig::new(plan(config(&[])));
+    before.accept_up_to(90);
+    let mut rig = rig();
+    rig.world.disk = before.world.disk;
+    rig.boot().unwrap();
+    assert_eq!(deliver(&mut rig), Vec::from_iter(1..=90));
+}
+
+#[test]
+fn damage_to_the_backlog_is_reported_and_the_lost_records_can_be_sent_again() {
+    let damages: [fn(&mut Vec<u8>); 2] = [|bytes| bytes[20] ^= 1, Vec::clear];
+    for damage in damages {
+        let mut rig = rig();
+        rig.accept_up_to(3);
+        let file = rig.world.disk.file("backlog1.log");
+        rig.accept_up_to(6);
+        rig.world.disk.change(&file, damage);
+        assert_eq!((rig.try_open(A), rig.is_up()), (None, false));
+        rig.boot().unwrap();
+        assert_eq!(rig.count("edge.rot"), 1);
+        rig.accept_up_to(1);
+        assert_eq!(deliver(&mut rig), [1, 3, 4, 5, 6]);
+        assert_eq!(rig.world.disk.paths(), [format!("{file}-damaged")]);
+    }
+}
+
+#[test]
+fn an_error_and_a_crash_at_every_effect_of_a_spill_lose_nothing() {
+    for call in ["none", "create", "append", "sync", "rename", "sync_dir", "unlink", "read"] {
+        for cut in 0..30 {
+            let mut rig = rig();
+            rig.accept_up_to(4);
+            rig.world.disk.fail(call, "", 1, DiskError::Io);
+            rig.world.disk.fuel = Some(cut);
+            let last = if rig.ingest(5).is_some() { 5 } else { 4 };
+            rig.world.disk.relieve();
+            rig.boot().unwrap();
+            rig.power_loss();
+            rig.boot().unwrap();
+            let delivered = BTreeSet::from_iter(deliver(&mut rig));
+            assert!((1..=last).all(|id| delivered.contains(&id)), "{call}, cut {cut}: {delivered:?}");
+        }
+    }
+}
