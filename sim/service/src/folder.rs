@@ -225,11 +225,19 @@ pub(crate) struct Flaw {
     remedy: &'static str,
     /// Whether the folder belongs to another node.
     pub(crate) foreign: bool,
+    /// Whether `node.toml` is missing or damaged, so that the data may still be fine.
+    pub(crate) is_identity_lost: bool,
 }
 
 impl Flaw {
     fn new(what: impl Into<String>, remedy: &'static str) -> Flaw {
-        Flaw { what: what.into(), remedy, foreign: false }
+        Flaw { what: what.into(), remedy, foreign: false, is_identity_lost: false }
+    }
+
+    fn identity_lost(what: &str) -> Flaw {
+        let remedy = "put that file back; if the data is this node's latest, `cluster replace NODE --keep-data` \
+                      writes a new one";
+        Flaw { is_identity_lost: true, ..Flaw::new(what, remedy) }
     }
 }
 
@@ -245,18 +253,23 @@ fn identify(path: &Path, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     }
     match read_identity(&path.join("node.toml")) {
         Ok(Some(text)) => check(&text, cluster, node),
-        Ok(None) if path.join("disk").exists() => Err(Flaw::new(
-            "has data, but no node.toml to identify it",
-            "put node.toml back, or set the data aside with `cluster replace`",
-        )),
+        Ok(None) if has_files(&path.join("disk")) => {
+            Err(Flaw::identity_lost("has data, but no node.toml to identify it"))
+        }
         Ok(None) => Ok(Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation: 0 }),
         Err(error) => Err(Flaw::new(format!("has an unreadable node.toml ({error})"), "check its owner and the disk")),
     }
 }
 
+/// Directories do not count, because a new volume has `lost+found`.
+fn has_files(directory: &Path) -> bool {
+    let mut entries = directory.read_dir().into_iter().flatten().flatten();
+    entries.any(|entry| !entry.file_type().is_ok_and(|kind| kind.is_dir()) || has_files(&entry.path()))
+}
+
 /// The identity in `text`, if it is that of `node` in `cluster`.
 fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
-    let damaged = || Flaw::new("has a damaged node.toml", "restore it from a backup");
+    let damaged = || Flaw::identity_lost("has a damaged node.toml");
     let table: toml::Table = text.parse().map_err(|_| damaged())?;
     // Checked first: a newer format may have other fields.
     let format = table.get("format").and_then(toml::Value::as_integer).ok_or_else(damaged)?;
@@ -268,8 +281,8 @@ fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     if (&*identity.cluster, &*identity.node) != (cluster, node) {
         let Identity { cluster: other, node: its, .. } = identity;
         let what = format!("belongs to node {its} of cluster {other:?}, not to {node} of {cluster:?}");
-        let remedy = "correct `data` in the cluster file, or move the folder away and run `cluster replace`";
-        return Err(Flaw { what, remedy, foreign: true });
+        let remedy = "correct `name` or `data` in the cluster file, or move the folder away and run `cluster replace`";
+        return Err(Flaw { foreign: true, ..Flaw::new(what, remedy) });
     }
     Ok(identity)
 }
@@ -346,8 +359,10 @@ mod tests {
             std::fs::write(path.join("node.toml"), text).unwrap();
             assert!(refused(&path, "demo", "rcs-0").contains(why), "{text}");
         }
-        std::fs::create_dir(path.join("disk")).unwrap();
+        std::fs::create_dir_all(path.join("disk/lost+found")).unwrap();
         std::fs::remove_file(path.join("node.toml")).unwrap();
+        assert!(Folder::claim(&path, "demo", "rcs-0").is_ok(), "an empty volume has no data");
+        std::fs::write(path.join("disk/file"), "").unwrap();
         assert!(refused(&path, "demo", "rcs-0").contains("no node.toml"));
     }
 }

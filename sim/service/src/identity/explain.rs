@@ -46,10 +46,14 @@ pub(super) fn rejection(cluster: &Cluster, node: &Node, mismatch: Mismatch, witn
     };
     let folder = cluster.folder(node);
     let command = replace_command(cluster, node);
-    StartError::Invalid(format!(
-        "{} {problem}\n  help: {remedy}\n  help: to give {name} an empty disk on purpose, run `{command}`",
-        folder.display()
-    ))
+    let mut lines = vec![format!("{} {problem}", folder.display()), remedy.to_owned()];
+    // The data of another cluster or restore must not join this one.
+    if has_data && matches!(mismatch, Mismatch::Missing | Mismatch::Outdated | Mismatch::OtherDisk) {
+        lines.push(format!("if this is the latest data of {name}, keep it with `{command} --keep-data`"));
+    }
+    let aside = if has_data { ", which moves the present data aside" } else { "" };
+    lines.push(format!("to give {name} an empty disk on purpose, run `{command}`{aside}"));
+    StartError::Invalid(lines.join("\n  help: "))
 }
 
 fn list(names: &[String]) -> String {

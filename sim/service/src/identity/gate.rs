@@ -3,11 +3,11 @@
 use super::first_file::FirstFile;
 use super::stored::{self, StampFile};
 use crate::Cluster;
-use contract::admission::{Cookie, Mismatch, Roster};
+use contract::admission::{Cookie, Mismatch, Roster, Stamp};
 use contract::{ProcessId, Wall, codec};
 use host::gate::Gate;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -39,6 +39,25 @@ struct Stored {
     roster: Roster,
     /// A renewal that was still queued must not undo the record of a clean stop.
     closed: bool,
+    /// The renewal whose write has failed. It may be on the disk all the same, so the next attempt repeats it.
+    pending: Option<Renewal>,
+}
+
+/// The arguments of [`Cookie::renew`].
+#[derive(Clone, Copy, Debug)]
+struct Renewal {
+    random: u64,
+    at: Wall,
+}
+
+/// Stores a stamp in a node's folder.
+type WriteStamp = fn(&Path, &StampFile) -> io::Result<()>;
+
+impl Renewal {
+    fn stamp_for(self, mut cookie: Cookie) -> Option<Stamp> {
+        cookie.renew(self.random, self.at);
+        cookie.stamp
+    }
 }
 
 #[derive(Debug)]
@@ -82,23 +101,23 @@ impl NodeGate {
 
     /// Detects a volume that was unmounted or swapped while the node ran. Blocks.
     pub(super) fn disk_mismatch(&self) -> io::Result<Option<Mismatch>> {
-        let _no_writes = self.stored();
-        self.compare_disk()
+        self.compare_disk(&self.stored())
     }
 
-    fn compare_disk(&self) -> io::Result<Option<Mismatch>> {
+    fn compare_disk(&self, stored: &Stored) -> io::Result<Option<Mismatch>> {
         let mut cookie = self.state().cookie.clone();
-        let found = stored::read_stamp(&self.folder).map_err(io::Error::other)?;
-        if cookie.stamp.is_none() && found.is_some() {
+        let found = stored::read_stamp(&self.folder).map_err(io::Error::other)?.map(|file| file.stamp);
+        let pending = stored.pending.and_then(|renewal| renewal.stamp_for(cookie.clone()));
+        if cookie.stamp.is_none() && found.is_some() && found != pending {
             return Ok(Some(Mismatch::OtherDisk));
         }
-        cookie.stamp = found.map(|file| file.stamp);
+        cookie.stamp = found;
         Ok(cookie.own_mismatch())
     }
 
     /// The identity of another volume must not be overwritten.
-    fn check_disk(&self) -> io::Result<()> {
-        match self.compare_disk()? {
+    fn check_disk(&self, stored: &Stored) -> io::Result<()> {
+        match self.compare_disk(stored)? {
             Some(_) => Err(io::Error::other("the disk was removed or swapped")),
             None => Ok(()),
         }
@@ -106,14 +125,18 @@ impl NodeGate {
 
     /// Renews the stamp, and returns whether there is one. A node without data needs no identity. Blocks.
     pub(super) fn renew(&self) -> io::Result<bool> {
-        let stored = self.stored();
-        if stored.closed { Ok(false) } else { self.write_stamp(true) }
+        self.renew_with(stored::write_stamp)
+    }
+
+    pub(super) fn renew_with(&self, write: WriteStamp) -> io::Result<bool> {
+        let mut stored = self.stored();
+        if stored.closed { Ok(false) } else { self.write_stamp(&mut stored, true, write) }
     }
 
     /// Records a clean stop. Blocks.
     pub(super) fn close(&self) -> io::Result<()> {
         self.stored().closed = true;
-        self.write_stamp(false)?;
+        self.write_stamp(&mut self.stored(), false, stored::write_stamp)?;
         self.store_roster()
     }
 
@@ -121,31 +144,28 @@ impl NodeGate {
         self.stored.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write_stamp(&self, running: bool) -> io::Result<bool> {
+    fn write_stamp(&self, stored: &mut Stored, running: bool, write: WriteStamp) -> io::Result<bool> {
         let is_stamped = self.state().cookie.stamp.is_some();
         if !is_stamped && !self.first_file.is_requested() && !stored::holds_data(&self.folder.join("disk")) {
             return Ok(false);
         }
-        self.check_disk()?;
-        let random = host::random_id()?;
-        let now = super::now();
-        let mut renewed = self.state().cookie.clone();
-        renewed.renew(random, now);
-        let Some(stamp) = renewed.stamp else { return Ok(false) };
-        let file = StampFile { node: renewed.node, stamp, running };
-        let written = stored::write_stamp(&self.folder, &file);
-        // If only the last sync failed, the other nodes on this machine can already read the new stamp.
-        if written.is_ok() || stored::read_stamp(&self.folder).ok().flatten().is_some_and(|it| it.stamp == file.stamp) {
-            self.state().cookie.renew(random, now);
-        }
-        written.map(|()| true)
+        self.check_disk(stored)?;
+        let renewal = *stored.pending.get_or_insert(Renewal { random: host::random_id()?, at: super::now() });
+        let cookie = self.state().cookie.clone();
+        let node = cookie.node.clone();
+        let Some(stamp) = renewal.stamp_for(cookie) else { return Ok(false) };
+        write(&self.folder, &StampFile { node, stamp, running })?;
+        // The roster and the peers learn the stamp only now that no power loss can undo it.
+        stored.pending = None;
+        self.state().cookie.renew(renewal.random, renewal.at);
+        Ok(true)
     }
 
     /// Stores the roster if it has changed. Blocks.
     pub(super) fn store_roster(&self) -> io::Result<()> {
         let mut stored = self.stored();
         if self.state().cookie.roster != stored.roster {
-            self.check_disk()?;
+            self.check_disk(&stored)?;
             let roster = self.state().cookie.roster.clone();
             stored::write_roster(&self.folder, &roster)?;
             stored.roster = roster;

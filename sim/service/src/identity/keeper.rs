@@ -46,7 +46,7 @@ pub(crate) enum Interruption {
 }
 
 impl<'a> Keeper<'a> {
-    /// Checks the node's folder, which the caller has locked. Writes nothing.
+    /// Checks the node's folder, which the caller has locked. Writes nothing to a folder that it refuses.
     pub(crate) async fn admit(cluster: &'a Cluster, node: usize, trust: Option<Trust>) -> Result<Self, StartError> {
         let described = &cluster.nodes[node];
         let path = cluster.folder(described);
@@ -60,9 +60,8 @@ impl<'a> Keeper<'a> {
             return Err(StartError::Invalid(format!("{} was copied from a backup by hand: {remedy}", path.display())));
         }
         let mut cookie = stored::read_cookie(&path, &described.name).map_err(|why| {
-            let remedy =
-                format!("mount the right volume, or run `{replace}` (with --keep-data if the data is current)");
-            StartError::Invalid(format!("{why}: {remedy}"))
+            let keep = "if the data is this node's latest, keep it with";
+            StartError::Invalid(format!("{why}: mount the right volume; {keep} `{replace} --keep-data`"))
         })?;
         if cookie.is_behind(&last_run::read(cluster)) {
             let witness = last_run::path(cluster).unwrap_or_default().display().to_string();
@@ -71,6 +70,10 @@ impl<'a> Keeper<'a> {
         let admitted = cookie.admit(&peers::all(cluster, node, trust.clone()).await);
         admitted.map_err(|it| explain::rejection(cluster, described, it.mismatch, &it.witnesses))?;
         check_size(cluster, node, &mut cookie)?;
+        stored::make_stamp_durable(&path, &described.name).map_err(|error| {
+            let remedy = "check the disk and its owner, and start the node again";
+            StartError::System(format!("cannot write to {}/disk ({error}): {remedy}", path.display()))
+        })?;
         Ok(Keeper { cluster, node, trust, gate: Arc::new(NodeGate::new(cluster, path, cookie)) })
     }
 
@@ -175,7 +178,7 @@ impl<'a> Keeper<'a> {
         let _ = timeout(CLOSE_TIMEOUT, self.on_disk(NodeGate::close)).await;
     }
 
-    /// The proof is checked again, because a peer on this machine can read a renewal before it is complete.
+    /// The proof is checked again, because a peer of 0.1.1 on this machine can read a renewal before it is complete.
     fn check_witness(&self) -> Result<(), StartError> {
         let Some(witness) = self.gate.state().witness.take() else { return Ok(()) };
         let Some(mismatch) = self.gate.state().proven_by(&witness) else { return Ok(()) };

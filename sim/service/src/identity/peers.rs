@@ -47,7 +47,7 @@ pub(super) fn local(cluster: &Cluster) -> Vec<Cookie> {
     for node in &cluster.nodes {
         let path = cluster.folder(node);
         if !folder::is_new(&path) && folder::flaw(&path, &cluster.name, &node.name).is_none() {
-            cookies.extend(stored::read_cookie(&path, &node.name));
+            cookies.extend(stored::read_durable_cookie(&path, &node.name));
         }
     }
     cookies

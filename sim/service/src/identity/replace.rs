@@ -3,7 +3,7 @@
 //! The stamp is written last. After an interruption, peers still reject the node, and the command can be repeated.
 
 use super::peers;
-use super::stored::{self, ROSTER, StampFile};
+use super::stored::{self, ROSTER, ReadError, StampFile};
 use crate::backup::files::{self, At};
 use crate::cluster::Cluster;
 use crate::folder::{self, BACKUP, RESTORING};
@@ -21,10 +21,14 @@ pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result
     crate::backup::check_stopped(&cluster.nodes[node]).map_err(|why| anyhow!("{why:#}: stop it first"))?;
     files::make_folder(&path)?;
     let _lock = folder::reserve(&path).at(&path)?.with_context(|| format!("{name} is in use: stop it first"))?;
-    if let Some(flaw) = folder::flaw(&path, &cluster.name, name)
-        && (flaw.foreign || keep_data || path.join(RESTORING).exists())
-    {
-        bail!("{} {flaw}", path.display());
+    if let Some(flaw) = folder::flaw(&path, &cluster.name, name) {
+        if flaw.foreign || (keep_data && !flaw.is_identity_lost) || path.join(RESTORING).exists() {
+            bail!("{} {flaw}", path.display());
+        }
+        // Without node.toml, only the stamp says whose data this is.
+        if keep_data && let Err(why @ ReadError::OtherNode { .. }) = stored::read_cookie(&path, name) {
+            bail!("{why}: mount the right volume");
+        }
     }
     let stamp = new_stamp(cluster, node)?;
     let disk = path.join("disk");
@@ -61,7 +65,7 @@ fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>> {
 fn set_aside(folder: &Path) -> Result<PathBuf> {
     let disk = folder.join("disk");
     if disk.is_symlink() || disk.metadata().at(&disk)?.dev() != folder.metadata().at(folder)?.dev() {
-        bail!("{} is a volume of its own, and has data: mount an empty one", disk.display());
+        bail!("{} is a volume of its own, and has data: mount an empty one, or add --keep-data", disk.display());
     }
     let kept = folder.join(files::unused_name(&[folder.to_owned()])?);
     files::make_folder(&kept)?;
