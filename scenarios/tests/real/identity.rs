@@ -236,3 +236,24 @@ fn members_keep_their_number_and_a_checked_one_may_be_wiped() {
     site.refused("up rcs-2", "lacks the data");
     site.refused("up fewer.toml", "list 3 again");
 }
+
+#[test]
+fn a_volume_for_the_disk_alone_serves_through_a_restore_and_the_loss_of_its_folder() {
+    let disk = match SmallDisk::new(8 << 20) {
+        Ok(disk) => disk,
+        Err(why) => return skip::because(&why.0),
+    };
+    let site = Site::new("volume", &["primary-0"]);
+    let volume = disk.data_dir().display().to_string();
+    site.shell(&format!("mkdir -p data/primary-0 {volume}/lost+found; ln -s {volume} data/primary-0/disk"));
+    site.start_primary("cluster.toml", "data");
+    site.cluster("down; backup saved");
+    site.shell(&format!("mv {volume}/records {volume}/later"));
+    site.cluster("restore saved");
+    site.shell(&format!(
+        "cd data/primary-0; test -f replaced-1/disk/later; test ! -e {volume}/later; rm node.toml roster"
+    ));
+    site.refused("up", "--keep-data");
+    site.cluster("replace primary-0 --keep-data; up");
+    site.shell(&format!("test -f {volume}/records"));
+}

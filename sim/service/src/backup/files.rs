@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
 
 const BUFFER_BYTES: usize = 1 << 20;
+/// This directory at the top of a volume belongs to the file system, and usually only root can read it.
+pub(super) const LOST_AND_FOUND: &str = "lost+found";
 
 /// A line for each directory, and one with size and checksum for each file. Lines are compared, never parsed.
 pub(super) type Listing = BTreeSet<String>;
@@ -38,7 +40,7 @@ pub(super) fn copy_node(from: &Path, to: &Path, node: &str) -> Result<Listing> {
     Ok(listing)
 }
 
-fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()> {
+pub(super) fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()> {
     if from.metadata().at(from)?.is_file() {
         listing.insert(format!("{name}\t{}", copy_file(from, to)?));
         return Ok(());
@@ -47,6 +49,9 @@ fn copy(from: &Path, to: &Path, name: &str, listing: &mut Listing) -> Result<()>
     fs::create_dir(to).at(to)?;
     for entry in from.read_dir().at(from)? {
         let entry = entry.at(from)?;
+        if entry.file_name() == LOST_AND_FOUND && entry.path().read_dir().is_err() {
+            continue;
+        }
         if entry.path().is_symlink() {
             bail!("{} is a symbolic link, which no node creates: remove it", entry.path().display());
         }

@@ -14,6 +14,7 @@ mod placeholders;
 mod restore;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 pub(crate) use restore::{last_restore, restore};
 

@@ -17,7 +17,6 @@ use contract::admission::Roster;
 use contract::disk::Disk;
 use host::storage::DirStorage;
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Where the backup waits in a node's folder.
@@ -141,11 +140,6 @@ impl Restore<'_> {
         if let Some(flaw) = folder::flaw(present, &self.cluster.name, &node.name).filter(|flaw| flaw.foreign) {
             bail!("{} {flaw}", present.display());
         }
-        let disk = present.join("disk");
-        let device = present.metadata().at(present)?.dev();
-        if disk.metadata().is_ok_and(|found| found.dev() != device) {
-            bail!("{} is on another file system: put the node's whole folder there", disk.display());
-        }
         Ok(())
     }
 
@@ -192,7 +186,7 @@ fn move_data(from: &Path, to: &Path) -> Result<()> {
     for name in ["disk", "node.toml", ROSTER, BACKUP, "recordings"].into_iter().filter(|name| from.join(name).exists())
     {
         files::make_folder(to)?;
-        fs::rename(from.join(name), to.join(name)).at(&from.join(name))?;
+        super::volume::move_entry(name, from, to)?;
         files::sync(to)?;
     }
     files::sync(from)
