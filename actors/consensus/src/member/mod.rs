@@ -25,6 +25,7 @@ mod forwarding;
 mod leases;
 mod logged;
 mod marks;
+mod minority;
 mod outgoing;
 mod outlines;
 mod refusals;

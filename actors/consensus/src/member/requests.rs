@@ -1,5 +1,6 @@
 //! Client requests: their dispatch, and the way of a write into the log.
 
+use super::minority::Room;
 use super::refusals::Reason;
 use super::serving::{Proposal, Serving, Width};
 use super::space::growth;
@@ -122,8 +123,9 @@ impl Serving {
         ctx: &mut Ctx<'_, MemberV2>,
     ) -> Result<(), Halt> {
         let is_unreadable = width == Width::Wide && !self.versions.are_new;
-        let lacks_room = !self.has_room_for(&operation, ctx);
-        if (is_unreadable && self.versions.are_awaited()) || (lacks_room && self.can_compact()) {
+        let room = self.room_for(&operation, ctx);
+        let lacks_room = room == Room::Lacking;
+        if (is_unreadable && self.versions.are_awaited()) || room == Room::Soon || (lacks_room && self.can_compact()) {
             self.transfers.retry(caller, None, ctx);
             return Ok(());
         }

@@ -4,10 +4,11 @@
 //! |---|---|
 //! | tight: near the size of the member's files | it takes snapshots early, and keeps no entries behind them |
 //! | nearly full: within 4 MiB of being full | the leader compacts the history |
-//! | full: less than a snapshot and the reserve | the leader refuses writes that add data |
+//! | full: less than a snapshot and the reserve | the leader refuses writes that add data, unless [a majority has room](super::minority) |
 //! | none | the member counts as failed, and the others go on without it |
 
 use super::MemberV2;
+use super::minority::{Minority, Room};
 use super::serving::{Serving, Width};
 use crate::planted::storage::Defect;
 use crate::raft::{MemberId, Position};
@@ -58,6 +59,7 @@ pub(super) struct Space {
     /// Until when another disk counts as nearly full, and the smallest reserve that such a disk has reported.
     peer_short_until: Time,
     peer_reserved: Option<u64>,
+    minority: Minority,
     /// After a refused write, the member frees space until this time.
     refusing_until: Time,
     /// The last operation of the session in which this member compacts.
@@ -75,12 +77,9 @@ impl Space {
         self.most_free = 0;
     }
 
-    /// Passes on whether a write fits, and remembers a refusal.
-    fn decide(&mut self, fits: bool, now: Time) -> bool {
-        if !fits {
-            self.refusing_until = now + VALID_FOR;
-        }
-        fits
+    /// A disk is nearly full if it has less than this many bytes beyond a snapshot and the reserve.
+    fn margin(&self) -> u64 {
+        self.reserved.min(WIDE_REQUEST_BYTES as u64)
     }
 
     pub(super) fn note_applied(&mut self, at: Position, applied: &Applied) {
@@ -142,11 +141,11 @@ impl Serving {
     }
 
     /// Whether this leader may log an operation.
-    pub(super) fn has_room_for(&mut self, operation: &Operation, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+    pub(super) fn room_for(&mut self, operation: &Operation, ctx: &mut Ctx<'_, MemberV2>) -> Room {
         let bytes = growth(operation);
         let is_peer_full = ctx.now() < self.space.peer_full_until;
         if bytes == 0 || (self.space.free > self.snapshot_bytes() + AMPLE && !is_peer_full) {
-            return true;
+            return Room::Enough;
         }
         // Each write goes into the log, and later into a snapshot.
         let pending: u64 = self.proposals.values().map(|proposal| proposal.growth).sum();
@@ -157,15 +156,31 @@ impl Serving {
         let free = self.free_bytes(ctx);
         let is_upkeep = frees_tombstones || self.is_upkeep(operation);
         let largest = self.space.reserved.max(2 * SMALL_VALUE as u64);
-        if free < BLOCK {
+        let fits_here = free >= needed + self.space.reserved / if is_upkeep { 2 } else { 1 };
+        let fits_all = if free < BLOCK {
             // The followers commit without this disk. Until they report that they are full, only their reserve is certain.
-            let fits = pending + bytes <= largest;
-            return self.space.decide(fits && (is_upkeep || !is_peer_full), ctx.now());
+            pending + bytes <= largest && (is_upkeep || !is_peer_full)
+        } else {
+            // A follower may have more garbage than this member, and frees it only in time for a write of this size.
+            fits_here && if is_upkeep { bytes <= largest } else { !is_peer_full && bytes <= self.space.reserved }
+        };
+        if fits_all {
+            return Room::Enough;
         }
-        let fits = free >= needed + self.space.reserved / if is_upkeep { 2 } else { 1 };
-        // A follower may have more garbage than this member, and frees it only in time for a write of this size.
-        let fits_peers = if is_upkeep { bytes <= largest } else { !is_peer_full && bytes <= self.space.reserved };
-        self.space.decide(fits && fits_peers, ctx.now())
+        let now = ctx.now();
+        let is_short = self.is_nearly_full(free);
+        self.space.minority.update(&self.raft, is_short, now);
+        // A leader that counts towards the majority needs room for this very write.
+        let budget = if fits_here || is_short { self.space.reserved / 2 } else { 0 };
+        let room = self.space.minority.admit(bytes, budget, now);
+        if room != Room::Enough {
+            self.space.refusing_until = now + VALID_FOR;
+        }
+        room
+    }
+
+    fn is_nearly_full(&self, free: u64) -> bool {
+        free < self.snapshot_bytes() + self.space.reserved + self.space.margin()
     }
 
     fn has_much_history(&self) -> bool {
@@ -201,6 +216,7 @@ impl Serving {
             return;
         }
         self.space.peer_short_until = now + VALID_FOR;
+        self.space.minority.note_short(full.from, now + VALID_FOR);
         self.space.peer_reserved = Some(full.reserved.min(self.space.peer_reserved.unwrap_or(u64::MAX)));
         if full.is_full {
             self.space.peer_full_until = now + VALID_FOR;
@@ -218,16 +234,18 @@ impl Serving {
         let reserved = Reserve::size(&mut ctx.disk());
         // A start copies the log, so there must be room for that too.
         let files = needed.max(self.snapshots.bytes_on_disk() as u64);
-        let margin = reserved.min(WIDE_REQUEST_BYTES as u64);
+        self.space.reserved = reserved;
+        let margin = self.space.margin();
         let is_tight = free < files + reserved + 2 * margin;
         self.space.free = free;
         self.space.most_free = self.space.most_free.max(free);
-        self.space.reserved = reserved;
         self.space.is_tight = is_tight || now < self.space.refusing_until;
+        let is_nearly_full = self.is_nearly_full(free);
+        self.space.minority.update(&self.raft, is_nearly_full, now);
         self.take_snapshot(ctx);
         self.space.check_at = now + CHECK_EVERY;
         let is_full = !self.space.reserve.admits(needed, ctx);
-        let is_short = (BLOCK..needed + reserved + margin).contains(&free);
+        let is_short = is_nearly_full && free >= BLOCK;
         if let Some(leader) = self.other_leader().and_then(|slot| self.config.peers.get(slot as usize))
             && is_short
         {

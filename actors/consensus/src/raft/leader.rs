@@ -101,6 +101,12 @@ impl Raft {
         progress.round > 0 && progress.is_responsive(now, self.tuning.longest_election())
     }
 
+    /// Whether this member leads, and `member` has its log durably up to `index`.
+    pub(crate) fn has_replicated(&self, member: MemberId, index: u64) -> bool {
+        let Role::Leader(leadership) = &self.role else { return false };
+        leadership.progress.get(&member).is_some_and(|progress| progress.match_index >= index)
+    }
+
     /// Like [`Self::hears`] for the member in `slot`, but also true while it has had no time to answer.
     pub(crate) fn hears_slot(&self, slot: u32, now: Time) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
