@@ -2,16 +2,20 @@
 //!
 //! The services are asked over the network, so the answer is the same on every machine. If they do not reply, it is no.
 
-use custody::Cordoned;
+use custody::{CordonControl, Cordoned};
 use service::Cluster;
+use service::cli::internal::Lift;
 use service::cli::{Intent, Removal, RemovalCheck};
 use std::collections::BTreeSet;
+use std::error::Error;
 use std::time::Duration;
 use territories::Phase;
 use tokio::runtime::Runtime;
 
 /// The timeout of one request.
 const DEADLINE: Duration = Duration::from_secs(5);
+/// Until the answer is yes, a cordon outlasts its check by this time, so that an interrupted check leaves none.
+const CORDON_LEASE: Duration = Duration::from_secs(5);
 /// Roles that have no data of their own.
 const STATELESS: [&str; 8] = ["rls", "dss_controller", "manager", "egress", "proxy", "observer", "shadow", "team"];
 
@@ -49,6 +53,18 @@ fn check(cluster: &Cluster, node: usize, removal: Removal, intent: Intent) -> An
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unknown)?;
     let _entered = runtime.enter();
     rule(&Survey { cluster, node, peers: rcs::Cluster::read(&cluster.path).map_err(unknown)?, runtime: &runtime })
+}
+
+/// See [`service::cli::internal::Uncordon`].
+pub(crate) fn uncordon(cluster: &Cluster, node: usize, lift: Lift) -> Result<Option<Duration>, Box<dyn Error>> {
+    if cluster.plan.nodes[node].role != custody::ROLE {
+        return Ok(None);
+    }
+    let control = if lift == Lift::Any { CordonControl::Lift } else { CordonControl::Limit(Duration::ZERO) };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let _entered = runtime.enter();
+    let client = custody::Client::new(&rcs::Cluster::read(&cluster.path)?)?;
+    Ok(runtime.block_on(client.control_cordon(&cluster.nodes[node].name, control))?)
 }
 
 fn count(cluster: &Cluster, role: &str) -> usize {
@@ -97,17 +113,18 @@ fn bookie(survey: &Survey<'_>) -> Answer {
 
 fn cordon_edge(survey: &Survey<'_>) -> Answer {
     let client = custody::Client::new(&survey.peers).map_err(unknown)?;
-    explain_cordon(survey.runtime.block_on(client.cordon(survey.node)))
+    let reply = survey.runtime.block_on(client.cordon(survey.node));
+    if let Ok(Cordoned::Holds(_)) = reply {
+        // If this request fails, the check still lifts the cordon when it ends, or warns of it.
+        let _ = survey.runtime.block_on(client.control_cordon(survey.node, CordonControl::Limit(CORDON_LEASE)));
+    }
+    explain_cordon(reply)
 }
 
 fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
     let client = custody::Client::new(&survey.peers).map_err(unknown)?;
-    match survey.runtime.block_on(client.cordon_provisionally(survey.node)) {
-        Ok(Cordoned::Holds(records)) => {
-            Err(format!("it has the only copy of {records} records: wait until it has delivered them"))
-        }
-        reply => explain_cordon(reply).map(|why| format!("{why}, or until `cluster up`")),
-    }
+    let reply = survey.runtime.block_on(client.cordon_provisionally(survey.node));
+    explain_cordon(reply).map(|why| format!("{why}, or until `cluster up`"))
 }
 
 fn explain_cordon(reply: Result<Cordoned, custody::CordonError>) -> Answer {
@@ -115,9 +132,9 @@ fn explain_cordon(reply: Result<Cordoned, custody::CordonError>) -> Answer {
         Ok(Cordoned::Empty(lasts)) => {
             Ok(format!("it has delivered all records, and accepts no new ones for {} s", lasts.as_secs()))
         }
-        Ok(Cordoned::Holds(records)) => Err(format!(
-            "it has the only copy of {records} records, and accepts no new ones: wait until it has delivered them"
-        )),
+        Ok(Cordoned::Holds(records)) => {
+            Err(format!("it has the only copy of {records} records: wait until it has delivered them"))
+        }
         Ok(_) => {
             Err("it is empty, but its disk fails, so a restart would let it store records again: stop it now"
                 .to_owned())

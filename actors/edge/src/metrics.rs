@@ -35,6 +35,7 @@ pub const METRICS: &[Role] = &[
                 &["edge.cordoned"],
                 &["edge.uncordoned"],
             ),
+            level("edge_refuses_writes", "it has reached `records_max`, or its disk fails", refuses_writes),
             count("edge_write_errors", "writes that the disk refused", &["edge.write_failed", "disk.full"]),
             count("edge_drain_errors", "deliveries that could not start because of the disk", &["edge.drain_refused"]),
             count("edge_damaged", "damaged files, whose unreadable records are lost", &["edge.rot"]),
@@ -92,6 +93,23 @@ fn records_in(end: &'static str) -> Level {
             _ => return None,
         }
         Some(places.iter().filter(|(place, _)| place.ends_with(end)).map(|(_, records)| records).sum())
+    })
+}
+
+/// 1 from a refusal until the edge accepts a record again or, if it was full, has delivered some.
+fn refuses_writes() -> Level {
+    let mut level = records_in("");
+    let mut held = 0;
+    let mut refused_at = None;
+    Box::new(move |mark| {
+        held = level(mark).unwrap_or(held);
+        match &*mark.kind {
+            "edge.full" if mark.text("limit") == Some("records_max") => refused_at = Some(held),
+            "edge.volatile" => refused_at = Some(0),
+            "custody.accepted" => refused_at = None,
+            _ => {}
+        }
+        Some(u64::from(refused_at.is_some_and(|count| held >= count)))
     })
 }
 

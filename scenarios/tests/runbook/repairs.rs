@@ -105,7 +105,8 @@ pub(super) fn lost_store(site: &mut Site) {
     disk.fill().unwrap();
     site.run("cluster up");
     site.refused(&format!("cluster restart {HOSTS}"), 1, "only copy");
-    site.wait_for("cluster status", 0, "reported by territory-");
+    site.wait_for("cluster status", 1, "reported by territory-");
+    site.refused("cluster status dss_store-0", 1, "its disk is full");
     site.refused("cluster down", 1, "only copy");
     disk.heal().unwrap();
     site.disks.push(disk);

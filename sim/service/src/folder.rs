@@ -113,13 +113,17 @@ impl Folder {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        rustix::fs::statvfs(self.disk()).is_ok_and(|it| it.f_bavail.saturating_mul(it.f_frsize) < FREE_MIN)
+        free_bytes(&self.disk()).is_some_and(|free| free < FREE_MIN)
     }
 
     /// The folder itself.
     pub fn path(&self) -> &Path {
         &self.path
     }
+}
+
+pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
+    rustix::fs::statvfs(path).ok().map(|space| space.f_bavail.saturating_mul(space.f_frsize))
 }
 
 /// Whether no node has used the folder.
@@ -144,6 +148,10 @@ pub(crate) fn make(path: &Path) -> io::Result<()> {
 /// # Errors
 /// If the disk does not take it, which the node survives.
 pub fn show(path: &Path, status: &Status) -> io::Result<()> {
+    write_status(path, status)
+}
+
+pub(crate) fn write_status(path: &Path, status: &impl Serialize) -> io::Result<()> {
     let path = path.join("status.json");
     let bytes = serde_json::to_vec(status)?;
     match replace(&path, &bytes, false) {
@@ -281,7 +289,7 @@ fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     if (&*identity.cluster, &*identity.node) != (cluster, node) {
         let Identity { cluster: other, node: its, .. } = identity;
         let what = format!("belongs to node {its} of cluster {other:?}, not to {node} of {cluster:?}");
-        let remedy = "correct `name` or `data` in the cluster file, or move the folder away and run `cluster replace`";
+        let remedy = "correct `data` or `name` in the cluster file, or move the folder away and run `cluster replace`";
         return Err(Flaw { foreign: true, ..Flaw::new(what, remedy) });
     }
     Ok(identity)

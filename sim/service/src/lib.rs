@@ -25,6 +25,7 @@ pub mod folder;
 mod identity;
 pub mod log;
 mod monitor;
+mod obstacles;
 mod otlp;
 pub mod recordings;
 mod series;

@@ -1,6 +1,7 @@
 //! Turns a node's marks into its status, metrics and log lines.
 
 use crate::folder::Status;
+use crate::obstacles::Obstacles;
 use crate::series::{self, Series};
 use crate::warnings::{Dropped, Drops, Throttle};
 use component::meaning::meaning_by_name;
@@ -25,6 +26,8 @@ pub struct Monitor {
 
 struct State {
     meter: Meter,
+    /// The free bytes that a write needed, while the disk's reserve refuses writes.
+    needed_bytes: Option<u64>,
     incarnation: u32,
     sample: Sample,
     drops: Drops,
@@ -62,6 +65,7 @@ impl Monitor {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let state = State {
             meter: Meter::new(role),
+            needed_bytes: None,
             incarnation: 0,
             sample: Sample::default(),
             drops: Drops::default(),
@@ -78,6 +82,7 @@ impl Monitor {
         let mut state = self.lock();
         state.incarnation = incarnation;
         state.meter.restarted();
+        state.needed_bytes = None;
         state.sample = Sample::default();
         state.drops = Drops::default();
         state.announced = false;
@@ -152,6 +157,11 @@ impl Monitor {
         }
     }
 
+    pub(crate) fn obstacles(&self) -> Obstacles {
+        let state = self.lock();
+        Obstacles::new(&state.meter, state.needed_bytes)
+    }
+
     /// All metrics.
     pub(crate) fn series(&self) -> Vec<Series> {
         let state = self.lock();
@@ -205,6 +215,9 @@ impl MarkSink for MarkLogger {
         let process = &*self.names[self.process];
         let mark = &observed.mark;
         let has_switched = self.monitor.lock().meter.see(mark);
+        if matches!(&*mark.kind, "disk.full" | "disk.has_room") {
+            self.monitor.lock().needed_bytes = mark.number("needed");
+        }
         match &*mark.kind {
             "system.sent" => {
                 let to = mark.number("to").and_then(|to| self.names.get(to as usize));

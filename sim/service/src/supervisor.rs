@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::identity::{AWAIT_HELP, Interruption, Keeper};
 use crate::monitor::{MarkLogger, Monitor};
+use crate::obstacles::{Obstacles, StatusFile};
 use crate::warnings::Throttle;
 use crate::{Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
@@ -226,6 +227,7 @@ impl Supervisor<'_> {
         let mut samples = interval(SAMPLE_EVERY);
         samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut shown = Status::default();
+        let mut obstacles = Obstacles::default();
         let mut shown_at = Instant::now();
         let mut stop = self.stop.clone();
         let keeper = self.keeper.clone();
@@ -239,7 +241,9 @@ impl Supervisor<'_> {
                 _ = samples.tick() => {
                     self.monitor.sample(&node, |id| self.name(id));
                     let status = self.monitor.status();
-                    if status.ready != shown.ready || shown.pid == 0 || shown_at.elapsed() > STATUS_EVERY {
+                    let earlier = std::mem::replace(&mut obstacles, self.monitor.obstacles());
+                    let has_changed = status.ready != shown.ready || obstacles != earlier;
+                    if has_changed || shown.pid == 0 || shown_at.elapsed() > STATUS_EVERY {
                         self.show(status.clone());
                         (shown, shown_at) = (status, Instant::now());
                     }
@@ -304,8 +308,9 @@ impl Supervisor<'_> {
         }
         let path = self.folder.path().to_owned();
         let node = self.monitor.node.clone();
+        let file = StatusFile { status, obstacles: self.monitor.obstacles() };
         self.showing = Some(spawn_blocking(move || {
-            if let Err(error) = folder::show(&path, &status) {
+            if let Err(error) = folder::write_status(&path, &file) {
                 tracing::warn!(node, %error, "cannot write status.json");
             }
         }));

@@ -3,7 +3,7 @@
 
 use contract::codec;
 use edge::cursor::{Follow, Followed};
-use edge::message::{Cordon, Cordoned};
+use edge::message::{Cordon, CordonControl, Cordoned};
 use libfuzzer_sys::fuzz_target;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ enum Message {
     Followed(Followed),
     Cordon(Cordon),
     Cordoned(Cordoned),
+    CordonControl(CordonControl),
 }
 
 fuzz_target!(|bytes: &[u8]| {

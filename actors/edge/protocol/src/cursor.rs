@@ -94,7 +94,7 @@ pub enum Followed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::{Cordon, Cordoned};
+    use crate::message::{Cordon, CordonControl, Cordoned};
     use contract::codec::{decode, encode};
     use serde::de::DeserializeOwned;
 
@@ -141,6 +141,7 @@ mod tests {
             check_codec(&[Cordon::default(), Cordon::PROVISIONAL], seed);
             let lasts = contract::Duration::from_nanos(other);
             check_codec(&[Cordoned::Empty(lasts), Cordoned::Holds(id), Cordoned::NotDurable], seed);
+            check_codec(&[CordonControl::Query, CordonControl::Limit(lasts), CordonControl::Lift], seed);
         }
     }
 }

@@ -181,6 +181,19 @@ pub enum Cordoned {
     NotDurable,
 }
 
+/// Asks about a cordon, or ends it early. The reply says how long it still lasts; `None` if there is none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum CordonControl {
+    /// Changes nothing.
+    Query,
+    /// Ends the cordon after this time, unless the buffer has told somebody that it is empty.
+    Limit(Duration),
+    /// Ends any cordon, so the edge's disk is needed again.
+    Lift,
+}
+request!(CordonControl => Option<Duration> = "edge.cordon_control/1");
+
 /// Where a record can be, in the order of its way to the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Place {

@@ -3,10 +3,12 @@
 use crate::Client;
 use contract::Duration;
 use contract::calls::Retry;
-use edge::message::{Cordon, Cordoned};
+use edge::message::{Cordon, CordonControl, Cordoned};
 
 const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(2), deadline: Some(Duration::from_secs(5)) };
+/// This deadline is short, because a caller waits that long for every edge that has not been upgraded.
+const CONTROL_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Why a request for a cordon has no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,12 +40,21 @@ impl Client {
         self.ask_cordon(node, Cordon::PROVISIONAL).await
     }
 
+    /// Asks about the cordon of the edge named `node`, or ends it early. Returns how long it still lasts.
+    ///
+    /// # Errors
+    /// See [`CordonError`]. Edges up to 0.1.1 do not reply.
+    pub async fn control_cordon(&self, node: &str, control: CordonControl) -> Result<Option<Duration>, CordonError> {
+        let retry = Retry { deadline: Some(CONTROL_DEADLINE), ..RETRY };
+        self.edge_named(node).await?.ask(control, retry).await.map_err(CordonError::NoReply)
+    }
+
     async fn ask_cordon(&self, node: &str, cordon: Cordon) -> Result<Cordoned, CordonError> {
-        for (edge, client) in self.each_edge().await {
-            if edge.name == node {
-                return client.ask(cordon, RETRY).await.map_err(CordonError::NoReply);
-            }
-        }
-        Err(CordonError::UnknownEdge(node.to_owned()))
+        self.edge_named(node).await?.ask(cordon, RETRY).await.map_err(CordonError::NoReply)
+    }
+
+    async fn edge_named(&self, node: &str) -> Result<client::Client, CordonError> {
+        let found = self.each_edge().await.into_iter().find(|(edge, _)| edge.name == node);
+        found.map(|(_, client)| client).ok_or_else(|| CordonError::UnknownEdge(node.to_owned()))
     }
 }

@@ -24,7 +24,7 @@ pub mod status;
 
 pub use client::{Cluster, ClusterError};
 pub use cordon::CordonError;
-pub use edge::message::{Cordoned, Place};
+pub use edge::message::{CordonControl, Cordoned, Place};
 #[cfg(feature = "outbound")]
 pub use outbound_gateway as outbound;
 pub use status::Status;
@@ -51,6 +51,8 @@ pub struct Client {
     edges: client::Client,
     /// A client for each edge alone, shared by all probes.
     each_edge: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
+    /// The same for queries about cordons, because an edge up to 0.1.1 closes the connection that brings one.
+    cordon_queries: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
     next_id: Arc<AtomicU64>,
     deadline: Duration,
 }
@@ -64,7 +66,7 @@ pub enum Error {
     Unconfirmed {
         /// The record's id.
         id: u64,
-        /// Which edges are full or cannot write, or else what was tried.
+        /// Which edges are full, are cordoned or cannot write, or else what was tried.
         why: String,
     },
     /// It is longer than the edges accept (the knob `record_bytes_max`). Split it.
@@ -84,7 +86,14 @@ impl Client {
         let edges = client::Client::new(&cluster.role(ROLE)?);
         // Ids count up from a random number, so the ids of two clients practically never meet.
         let next_id = Arc::new(AtomicU64::new(edges.random()));
-        Ok(Client { cluster: cluster.clone(), edges, each_edge: Arc::default(), next_id, deadline: DEADLINE })
+        Ok(Client {
+            cluster: cluster.clone(),
+            edges,
+            each_edge: Arc::default(),
+            cordon_queries: Arc::default(),
+            next_id,
+            deadline: DEADLINE,
+        })
     }
 
     /// The same client, which gives up a record after `deadline`.

@@ -1,12 +1,13 @@
 //! Finds out why edges do not confirm a record.
 //!
 //! An edge that cannot take a record stays silent, but still says where records are. It handles the requests of one
-//! connection in order, so if it has not stored a record that it was just offered, it has no room for it.
+//! connection in order, so if it has not stored a record that it was just offered, it is cordoned or has no room.
 
 use crate::{Client, Place};
 use contract::Duration;
 use contract::calls::Retry;
-use edge::message::{Ingest, Ingested, Locate, Located};
+use edge::message::{CordonControl, Ingest, Ingested, Locate, Located};
+use std::sync::OnceLock;
 use tokio::task::JoinSet;
 
 /// The result of offering a record to one edge.
@@ -25,14 +26,17 @@ impl Client {
         let offer = once(within / 4);
         let locate = once(within / 2);
         let mut probes = JoinSet::new();
-        for (node, edge) in self.each_edge().await {
+        let queries = self.clients_in(&self.cordon_queries).await;
+        for ((node, edge), (_, query)) in self.each_edge().await.into_iter().zip(queries) {
             let id = ingest.0.id;
             let ingest = ingest.clone();
             probes.spawn(async move {
                 match edge.ask(ingest, offer).await {
                     Ok(Ingested::Accepted) => Some(Finding::Stored),
                     Err(client::AskError::Unanswered(_)) => {
-                        finding(&node.name, &edge.ask(Locate(vec![id]), locate).await.ok()?)
+                        let (located, cordon) =
+                            tokio::join!(edge.ask(Locate(vec![id]), locate), query.ask(CordonControl::Query, locate));
+                        finding(&node.name, &located.ok()?, cordon.ok().flatten())
                     }
                     _ => None,
                 }
@@ -42,17 +46,31 @@ impl Client {
     }
 
     pub(crate) async fn each_edge(&self) -> Vec<(client::Node, client::Client)> {
-        if let Some(edges) = self.each_edge.get() {
+        self.clients_in(&self.each_edge).await
+    }
+
+    async fn clients_in(
+        &self,
+        cache: &OnceLock<Vec<(client::Node, client::Client)>>,
+    ) -> Vec<(client::Node, client::Client)> {
+        if let Some(edges) = cache.get() {
             return edges.clone();
         }
         let edges = self.edges.each(std::future::ready).await;
-        self.each_edge.get_or_init(|| edges).clone()
+        cache.get_or_init(|| edges).clone()
     }
 }
 
-fn finding(node: &str, located: &Located) -> Option<Finding> {
+fn finding(node: &str, located: &Located, cordon: Option<Duration>) -> Option<Finding> {
     if located.records.first()?.is_some_and(|place| place != Place::Memory) {
         return Some(Finding::Stored);
+    }
+    if let Some(left) = cordon {
+        return Some(Finding::Refused(format!(
+            "{node} is cordoned by `cluster check` for another {} s, and confirms only what the primary has: \
+             check the primary, or end the cordon with `cluster up {node}`",
+            left.as_secs()
+        )));
     }
     if located.held.iter().any(|&(place, count)| place == Place::Memory && count > 0) {
         return Some(Finding::Refused(format!("{node} cannot write to its disk: free space or replace the disk")));
@@ -70,7 +88,7 @@ mod tests {
     fn a_slow_edge_a_full_one_and_a_failing_disk_are_told_apart() {
         let found = |record, staged, memory| {
             let held = vec![(Place::Staged, staged), (Place::Memory, memory)];
-            finding("edge-0", &Located { held, records: vec![record] })
+            finding("edge-0", &Located { held, records: vec![record] }, None)
         };
         let says = |found, cause: &str| matches!(found, Some(Finding::Refused(why)) if why.contains(cause));
         assert_eq!(found(Some(Place::Staged), 9, 1), Some(Finding::Stored));

@@ -9,7 +9,7 @@
 
 use client::rig::{Rig, in_system};
 use contract::Duration;
-use custody::{Client, Cordoned, Error, Place, Status};
+use custody::{Client, CordonControl, Cordoned, Error, Place, Status};
 use std::collections::BTreeSet;
 
 /// Two edges whose uplink stays up, and the primary.
@@ -128,5 +128,27 @@ fn a_cordoned_edge_confirms_only_delivered_records_even_after_a_restart() {
         rig.stop_node(1).await;
         let put = client.with_deadline(Duration::from_millis(300)).put("not stored").await;
         assert!(matches!(put, Err(Error::Unconfirmed { .. })), "{put:?}");
+    });
+}
+
+#[test]
+fn a_limit_ends_only_a_cordon_that_nobody_relies_on() {
+    in_system(async {
+        let mut rig = Rig::start(&edge::roles(), &[("edge", 1), ("primary", 1)], &[("down", 0)]);
+        rig.stop_node(1).await;
+        let client = Client::new(&rig.cluster()).unwrap();
+        let limit = |millis| client.control_cordon("edge-0", CordonControl::Limit(Duration::from_millis(millis)));
+        assert!(matches!(client.cordon("edge-0").await, Ok(Cordoned::Empty(_))));
+        assert!(limit(0).await.unwrap().is_some());
+        let hasty = client.clone().with_deadline(Duration::from_millis(200));
+        let mut attempts = 0..50;
+        while !hasty.put("refused").await.unwrap_err().to_string().contains("edge-0 is cordoned") {
+            assert!(attempts.next().is_some(), "the client learns the reason");
+        }
+        assert_eq!(client.control_cordon("edge-0", CordonControl::Lift).await, Ok(None));
+        client.put("stored").await.unwrap();
+        assert!(matches!(client.cordon("edge-0").await, Ok(Cordoned::Holds(_))));
+        limit(1).await.unwrap();
+        client.put("stored after the limit").await.unwrap();
     });
 }

@@ -3,7 +3,7 @@
 //! A cordoned buffer stores no new record. Requests wait in memory, passes deliver them, and their commit confirms them.
 
 use super::{Buffer, Config, Heard, recovery};
-use crate::message::{Commit, Cordon, Cordoned, Drain, Ingest, Locate};
+use crate::message::{Commit, Cordon, CordonControl, Cordoned, Drain, Ingest, Locate};
 use crate::planted::storage::{Defect, Planted};
 use crate::storage::DIRECTORY;
 use component::{Ctx, Request, Service};
@@ -34,6 +34,7 @@ component::hears! {
         Commit(Request<Commit>),
         Locate(Request<Locate>),
         Cordon(Request<Cordon>),
+        Control(Request<CordonControl>),
     }
 }
 
@@ -44,6 +45,8 @@ pub(crate) struct EdgeBuffer {
     buffer: Buffer,
     cordoned_until: Option<Time>,
     is_provisional: bool,
+    /// Whether an operator may have been told that the buffer is empty, and relies on the cordon.
+    is_promised: bool,
 }
 
 impl Service for EdgeBuffer {
@@ -53,7 +56,13 @@ impl Service for EdgeBuffer {
 
     fn boot(config: &Arc<NodeConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let buffer = recovery::recover(&config.buffer, config.defects, &mut ctx.lend())?;
-        let mut booted = EdgeBuffer { config: Arc::clone(config), buffer, cordoned_until: None, is_provisional: false };
+        let mut booted = EdgeBuffer {
+            config: Arc::clone(config),
+            buffer,
+            cordoned_until: None,
+            is_provisional: false,
+            is_promised: false,
+        };
         // The wall clock cannot be trusted to say how much of the time is left.
         if ctx.disk().exists(MARKER)? {
             booted.begin_cordon(ctx);
@@ -61,6 +70,7 @@ impl Service for EdgeBuffer {
             booted.is_provisional = true;
             booted.begin_cordon(ctx);
         }
+        booted.is_promised = booted.cordoned_until.is_some();
         Ok(booted)
     }
 
@@ -74,6 +84,10 @@ impl Service for EdgeBuffer {
             Input::Drain(ask) => Heard::Drain(ask),
             Input::Commit(ask) => Heard::Commit(ask),
             Input::Locate(ask) => Heard::Locate(ask),
+            Input::Control(ask) => {
+                ask.call.reply(self.on_control(ask.question, ctx), ctx);
+                return Ok(());
+            }
             Input::Cordon(ask) => {
                 ask.call.reply(self.on_cordon(ask.question, ctx), ctx);
                 return Ok(());
@@ -95,11 +109,28 @@ impl EdgeBuffer {
             self.buffer.nudge(&mut ctx.lend());
             return Cordoned::Holds(held as u64);
         }
+        self.is_promised = true;
         let marker = if self.is_provisional { PROVISIONAL_MARKER } else { MARKER };
         match write_marker(marker, &mut ctx.disk()) {
             Ok(()) => Cordoned::Empty(self.config.cordon_for),
             Err(_) => Cordoned::NotDurable,
         }
+    }
+
+    fn on_control(&mut self, control: CordonControl, ctx: &mut Ctx<'_, Self>) -> Option<Duration> {
+        let now = ctx.now();
+        let left = self.cordoned_until?.since(now);
+        let left = match control {
+            CordonControl::Limit(limit) if !self.is_promised => left.min(limit),
+            CordonControl::Lift => Duration::ZERO,
+            _ => left,
+        };
+        if left.is_zero() {
+            self.end_cordon(ctx);
+            return None;
+        }
+        self.cordoned_until = Some(now + left);
+        Some(left)
     }
 
     fn begin_cordon(&mut self, ctx: &mut Ctx<'_, Self>) {
@@ -116,6 +147,7 @@ impl EdgeBuffer {
     fn end_cordon(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.cordoned_until = None;
         self.is_provisional = false;
+        self.is_promised = false;
         self.buffer.is_cordoned = false;
         // If the marker stays, the next boot only cordons the buffer once more.
         let _ = ctx.disk().unlink(MARKER);

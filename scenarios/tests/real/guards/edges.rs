@@ -12,6 +12,7 @@ fn a_full_edge_and_a_damaged_file_are_reported() {
     let mut errors = ["1", "4", "16"].iter().map(|it| setup.check(&["edge", "put", "more", "--deadline", it], 3));
     assert!(errors.any(|error| error.contains("edge-0 is full, with 64 undelivered records")));
     assert!(log().lines().any(|line| line.contains("edge.full") && line.contains("records_max")));
+    setup.await_readiness("edge-0", false);
 
     setup.check(&["cluster", "down"], 0);
     for file in std::fs::read_dir(setup.folder.join("data/edge-0/disk")).unwrap() {
@@ -28,4 +29,22 @@ fn a_full_edge_and_a_damaged_file_are_reported() {
     // A reply shows that recovery is complete.
     setup.check(&["edge", "put", "more", "--deadline", "60"], 0);
     assert!(log().contains("stored data is damaged: edge.rot"));
+}
+
+#[test]
+fn a_no_leaves_no_cordon_and_that_of_a_yes_ends_only_on_request() {
+    let setup = Running::prepare("uncordon", &["edge-0", "edge-1", "primary-0"], "");
+    setup.expect("cluster up edge-0", 0, "");
+    setup.expect("cluster check edge-0 --wait", 0, "delivered all");
+    setup.expect("cluster kill edge-0", 0, "");
+    setup.expect("cluster up edge-0", 0, "");
+    setup.await_readiness("edge-0", false);
+    setup.expect("cluster status edge-0", 1, "it is cordoned");
+    setup.expect("cluster up edge-0", 0, "check it again");
+    setup.expect("edge put one", 0, "");
+    for check in ["cluster check edge-0", "cluster check edge-0 --wait --deadline 0"] {
+        setup.expect(check, 1, "only copy");
+        setup.expect("cluster status edge-0", 0, "");
+        setup.expect("edge put more", 0, "");
+    }
 }

@@ -1,5 +1,6 @@
 //! `stormproof cluster check`: whether a node can be taken away now.
 
+use super::cordon::{self, Uncordon};
 use super::machine::{self, State};
 use crate::cluster::{Cluster, Node};
 use crate::identity::permit;
@@ -11,9 +12,6 @@ use std::time::{Duration, Instant};
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long `restart` and `down` wait for a node to become dispensable.
 const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A node keeps this file on its disk for a cordon that `cluster up` ends.
-const PROVISIONAL_CORDON: &str = "cordoned-until-up";
 
 /// How a node is taken away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,15 +51,6 @@ pub(super) fn unknown(_: &Cluster, _: usize, removal: Removal) -> Result<String,
     }
 }
 
-/// Returns nodes to service that a check without `--wait` has cordoned. If that fails, the cordon expires.
-pub(super) fn uncordon(cluster: &Cluster, nodes: &[&Node]) {
-    for node in nodes {
-        if std::fs::remove_file(cluster.folder(node).join("disk").join(PROVISIONAL_CORDON)).is_ok() {
-            output::say(format_args!("{} may store new data again: check it again before you take it away", node.name));
-        }
-    }
-}
-
 #[derive(Args)]
 pub(super) struct CheckArgs {
     /// Checks for a temporary stop, after which the node returns with its disk.
@@ -92,7 +81,8 @@ pub(super) struct Guard<'a> {
 }
 
 impl Guard<'_> {
-    pub(super) fn report(&self, nodes: &[&Node], args: &CheckArgs) -> anyhow::Result<()> {
+    /// Prints the answers. `uncordon` is given if the check may cordon a node.
+    pub(super) fn report(&self, nodes: &[&Node], args: &CheckArgs, uncordon: Option<Uncordon>) -> anyhow::Result<()> {
         let removal = if args.keep_disk { Removal::Stop } else { Removal::Wipe };
         let until = Instant::now() + Duration::from_secs(if args.wait { args.deadline.into() } else { 0 });
         let mut needed = Vec::new();
@@ -102,6 +92,9 @@ impl Guard<'_> {
                 Err(why) => {
                     output::say(format_args!("{:<16} no   {why}", node.name));
                     needed.push(&*node.name);
+                    if let Some(uncordon) = uncordon {
+                        cordon::withdraw(self.cluster, node, uncordon);
+                    }
                 }
             }
         }

@@ -2,11 +2,13 @@
 
 use super::backup::{self, RestoreArgs};
 use super::check::{self, CheckArgs, Guard, Intent, RemovalCheck};
+use super::cordon::{self, Uncordon};
 use super::machine::{self, State};
 use super::replace::{self, ReplaceArgs};
 use super::{USAGE, failed, parse};
 use crate::cluster::{Cluster, Node};
 use crate::identity::{self, last_run, permit};
+use crate::obstacles::Obstacles;
 use crate::{Catalog, folder};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -184,6 +186,25 @@ pub fn main_with(catalog: &Catalog, check: RemovalCheck, args: &[OsString]) -> E
 
 /// Runs the command for a program whose check depends on why the operator asks.
 pub fn main_by_intent(catalog: &Catalog, check_for: impl Fn(Intent) -> RemovalCheck, args: &[OsString]) -> ExitCode {
+    run(catalog, &check_for, None, args)
+}
+
+/// Runs the command for a program whose check cordons nodes.
+pub fn main_with_cordons(
+    catalog: &Catalog,
+    check_for: fn(Intent) -> RemovalCheck,
+    uncordon: Uncordon,
+    args: &[OsString],
+) -> ExitCode {
+    run(catalog, &check_for, Some(uncordon), args)
+}
+
+fn run(
+    catalog: &Catalog,
+    check_for: &dyn Fn(Intent) -> RemovalCheck,
+    uncordon: Option<Uncordon>,
+    args: &[OsString],
+) -> ExitCode {
     let Arguments { command, record } = match parse(args) {
         Ok(arguments) => arguments,
         Err(code) => return code,
@@ -213,8 +234,8 @@ pub fn main_by_intent(catalog: &Catalog, check_for: impl Fn(Intent) -> RemovalCh
     let guard = |force| Guard { cluster: &cluster, check: if force { check::unknown } else { check } };
     let done = match command {
         Command::Up(_) => {
-            super::check::uncordon(&cluster, &nodes);
-            up(&cluster, &nodes)
+            let lifted = nodes.iter().try_for_each(|node| cordon::lift(&cluster, node, !names.is_empty(), uncordon));
+            up(&cluster, &nodes).and(lifted)
         }
         Command::Status(_) => status(&cluster, &nodes),
         Command::Logs { follow, lines, grep, .. } => logs(&cluster, &nodes, lines, &grep, follow),
@@ -222,7 +243,7 @@ pub fn main_by_intent(catalog: &Catalog, check_for: impl Fn(Intent) -> RemovalCh
         Command::Kill { signal, .. } => kill(&cluster, &nodes, signal),
         Command::Restart(Stopping { force, .. }) => restart(&guard(force), &nodes),
         Command::Down(Stopping { force, .. }) => down(&guard(force), &nodes),
-        Command::Check { args, .. } => guard(false).report(&nodes, &args),
+        Command::Check { ref args, .. } => guard(false).report(&nodes, args, uncordon.filter(|_| !names.is_empty())),
         Command::Replace { .. } if names.is_empty() => return failed(USAGE, "name the nodes to replace"),
         Command::Replace { args, .. } => replace::replace(&guard(false), &nodes, &args),
         Command::Backup { folder, .. } => backup::back_up(&cluster, &nodes, &folder),
@@ -293,12 +314,17 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
         "NODE", "STATE", "PID", "UP FOR", "ADDRESS", "READY"
     ));
     let mut bad = Vec::new();
+    let mut explanations = Vec::new();
     for node in nodes {
         let state = machine::state_of(cluster, node);
-        if !state.is_ready() {
+        let path = cluster.folder(node);
+        let reasons = if state.is_ready() { Obstacles::read(&path).explain(&path, &node.name) } else { Vec::new() };
+        let is_ready = state.is_ready() && reasons.is_empty();
+        explanations.extend(reasons.iter().map(|reason| format!("\n  {}: {reason}", node.name)));
+        if !is_ready {
             bad.push(&*node.name);
         }
-        let mut row = StatusRow { ready: if state.is_ready() { "yes" } else { "no" }, ..StatusRow::default() };
+        let mut row = StatusRow { ready: if is_ready { "yes" } else { "no" }, ..StatusRow::default() };
         row = match state {
             State::Down => StatusRow { state: "down", ..row },
             State::Paused(pid, status) => {
@@ -324,7 +350,7 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     if !reporting.is_empty() {
         eprintln!("warning: under-replicated data, reported by {}: see `cluster check`", reporting.join(", "));
     }
-    ensure!(bad.is_empty(), "not ready: {}", bad.join(", "));
+    ensure!(bad.is_empty(), "not ready: {}{}", bad.join(", "), explanations.concat());
     Ok(())
 }
 

@@ -4,6 +4,7 @@ mod backup;
 mod certs;
 mod check;
 mod cluster;
+mod cordon;
 mod machine;
 mod node;
 mod replace;
@@ -16,6 +17,13 @@ pub use cluster::{
 };
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
+
+/// What only Stormproof's own program needs.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::cluster::main_with_cordons as cluster;
+    pub use super::cordon::{Lift, Uncordon};
+}
 
 use crate::Catalog;
 use clap::Parser;

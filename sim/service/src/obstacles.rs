@@ -1,0 +1,66 @@
+//! What keeps a running node from storing new data.
+//!
+//! `cluster status` does not call such a node ready. `/readyz` and `cluster up` do, because it still serves the reads,
+//! deletes and deliveries that make room.
+
+use crate::folder::{self, Status};
+use component::metrics::{Meter, Reading};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+
+/// Nodes up to 0.1.1 report none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Obstacles {
+    /// The free bytes that a refused write needed.
+    needed_bytes: Option<u64>,
+    pub(crate) is_cordoned: bool,
+    /// The descriptions of the gauges `*_refuses_writes` that are above 0.
+    refusals: Vec<String>,
+}
+
+/// The content of `status.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StatusFile {
+    #[serde(flatten)]
+    pub(crate) status: Status,
+    #[serde(default)]
+    pub(crate) obstacles: Obstacles,
+}
+
+impl Obstacles {
+    pub(crate) fn new(meter: &Meter, needed_bytes: Option<u64>) -> Obstacles {
+        let mut obstacles = Obstacles { needed_bytes, ..Obstacles::default() };
+        for (metric, _) in meter.readings().filter(|(_, reading)| matches!(reading, Reading::Gauge(1..))) {
+            obstacles.is_cordoned |= metric.name == "edge_cordoned";
+            if metric.name.ends_with("_refuses_writes") {
+                obstacles.refusals.push(metric.about.to_owned());
+            }
+        }
+        obstacles
+    }
+
+    /// What the node in the folder `path` has last reported.
+    pub(crate) fn read(path: &Path) -> Obstacles {
+        let bytes = std::fs::read(path.join("status.json")).unwrap_or_default();
+        serde_json::from_slice::<StatusFile>(&bytes).unwrap_or_default().obstacles
+    }
+
+    /// The cause and the remedy of each obstacle of `node`, whose folder is `path`.
+    pub(crate) fn explain(&self, path: &Path, node: &str) -> Vec<String> {
+        let mut reasons = Vec::new();
+        let disk = path.join("disk");
+        // The disk is measured again, because an idle node does not notice that space was freed.
+        if let Some((needed, free)) = self.needed_bytes.zip(folder::free_bytes(&disk))
+            && free < needed
+        {
+            let lacking = (needed - free).div_ceil(1 << 20);
+            reasons.push(format!("its disk is full: add at least {lacking} MiB of free space for {}", disk.display()));
+        }
+        if self.is_cordoned {
+            reasons.push(format!("it is cordoned by `cluster check`: if it is to stay, run `cluster up {node}`"));
+        }
+        reasons.extend(self.refusals.iter().map(|why| format!("{why}: see `cluster logs {node}`")));
+        reasons
+    }
+}
