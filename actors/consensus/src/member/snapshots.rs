@@ -155,7 +155,9 @@ impl Serving {
     fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>, ctx: &mut Ctx<'_, MemberV2>) {
         self.store.unpin();
         self.snapshots.excess = excess(&pages, ctx);
-        self.raft.compact(index, pages, if self.space.is_tight() { 0 } else { self.config.tuning.keep_entries });
+        let keep = self.config.tuning.keep_entries;
+        let fits = self.space.can_keep_log(self.raft.bytes_after(index.saturating_sub(keep)));
+        self.raft.compact(index, pages, if fits { keep } else { 0 });
         self.snapshots.stored += self.raft.covered_bytes();
     }
 }

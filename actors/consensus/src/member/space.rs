@@ -52,6 +52,8 @@ pub(super) struct Space {
     free: u64,
     /// The most free space at any check since the latest snapshot.
     most_free: u64,
+    /// The free space that the latest snapshot left for the copy of the log, in bytes.
+    beside_snapshot: u64,
     check_at: Time,
     is_tight: bool,
     /// Until when another member's disk counts as full.
@@ -69,8 +71,9 @@ pub(super) struct Space {
 }
 
 impl Space {
-    pub(super) fn is_tight(&self) -> bool {
-        self.is_tight
+    /// Whether a log of `bytes` can be copied along with a snapshot. A copy that does not fit blocks all later writes.
+    pub(super) fn can_keep_log(&self, bytes: usize) -> bool {
+        !self.is_tight && self.beside_snapshot >= bytes as u64 + self.reserved
     }
 
     pub(super) fn note_snapshot(&mut self) {
@@ -128,8 +131,10 @@ impl Serving {
     }
 
     /// A snapshot that does not fit would block the deletes behind it.
-    pub(super) fn has_room_for_snapshot(&self, ctx: &mut Ctx<'_, MemberV2>) -> bool {
-        self.free_bytes(ctx) >= self.snapshot_bytes()
+    pub(super) fn has_room_for_snapshot(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+        let left = self.free_bytes(ctx).checked_sub(self.snapshot_bytes());
+        self.space.beside_snapshot = left.unwrap_or(0);
+        left.is_some()
     }
 
     pub(super) fn snapshot_frees_space(&self) -> bool {

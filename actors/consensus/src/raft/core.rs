@@ -325,6 +325,11 @@ impl Raft {
         covered.map(Entry::weight).sum()
     }
 
+    /// The approximate size of the kept entries after `index`, in bytes.
+    pub(crate) fn bytes_after(&self, index: u64) -> usize {
+        self.log.from(self.log.first().max(index + 1)).map(Entry::weight).sum()
+    }
+
     /// The approximate size of the entries that others have committed and this disk still lacks, in bytes.
     pub(crate) fn unsaved_bytes(&self) -> usize {
         let unsaved = self.log.from(self.durable.index + 1);
