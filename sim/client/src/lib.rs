@@ -34,6 +34,9 @@ pub mod blocking;
 pub mod cli;
 pub mod cluster;
 pub mod error;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod internal;
 #[cfg(all(feature = "cli", target_os = "linux"))]
 pub mod job;
 mod link;

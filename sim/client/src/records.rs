@@ -45,8 +45,8 @@ struct Exported {
     record_hex: Option<String>,
 }
 
-/// Takes a record, and returns whether more are wanted.
-type Sink<'s> = &'s mut dyn FnMut(Vec<u8>) -> bool;
+/// Takes a record and the number of its line, and returns whether more are wanted.
+type Sink<'s> = &'s mut dyn FnMut(u64, Vec<u8>) -> bool;
 
 impl Records {
     pub(crate) fn exact(given: &[String]) -> Records {
@@ -57,18 +57,28 @@ impl Records {
     /// them; it says which line cannot be read, or is longer than `longest` bytes. With `json`, warnings are JSON.
     pub fn read(&self, window: usize, longest: usize, json: bool) -> Receiver<io::Result<Vec<u8>>> {
         let (sender, receiver) = mpsc::channel(window);
-        let Records { records, input } = self.clone();
+        let records = self.clone();
         // Reading may block for long, and connections must be served meanwhile.
         std::thread::spawn(move || {
             // The receiver is gone after a failure.
-            let mut send = |record| sender.blocking_send(Ok(record)).is_ok();
-            if !records.is_empty() {
-                records.into_iter().map(String::into_bytes).all(send);
-            } else if let Err(error) = split(io::stdin().lock(), input, longest, json, &mut send) {
+            if let Err(error) = records.feed(longest, json, &mut |_, record| sender.blocking_send(Ok(record)).is_ok()) {
                 let _ = sender.blocking_send(Err(error.into()));
             }
         });
         receiver
+    }
+
+    pub(crate) fn are_arguments(&self) -> bool {
+        !self.records.is_empty()
+    }
+
+    /// Passes the records to `sink`. Arguments are numbered like lines.
+    pub(crate) fn feed(self, longest: usize, json: bool, sink: Sink<'_>) -> Result<(), Error> {
+        if !self.are_arguments() {
+            return split(io::stdin().lock(), self.input, longest, json, sink);
+        }
+        (1..).zip(self.records).all(|(number, record)| sink(number, record.into_bytes()));
+        Ok(())
     }
 }
 
@@ -93,7 +103,7 @@ fn split(
     };
     for line in Text::new(STDIN, from).line_bytes_max(line_max).lines() {
         let line = line?;
-        if !sink(if format == Some(Format::Json) { exported(&line)? } else { line.text.into_bytes() }) {
+        if !sink(line.number, if format == Some(Format::Json) { exported(&line)? } else { line.text.into_bytes() }) {
             break;
         }
     }
@@ -133,7 +143,7 @@ fn split_bytes(
         if line.len() > longest {
             return Err(Error::at(STDIN, number, format!("it is longer than {longest} bytes; split the record")));
         }
-        if !sink(line) {
+        if !sink(number, line) {
             break;
         }
     }

@@ -111,7 +111,11 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn put_as(&self, id: u64, payload: impl AsRef<[u8]>) -> Result<(), Error> {
-        let payload: Blob = payload.as_ref().into();
+        self.offer(id, payload.as_ref().into(), &mut false).await
+    }
+
+    /// Like [`Client::put_as`]. Sets `is_unsent` if no edge was reached, so that none can have the record.
+    async fn offer(&self, id: u64, payload: Blob, is_unsent: &mut bool) -> Result<(), Error> {
         let bytes = payload.len();
         let first = Duration::from_millis(500);
         let longest = Duration::from_secs(2);
@@ -139,6 +143,7 @@ impl Client {
             }
         };
         causes.sort();
+        *is_unsent = causes.is_empty() && matches!(reply, Err(client::AskError::Unreached(_)));
         match reply {
             Ok(Ingested::Accepted) => Ok(()),
             // An earlier attempt may have been accepted before `record_bytes_max` was lowered.

@@ -39,6 +39,8 @@ pub(crate) struct Appender {
     /// The last epoch in which this owner had the log.
     last: u64,
     producer: u64,
+    /// Whether no record may follow one that has failed.
+    stops_at_failure: bool,
     /// Sent or waiting to be sent again; the first one has the number `number`.
     open: VecDeque<Job>,
     number: u64,
@@ -66,6 +68,7 @@ impl Appender {
             epoch: 0,
             last: 0,
             producer,
+            stops_at_failure: false,
             open: VecDeque::new(),
             number: 1,
             batches: VecDeque::new(),
@@ -73,6 +76,12 @@ impl Appender {
         };
         let next = appender.claim(Claim::New { owner, after: 0 }, appender.log.deadline).await?;
         Ok((appender, next))
+    }
+
+    /// Appends as `producer`, and ends at the first failure, so that the log gets a prefix of the submitted records.
+    #[cfg(feature = "cli")]
+    pub(crate) fn without_gaps(self, producer: u64) -> Appender {
+        Appender { producer, stops_at_failure: true, ..self }
     }
 
     /// Opens the log for this owner, in a new epoch: nothing that is still on its way can be appended afterwards.
@@ -118,7 +127,7 @@ impl Appender {
             if let Err(error) = result {
                 let error = Box::pin(self.log.diagnose(error)).await;
                 self.fail(&error);
-                if error == Error::Replaced {
+                if error == Error::Replaced || self.stops_at_failure {
                     return;
                 }
             }
@@ -184,14 +193,20 @@ impl Appender {
             return Err(Error::Replaced);
         }
         self.claim(self.again(), left()).await.map_err(unknown)?;
+        let mut longest = usize::MAX;
         while !self.open.is_empty() {
             let bytes = self.open.iter().scan(0, |sum, job| Some(std::mem::replace(sum, *sum + job.payload.len())));
             let count = bytes.take(BATCH_MAX).take_while(|before| *before < BATCH_BYTES).count();
+            let count = self.open.iter().take(count).take_while(|job| job.payload.len() <= longest).count();
+            if count == 0 {
+                return Err(Error::TooLong(longest));
+            }
             let append = self.append(0, count);
             let reply = async { self.log.ask(append, NODE_TIMEOUT, Some(left())).await?.next().await };
             match reply.await.map_err(|error| Error::Unknown(error.to_string()))? {
                 Reply::Appended { number, lsn } => self.acknowledge(number, lsn),
                 Reply::NotOpen => drop(self.claim(self.again(), left()).await.map_err(unknown)?),
+                Reply::TooLong { most } if self.stops_at_failure => longest = most,
                 Reply::TooLong { most } => {
                     let (short, long) = self.open.drain(..).partition(|job| job.payload.len() <= most);
                     self.open = short;

@@ -167,14 +167,18 @@ impl Log {
     /// a ledger at a time. This is forgotten when another process takes the log over, so repeat it now and then.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// See [`Error`]. After [`Error::Unavailable`] the release may have arrived; repeating it is harmless.
     pub async fn release(&self, holder: Holder, below: u64) -> Result<(), Error> {
-        // A log whose bookies or list of ledgers are full may not open until it is trimmed.
-        let epoch = self.newest().await.map(|status| status.epoch);
-        match self.request(Action::Release { holder, below, epoch }, NODE_TIMEOUT, Some(self.deadline)).await? {
+        match self.request_release(holder, below).await? {
             Reply::Released => Ok(()),
             reply => Err(Error::of(reply)),
         }
+    }
+
+    async fn request_release(&self, holder: Holder, below: u64) -> Result<Reply, AskError> {
+        // A log whose bookies or list of ledgers are full may not open until it is trimmed.
+        let epoch = self.newest().await.map(|status| status.epoch);
+        self.request(Action::Release { holder, below, epoch }, NODE_TIMEOUT, Some(self.deadline)).await
     }
 
     /// The state of the log, from the process that has it.

@@ -28,10 +28,14 @@ pub struct Submitted(oneshot::Receiver<Result<u64, Error>>);
 
 impl Owner {
     pub(crate) async fn open(log: &Log, kind: Option<Kind>) -> Result<Owner, Error> {
-        let (queue, jobs) = mpsc::channel(QUEUE);
         let (appender, next) = Appender::open(log, kind).await?;
+        Ok(Owner::start(appender, next))
+    }
+
+    pub(crate) fn start(appender: Appender, next: u64) -> Owner {
+        let (queue, jobs) = mpsc::channel(QUEUE);
         tokio::spawn(appender.run(jobs));
-        Ok(Owner { queue, next })
+        Owner { queue, next }
     }
 
     /// The LSN of the next record when the log was opened. If your program keeps a state that follows from the log, read

@@ -5,8 +5,7 @@ use client::AskError;
 /// Why a request did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No host could serve the request until the deadline. Try again later. Nothing was changed, except that a growth,
-    /// a policy or a migration may still take effect.
+    /// No host could serve the request until the deadline. Try again later. Nothing was changed.
     #[error("the graph is not available: {0}")]
     Unavailable(String),
     /// A change was sent, but it is unknown whether it was made. Read the edges before you decide what to do.
@@ -15,6 +14,21 @@ pub enum Error {
     /// The request has to be changed.
     #[error("the request is refused: {0}")]
     Invalid(String),
+}
+
+impl Error {
+    /// The error as it stands once a change may have been sent.
+    pub(crate) fn after_sending(self) -> Error {
+        if let Error::Unavailable(why) = self { Error::Unknown(why) } else { self }
+    }
+
+    /// Why a change was not answered.
+    pub(crate) fn of_change(error: AskError) -> Error {
+        match error {
+            AskError::Unanswered(_) => Error::Unknown(error.to_string()),
+            other => other.into(),
+        }
+    }
 }
 
 impl From<AskError> for Error {

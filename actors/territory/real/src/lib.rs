@@ -147,8 +147,9 @@ impl Graph {
                 "a change has at most {EDITS_MAX} edits: make several, or import them"
             )));
         }
-        for (subgraph, edits) in by_subgraph(edits.iter().copied(), self.subgraphs().await?) {
-            let since = self.version(subgraph).await?;
+        let changes = by_subgraph(edits.iter().copied(), self.subgraphs().await?);
+        for (made, (subgraph, edits)) in changes.into_iter().enumerate() {
+            let since = self.version(subgraph).await.map_err(|it| if made > 0 { it.after_sending() } else { it })?;
             self.send(subgraph, since, edits).await?.ok_or_else(too_long)?;
         }
         Ok(())
@@ -198,13 +199,22 @@ impl Graph {
     /// Lets an edge grow by a weight, if the policy allows it on both sides. Returns whether it has, or why not.
     ///
     /// # Errors
-    /// See [`Error`]. After [`Error::Unavailable`], it may grow later.
+    /// See [`Error`]. After [`Error::Unknown`], it may grow later.
     pub async fn grow(&self, edge: Edge) -> Result<Result<(), Reason>, Error> {
+        self.grow_once(edge, &mut None).await
+    }
+
+    /// Like [`Graph::grow`]. `sent` gets the request's id and version, and repeats that request if it has them already.
+    async fn grow_once(&self, edge: Edge, sent: &mut Option<(u64, u64)>) -> Result<Result<(), Reason>, Error> {
         let subgraphs = self.subgraphs().await?;
         let [subgraph, peer] = [edge.from, edge.to].map(|vertex| subgraph_of(vertex, subgraphs));
-        let since = Some(self.version(subgraph).await?);
-        let mandate = Mandate { id: self.managers.random(), subgraph, peer, edge, since };
-        match self.at_host(subgraph, mandate, |answer| *answer != Mandated::Elsewhere).await? {
+        let (id, since) = match *sent {
+            Some(earlier) => earlier,
+            None => *sent.insert((self.managers.random(), self.version(subgraph).await?)),
+        };
+        let mandate = Mandate { id, subgraph, peer, edge, since: Some(since) };
+        let reply = self.at_host(subgraph, mandate, |answer| *answer != Mandated::Elsewhere).await;
+        match reply.map_err(Error::after_sending)? {
             Mandated::Failed(reason) => Ok(Err(reason)),
             Mandated::TooLate(_) => Err(Error::Unknown(
                 "too many other changes overtook it; if this recurs, raise `window` of the role `territory`".to_owned(),
@@ -223,7 +233,7 @@ impl Graph {
         let retry = Retry { deadline: Some(self.deadline), ..AGAIN };
         let mut asking = self.managers.open(ordain, retry).await?.patient(NODE_TIMEOUT);
         loop {
-            match asking.next().await? {
+            match asking.next().await.map_err(Error::of_change)? {
                 Some(epoch) => return Ok(epoch),
                 None => asking.elsewhere(None),
             }
@@ -246,7 +256,7 @@ impl Graph {
     /// Moves a subgraph to another territory. Clients can change it meanwhile. Returns when it is there.
     ///
     /// # Errors
-    /// See [`Error`]. After [`Error::Unavailable`], the migration may go on.
+    /// See [`Error`]. After [`Error::Unknown`], the migration may go on.
     pub async fn migrate(&self, subgraph: u32, territory: u32) -> Result<(), Error> {
         let view = self.refresh().await?;
         let subgraphs = view.subgraphs().unwrap_or(0);
@@ -260,7 +270,7 @@ impl Graph {
         // The reply comes when the subgraph is there.
         let mut asking = self.managers.open(Relocate { subgraph, to: territory }, retry).await?.patient(NODE_TIMEOUT);
         loop {
-            match asking.next().await? {
+            match asking.next().await.map_err(Error::of_change)? {
                 Relocated::Done => return Ok(()),
                 Relocated::Taken => {
                     let why = "the subgraph is already migrating elsewhere (wait for that), \
@@ -355,8 +365,7 @@ impl Graph {
                 "too many other changes overtook it; if this recurs, raise `window` of the role `territory`".to_owned(),
             )),
             Ok(reply) => Err(Error::Invalid(format!("a host refuses the change: {reply:?}"))),
-            Err(Error::Unavailable(why)) => Err(Error::Unknown(why)),
-            Err(error) => Err(error),
+            Err(error) => Err(error.after_sending()),
         }
     }
 

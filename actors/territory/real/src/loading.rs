@@ -30,6 +30,7 @@ impl Graph {
         let mut waiting = by_subgraph(edges.into_iter().map(Edit::from), subgraphs).into_iter();
         let mut tasks = JoinSet::new();
         let mut loaded = 0;
+        let mut has_sent = false;
         loop {
             for (subgraph, edits) in waiting.by_ref().take(AT_ONCE - tasks.len()) {
                 let graph = self.clone();
@@ -39,10 +40,14 @@ impl Graph {
             tokio::select! {
                 biased;
                 Some(more) = imported.recv() => {
-                    loaded += more;
-                    progress(Loaded { edges: loaded, of });
+                    has_sent = true;
+                    if more > 0 {
+                        loaded += more;
+                        progress(Loaded { edges: loaded, of });
+                    }
                 }
                 ended = tasks.join_next() => match ended {
+                    Some(Ok(Err(error))) if has_sent => return Err(error.after_sending()),
                     Some(Ok(result)) => result?,
                     // The tasks are never cancelled, so one has panicked.
                     Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
@@ -54,6 +59,8 @@ impl Graph {
 
     async fn fill(&self, subgraph: u32, edits: &[Edit], done: &mpsc::UnboundedSender<usize>) -> Result<(), Error> {
         let mut since = self.version(subgraph).await?;
+        // From here on, the failure of another subgraph no longer means that nothing was changed.
+        let _ = done.send(0);
         let mut rest = edits;
         let mut most = EDITS_MAX;
         while !rest.is_empty() {

@@ -1,5 +1,6 @@
 //! The events that wake the holder and the watchdog: signals, and the lines of the pipe between them.
 
+use crate::internal::ignored_signals;
 use rustix::process::Signal;
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
@@ -84,11 +85,4 @@ impl Events {
     pub(super) fn next(&self, timeout: Duration) -> Option<Event> {
         self.receiver.recv_timeout(timeout.min(POLL)).ok()
     }
-}
-
-/// A mask with bit 0 for signal 1.
-fn ignored_signals() -> io::Result<u128> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    Ok(mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0))
 }

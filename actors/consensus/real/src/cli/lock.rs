@@ -36,7 +36,7 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     if let Some(watchdog) = Watchdog::of_this_process() {
         return watchdog.run(&args.job).map_err(cannot_run)?.ok_or_else(|| {
             let error = format!("lock {:?} may be lost, so the command was killed", args.name);
-            failure(3, error, "look at the members: stormproof rcs status")
+            failure(4, error, "check what it has done before you run it again; see also: stormproof rcs status")
         });
     }
     let cluster = args.common.read_cluster()?;
@@ -67,8 +67,11 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     let held_for = move || if deletion.is_finished() { Duration::ZERO } else { countdown() };
     let holding = tokio::task::spawn_blocking(move || job::hold(&[("STORMPROOF_TOKEN", token.to_string())], held_for));
     let ended = holding.await.unwrap_or_else(|error| Err(error.into()));
-    if lock.is_held() {
-        lock.release().await?;
+    // The command has run, so a failure here must not make a script run it again.
+    if lock.is_held()
+        && let Err(error) = lock.release().await
+    {
+        client::cli::warn(format!("the lock stays taken until its lease expires: {error}"), args.common.is_json());
     }
     Ok(ended.map_err(cannot_run)?.exit())
 }

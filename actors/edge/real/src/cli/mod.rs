@@ -15,7 +15,8 @@ pub const ABOUT: &str = "Hands records in at a running edge, and shows where the
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 some record is at no node that answered · 2 usage, or no such cluster
-  3 not confirmed by any edge in time · 5 refused: the record is too long
+  3 no edge could be reached · 4 sent, but not confirmed in time: go on with --retry
+  5 refused: the record is too long
   7 standard output could not be written";
 
 #[derive(Subcommand)]
@@ -24,7 +25,7 @@ enum Command {
     #[command(after_help = "Examples:
   stormproof edge put 'temperature 21.5' 'temperature 21.7'
   tail -f sensor.log | stormproof edge put
-Without arguments, each line of the standard input is a record.")]
+Without arguments, each line of the standard input is a record. It stops at the first failure, and says where to go on.")]
     Put(PutArgs),
     /// Shows how many records the edges and the primary hold, and where the given ones are.
     #[command(after_help = "Examples:
@@ -39,6 +40,9 @@ If all nodes reply and a confirmed record is not found, a disk has lost it:
 struct PutArgs {
     #[command(flatten)]
     records: client::cli::Records,
+    /// Goes on after a failure that printed this token. Records that had arrived are not delivered again.
+    #[arg(long, value_name = "TOKEN")]
+    retry: Option<client::internal::RetryToken>,
     #[command(flatten)]
     common: Common,
 }

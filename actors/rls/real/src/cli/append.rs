@@ -1,8 +1,11 @@
 //! `stormproof log append`: appends arguments or lines, many at a time, in their order.
 
 use super::AppendArgs;
-use crate::{Error, Owner, Submitted};
+use super::retry::{Earlier, is_foreign, new_producer, series_of};
+use crate::appender::Appender;
+use crate::{Error, Log, Owner};
 use client::cli::Failure;
+use client::internal::{Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use rls::owners::Kind;
 use serde_json::json;
 use std::collections::VecDeque;
@@ -19,44 +22,106 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(args: &AppendArgs) -> Result<ExitCode, Failure> {
     let log = args.which.connect_if(|guard| if args.force { Ok(()) } else { guard.append(args.which.log) })?;
-    let owner = Owner::open(&log, (!args.force).then_some(Kind::Command)).await.map_err(not_opened)?;
-    let mut records = args.records.read(WINDOW, LINE_MAX, args.which.common.is_json());
-    let mut on_their_way: VecDeque<Submitted> = VecDeque::new();
-    let mut appended = Appended::new();
-    let mut unread = None;
-    loop {
-        // Only if nothing is on its way, or there is room for more, the next record is waited for.
-        let next = if on_their_way.is_empty() {
-            records.recv().await
-        } else if on_their_way.len() < WINDOW {
-            records.try_recv().ok()
-        } else {
-            None
-        };
-        match next {
-            Some(Ok(record)) => {
-                on_their_way.push_back(owner.submit(record).await);
+    let opened = Appender::open(&log, (!args.force).then_some(Kind::Command)).await.map_err(not_opened);
+    let (appender, end) = opened.map_err(|failure| match args.retry {
+        Some(token) if failure.code == UNAVAILABLE => {
+            Failure { code: UNKNOWN, remedy: format!("repeat the command, again with --retry {token}"), ..failure }
+        }
+        _ => failure,
+    })?;
+    let mut input = Input::read(&args.records, WINDOW, LINE_MAX, args.which.common.is_json());
+    let first = input.next(true).await;
+    let (series, next) = match (args.retry, &first) {
+        (Some(token), Some((_, record))) => token.open(record)?,
+        (Some(token), None) => return Ok(input.finish(Some(token))),
+        (None, _) => (series_of(log.asks.random()), end),
+    };
+    if next > end {
+        return Err(
+            Error::Invalid(format!("the log ends before LSN {next}: a backup was restored since the failure")).into()
+        );
+    }
+    let owner = Owner::start(appender.without_gaps(new_producer(&log, series)), end);
+    let mut attempt = Attempt { args, log, input, series, next, appended: Appended::new() };
+    let result = attempt.append(&owner, first).await;
+    Ok(attempt.finish(result).await)
+}
+
+/// A record of the input, and its line.
+type Numbered = (u64, Vec<u8>);
+
+/// One run of the command.
+struct Attempt<'a> {
+    args: &'a AppendArgs,
+    log: Log,
+    input: Input,
+    series: u64,
+    /// The lowest LSN that the first unacknowledged record can have.
+    next: u64,
+    appended: Appended,
+}
+
+impl Attempt<'_> {
+    /// Appends `first` and the rest of the input. An error comes with the record that has failed.
+    async fn append(&mut self, owner: &Owner, mut first: Option<Numbered>) -> Result<(), (Numbered, Error)> {
+        let mut earlier = Earlier::new(self.series, self.next..owner.next());
+        while let Some((line, record)) = &first {
+            let found = earlier.find(&self.log, record).await.map_err(|error| ((*line, record.clone()), error))?;
+            let Some(lsn) = found else { break };
+            self.acknowledge(*line, lsn);
+            first = self.input.next(true).await;
+        }
+        let Some(first) = first else { return Ok(()) };
+        self.next = owner.next();
+        let mut in_flight = VecDeque::from([(owner.submit(&first.1).await, first)]);
+        loop {
+            if in_flight.len() < WINDOW
+                && let Some(record) = self.input.next(in_flight.is_empty()).await
+            {
+                in_flight.push_back((owner.submit(&record.1).await, record));
                 continue;
             }
-            Some(Err(error)) => unread = Some(error),
-            None => {}
+            let Some((submitted, record)) = in_flight.pop_front() else { return Ok(()) };
+            match submitted.await {
+                Ok(lsn) => self.acknowledge(record.0, lsn),
+                Err(error) => return Err((record, error)),
+            }
         }
-        let Some(first) = on_their_way.pop_front() else { break };
-        let lsn = first.await.map_err(|error| appended.failed(error))?;
-        appended.one(lsn);
-        if args.which.common.is_json() {
+    }
+
+    fn acknowledge(&mut self, line: u64, lsn: u64) {
+        self.next = lsn + 1;
+        self.input.stored(line);
+        self.appended.one(lsn);
+        if self.args.which.common.is_json() {
             // Records are appended even if nobody reads their LSNs.
-            let _ = args.which.common.print(b"", &json!({ "lsn": lsn }));
+            let _ = self.args.which.common.print(b"", &json!({ "lsn": lsn }));
         }
     }
-    appended.end();
-    if !args.which.common.is_json() {
-        let _ = args.which.common.print(appended.text().as_bytes(), &json!(null));
-    }
-    match unread {
-        None => Ok(ExitCode::SUCCESS),
-        Some(error) => {
-            Err(Failure { code: 2, error: error.to_string(), remedy: "the lines before are appended".into() })
+
+    /// Says what was appended, and how to go on after a failure.
+    async fn finish(self, result: Result<(), (Numbered, Error)>) -> ExitCode {
+        let Attempt { args, log, input, series, next, appended } = self;
+        appended.end();
+        if !args.which.common.is_json() && (result.is_ok() || appended.count > 0) {
+            let _ = args.which.common.print(appended.text().as_bytes(), &json!(null));
+        }
+        // An earlier attempt may have come further than this one.
+        let carried = args.retry.map(|_| RetryToken::unchecked(series, next));
+        let Err(((line, record), error)) = result else { return input.finish(carried) };
+        let is_unknown = match error {
+            Error::Unknown(_) => true,
+            Error::Replaced => !is_foreign(&log, series, next).await,
+            Error::Unavailable(_) => args.retry.is_some(),
+            Error::TooLong(_) | Error::Trimmed(_) | Error::Invalid(_) => false,
+        };
+        match is_unknown {
+            true => input.fail(
+                line,
+                Failure { code: UNKNOWN, ..error.into() },
+                Some(RetryToken::new(series, next, &record)),
+            ),
+            false => input.fail(line, error.into(), carried),
         }
     }
 }
@@ -109,11 +174,5 @@ impl Appended {
             1 => format!("1 record, at LSN {}", self.last),
             count => format!("{count} records, the last at LSN {}", self.last),
         }
-    }
-
-    fn failed(&self, error: Error) -> Failure {
-        self.end();
-        let failure = Failure::from(error);
-        Failure { error: format!("record {}: {}", self.count + 1, failure.error), ..failure }
     }
 }

@@ -2,12 +2,16 @@
 
 mod append;
 mod copies;
+mod retry;
 mod show;
 
 use crate::{Error, Holder, Log};
 use clap::{Args, Subcommand, ValueEnum};
+use client::AskError;
 use client::cli::{Common, Failure, parse};
+use client::internal::{RetryToken, UNKNOWN};
 use rls::admin::{Guard, Protected};
+use rls::message::Reply;
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -20,7 +24,7 @@ pub const ABOUT: &str = "Appends to territories' logs of a running cluster, read
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 `copies`: no bookie may be replaced now
   2 usage, or no such cluster · 3 not available: nothing was changed
-  4 it is unknown whether a record was appended
+  4 it is unknown whether a record was appended or released
   5 refused: too long, trimmed, restored, in use by a service, or another program has opened the log
   7 standard output could not be written";
 
@@ -32,7 +36,7 @@ enum Command {
   stormproof log append --log 2 < events.txt
   stormproof log read --log 2 --json | stormproof log append --log 3 --input json
 Without arguments, each line of the standard input is a record. One program at a time appends to a log: this one takes it
-over from another `log append`, but not from a service.")]
+over from another `log append`, but not from a service. It stops at the first failure, and says where to go on.")]
     Append(AppendArgs),
     /// Prints the records that a log has now.
     #[command(after_help = "Examples:
@@ -82,6 +86,9 @@ struct Which {
 struct AppendArgs {
     #[command(flatten)]
     records: client::cli::Records,
+    /// Goes on after a failure that printed this token, and skips the records that are in the log already.
+    #[arg(long, value_name = "TOKEN")]
+    retry: Option<RetryToken>,
     /// Also appends to the log of a service or a graph's territory, which can destroy its state.
     #[arg(long)]
     force: bool,
@@ -183,8 +190,16 @@ async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
         Some(Reads::Proxies) => vec![Holder::Proxies],
     };
     let log = args.which.connect_if(|guard| if args.force { Ok(()) } else { guard.trim(args.which.log, &holders) })?;
-    for holder in holders {
-        log.release(holder, args.below).await?;
+    for (released, holder) in holders.into_iter().enumerate() {
+        match log.request_release(holder, args.below).await {
+            Ok(Reply::Released) => {}
+            Ok(reply) => return Err(Error::of(reply).into()),
+            Err(error @ AskError::Unreached(_)) if released == 0 => return Err(Error::from(error).into()),
+            Err(error) => {
+                let error = format!("it is unknown whether the records are released: {error}");
+                return Err(Failure { code: UNKNOWN, error, remedy: "it is safe to repeat the command".to_owned() });
+            }
+        }
     }
     let text = format!("records before LSN {} are released", args.below);
     let _ = args.which.common.print(text.as_bytes(), &json!({ "log": args.which.log, "released_below": args.below }));
@@ -197,10 +212,9 @@ impl From<Error> for Failure {
             Error::Unavailable(_) => {
                 (3, "look at the nodes: stormproof log status; if they log disk.full or rls.list_refused, trim the log")
             }
-            Error::Unknown(_) => (
-                4,
-                "read the end of the log before you append the record again; if the nodes log rls.list_refused, trim the log",
-            ),
+            Error::Unknown(_) => {
+                (4, "look at the nodes: stormproof log status; if they log rls.list_refused, trim the log")
+            }
             Error::Replaced => (5, "one program at a time appends to a log: let the others send their records to it"),
             Error::TooLong(_) => (5, "split it, or raise `record_bytes` under [settings.rls]"),
             Error::Trimmed(_) => (5, "read from that LSN on, with --from"),

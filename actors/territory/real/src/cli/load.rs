@@ -22,7 +22,9 @@ pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let count = graph.edges.len();
     let vertices = graph.names.len();
     if !args.dry_run {
-        connect(&args.common)?.import_named(graph, |it| show(&mut progress, it)).await.map_err(interrupted)?;
+        let mut stored = 0;
+        let imported = connect(&args.common)?.import_named(graph, |it| stored = show(&mut progress, it)).await;
+        imported.map_err(|error| interrupted(error, stored, count))?;
     }
     drop(progress);
     let seconds = began.elapsed().as_secs_f64();
@@ -44,7 +46,9 @@ async fn import_random(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let count = edges.len();
     let began = Instant::now();
     let mut progress = Progress::new(args.common.is_json());
-    connect(&args.common)?.import(edges, |it| show(&mut progress, it)).await.map_err(interrupted)?;
+    let mut stored = 0;
+    let imported = connect(&args.common)?.import(edges, |it| stored = show(&mut progress, it)).await;
+    imported.map_err(|error| interrupted(error, stored, count))?;
     drop(progress);
     let seconds = began.elapsed().as_secs_f64();
     let text = format!("{count} edges in {seconds:.1} s");
@@ -52,17 +56,18 @@ async fn import_random(args: &ImportArgs) -> Result<ExitCode, Failure> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn show(progress: &mut Progress, Loaded { edges, of }: Loaded) {
+/// Shows the progress, and returns the number of stored edges.
+fn show(progress: &mut Progress, Loaded { edges, of }: Loaded) -> usize {
     progress.show(format_args!("{edges} of {of} edges"));
+    edges
 }
 
-fn interrupted(error: Error) -> Failure {
-    match Failure::from(error) {
-        refused @ Failure { code: 5, .. } => refused,
-        failure => {
-            Failure { remedy: "import it again: edges that were already imported stay the same".to_owned(), ..failure }
-        }
+fn interrupted(error: Error, stored: usize, count: usize) -> Failure {
+    if stored == 0 && matches!(error, Error::Invalid(_)) {
+        return error.into();
     }
+    let again = "import it again: edges that were already imported stay the same";
+    Failure { remedy: format!("{stored} of {count} edges are confirmed; {again}"), ..error.into() }
 }
 
 /// The names in the file of `--names`, spelled as 0.1.0 read them.

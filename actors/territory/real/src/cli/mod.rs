@@ -8,6 +8,7 @@ mod whole;
 use crate::{Error, Graph};
 use clap::{Args, Subcommand};
 use client::cli::{Common, Failure, parse};
+use client::internal::{RetryToken, report};
 use serde_json::json;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -20,7 +21,7 @@ pub const ABOUT: &str = "Imports a graph into the territories of a running clust
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 there is no such path, or the edge may not grow · 2 usage, or no such cluster, or a file cannot be used
-  3 not available: nothing was changed, but `grow`, `policy` and `migrate` may still take effect
+  3 not available: nothing was changed
   4 it is unknown whether a change was made · 5 refused: the request has to be changed
   7 standard output could not be written";
 
@@ -141,6 +142,9 @@ struct GrowArgs {
     /// The weight to add to the edge.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     weight: u32,
+    /// Repeats the command that printed this token, without adding the weight twice.
+    #[arg(long, value_name = "TOKEN")]
+    retry: Option<RetryToken>,
     #[command(flatten)]
     common: Common,
 }
@@ -202,14 +206,26 @@ fn connect(common: &Common) -> Result<Graph, Failure> {
 }
 
 async fn migrate(args: &MigrateArgs) -> Result<ExitCode, Failure> {
-    connect(&args.common)?.migrate(args.subgraph, args.to).await?;
+    connect(&args.common)?.migrate(args.subgraph, args.to).await.map_err(repeatable)?;
     let text = format!("subgraph {} is in territory {}", args.subgraph, args.to);
     let _ = args.common.print(text.as_bytes(), &json!({ "subgraph": args.subgraph, "territory": args.to }));
     Ok(ExitCode::SUCCESS)
 }
 
 async fn grow(args: &GrowArgs) -> Result<ExitCode, Failure> {
-    let ended = connect(&args.common)?.grow_named(&args.from, &args.to, args.weight).await?;
+    let request = format!("{}\0{}\0{}", args.from, args.to, args.weight).into_bytes();
+    let mut sent = args.retry.map(|token| token.open(&request)).transpose()?;
+    let grown = connect(&args.common)?.grow_named_once(&args.from, &args.to, args.weight, &mut sent).await;
+    let ended = match (grown, sent) {
+        (Err(error @ (Error::Unknown(_) | Error::Unavailable(_))), Some((id, since))) => {
+            let token = RetryToken::new(id, since, &request);
+            let mut failure = Failure::from(error.after_sending());
+            failure.remedy =
+                format!("repeat it with --retry {token}, which adds the weight once\n  or {}", failure.remedy);
+            return Ok(report(failure, None, Some(token), args.common.is_json()));
+        }
+        (grown, _) => grown?,
+    };
     let (code, details) = ended.map_or_else(crate::Reason::code, |()| ("", "the edge has grown"));
     let text = if ended.is_ok() { details.to_owned() } else { format!("the edge may not grow: {details} ({code})") };
     let _ = args.common.print(text.as_bytes(), &json!({ "grown": ended.is_ok(), "reason_code": code }));
@@ -217,9 +233,20 @@ async fn grow(args: &GrowArgs) -> Result<ExitCode, Failure> {
 }
 
 async fn policy(args: &PolicyArgs) -> Result<ExitCode, Failure> {
-    let epoch = connect(&args.common)?.ordain(&args.rules).await?;
+    let epoch = connect(&args.common)?.ordain(&args.rules).await.map_err(repeatable)?;
     let _ = args.common.print(format!("policy {epoch} is in force").as_bytes(), &json!({ "policy": epoch }));
     Ok(ExitCode::SUCCESS)
+}
+
+/// The failure of a command whose effect is the same however often it runs.
+fn repeatable(error: Error) -> Failure {
+    match error {
+        Error::Unknown(_) => Failure {
+            remedy: "it may still take effect, and it is safe to repeat the command".to_owned(),
+            ..error.into()
+        },
+        _ => error.into(),
+    }
 }
 
 impl From<Error> for Failure {

@@ -57,14 +57,28 @@ pub(super) async fn planned(args: &PlanArgs) -> Result<ExitCode, Failure> {
         text += "nothing to move\n";
     }
     let _ = writeln!(text, "weight between territories: {now} now, {after} after that");
-    let json = json!({ "moves": found.moves, "now": now, "after": after, "applied": args.apply });
-    let _ = args.common.print(text.as_bytes(), &json);
-    if args.apply {
-        for (subgraph, _, to) in found.moves {
-            graph.migrate(subgraph, to).await?;
-        }
+    let mut json = json!({ "moves": found.moves, "now": now, "after": after });
+    // People see the plan while it runs, but the JSON must not say `applied` before that is true.
+    if !args.common.is_json() {
+        let _ = args.common.print(text.as_bytes(), &json);
     }
-    Ok(ExitCode::SUCCESS)
+    let applied = if args.apply { apply(&graph, &found.moves).await } else { Ok(()) };
+    if args.common.is_json() {
+        json["applied"] = json!(args.apply && applied.is_ok());
+        let _ = args.common.print(b"", &json);
+    }
+    applied.map(|()| ExitCode::SUCCESS)
+}
+
+async fn apply(graph: &Graph, moves: &[(u32, u32, u32)]) -> Result<(), Failure> {
+    for (done, &(subgraph, _, to)) in moves.iter().enumerate() {
+        graph.migrate(subgraph, to).await.map_err(|error| {
+            let next = format!("stormproof territory migrate {subgraph} --to {to}");
+            let remedy = format!("{done} of {} moves are done; run `{next}`, and then plan again", moves.len());
+            Failure { remedy, ..Failure::from(if done > 0 { error.after_sending() } else { error }) }
+        })?;
+    }
+    Ok(())
 }
 
 pub(super) async fn watch(common: &Common) -> Result<ExitCode, Failure> {

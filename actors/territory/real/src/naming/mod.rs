@@ -75,11 +75,22 @@ impl Graph {
     /// # Errors
     /// See [`Graph::grow`]. The number of a vertex that has another name is [`Error::Invalid`].
     pub async fn grow_named(&self, from: &str, to: &str, weight: u32) -> Result<Result<(), Reason>, Error> {
+        self.grow_named_once(from, to, weight, &mut None).await
+    }
+
+    /// Like [`Graph::grow_once`], for named vertices.
+    pub(crate) async fn grow_named_once(
+        &self,
+        from: &str,
+        to: &str,
+        weight: u32,
+        sent: &mut Option<(u64, u64)>,
+    ) -> Result<Result<(), Reason>, Error> {
         let mut names = vec![from.to_owned(), to.to_owned()];
         names.dedup();
         let assigned = protocol::assign(self, &names, Purpose::Grow).await?;
         let edge = Edge { from: assigned.vertices[0], to: assigned.vertices[names.len() - 1], weight };
-        let ended = Graph { names: assigned.end, ..self.clone() }.grow(edge).await;
+        let ended = Graph { names: assigned.end, ..self.clone() }.grow_once(edge, sent).await;
         assigned.settle(self, &names, Purpose::Grow).await?;
         ended
     }

@@ -27,11 +27,10 @@ impl Assigned {
     /// Call this after writing edges, also if that failed. If a restore has removed their names meanwhile, it stores them
     /// again, since a change that was on its way may have reached the restored graph.
     pub async fn settle(&self, backend: &impl Backend, names: &[String], purpose: Purpose) -> Result<(), Error> {
-        let unknown = |error| if let Error::Unavailable(why) = error { Error::Unknown(why) } else { error };
-        if holds(backend, self.end).await.map_err(unknown)? {
+        if holds(backend, self.end).await.map_err(Error::after_sending)? {
             return Ok(());
         }
-        assign(backend, names, purpose).await.map_err(unknown)?;
+        assign(backend, names, purpose).await.map_err(Error::after_sending)?;
         Err(restored())
     }
 }
