@@ -21,8 +21,8 @@ use crate::lock::{self, Locker};
 use crate::paths::Paths;
 use crate::planted::{self, Defect};
 use crate::{Error, Step, Turn, sealed};
-use contract::mark;
 use contract::mark::Meaning;
+use contract::{Open, mark};
 use serde::Deserialize;
 use serde_json::Value;
 use shared::Tried;
@@ -155,6 +155,25 @@ fn current(turn: &mut Turn<'_>, path: &str) -> Step<Option<Loaded>> {
 pub fn parse(bytes: &[u8]) -> Option<Loaded> {
     sealed::checksum(bytes)?;
     serde_json::from_slice(bytes).ok().filter(|loaded: &Loaded| loaded.version > 0)
+}
+
+/// Whether something exists at `path` that no save wrote. A damaged file is recognised if either of its ends is intact.
+pub(crate) fn is_foreign(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
+    /// Each end that a save puts around the data fits into this many bytes.
+    const END_BYTES: usize = 64;
+    let Some(stat) = turn.stat(path)? else { return Ok(false) };
+    let file = match turn.open(path, Open::Read).tried()? {
+        Err(failed) if failed.is_not_a_file() => return Ok(true),
+        opened => opened.map_err(Error::Disk)?,
+    };
+    turn.with(&file, |turn| {
+        let head = turn.read(&file, 0, END_BYTES)?;
+        let tail = turn.read(&file, stat.len.saturating_sub(END_BYTES as u64), END_BYTES)?;
+        let has_head = String::from_utf8_lossy(&head)
+            .strip_prefix("{\"version\":")
+            .is_some_and(|rest| rest.trim_start_matches(|it: char| it.is_ascii_digit()).starts_with(",\"data\":"));
+        Ok(!has_head && sealed::stated(&tail).is_none())
+    })
 }
 
 /// Writes the version after the current one. The caller holds the lock.

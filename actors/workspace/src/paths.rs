@@ -98,6 +98,11 @@ impl Paths {
         format!("{}/{id}/manifest.json", self.snapshots)
     }
 
+    /// The name of the manifest while its snapshot is being taken or removed.
+    pub(crate) fn manifest_draft(&self, id: &str) -> String {
+        format!("{}/{id}/manifest.draft", self.snapshots)
+    }
+
     /// Creates the missing directories and makes their names durable. Call this at every start: what an earlier process
     /// created is not durable until it is synced.
     ///

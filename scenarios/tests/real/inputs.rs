@@ -109,7 +109,7 @@ fn a_workspace_names_bad_lines_and_unknown_members() {
     assert_eq!(setup.check(&["workspace", "log", "w"], 0), "");
     assert_says(&append(r#"{"domain":"tx","Key":"a","payload":1}"#, 0), "line 3: the member \"Key\" is not stored");
     let torn = EVENT.repeat(5_000) + "{";
-    assert_says(&run(&setup, "workspace append w --batches", torn.as_bytes(), 2), "before line 4097 are appended");
+    assert_says(&run(&setup, "workspace append w --batches", torn.as_bytes(), 2), "before line 5001 are appended");
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn every_failure_says_what_resolves_it() {
     );
     here.expect(
         "restore nothing w",
-        "error: NO_WORKSPACE: no workspace was found in this directory\n  make one:            stormproof workspace init w\nexit 2",
+        "error: there is no snapshot nothing\n  list the snapshots:  ls w/snapshots\nexit 2",
     );
     here.run("append w --domain tx --payload 1");
     here.run("snapshot w --name s");

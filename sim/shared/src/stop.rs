@@ -30,9 +30,42 @@ pub struct Failed {
     pub error: DiskError,
 }
 
+// These are Linux's numbers for errors that have no variant in `DiskError`.
+const EPERM: i32 = 1;
+const EACCES: i32 = 13;
+const EBUSY: i32 = 16;
+const EXDEV: i32 = 18;
+const ELOOP: i32 = 40;
+
+impl Failed {
+    /// Whether this user lacks the permission for the call.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn is_denied(&self) -> bool {
+        matches!(self.error, DiskError::Other(EPERM | EACCES))
+    }
+
+    /// Whether `open` found a directory, a symbolic link or a special file.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn is_not_a_file(&self) -> bool {
+        matches!(self.error, DiskError::IsDirectory | DiskError::Invalid | DiskError::Other(ELOOP))
+    }
+}
+
 impl fmt::Display for Failed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot {} {}: {}", self.what, self.path, self.error)
+        write!(f, "cannot {} {}: ", self.what, self.path)?;
+        f.write_str(match self.error {
+            DiskError::Other(EPERM) => "operation not permitted (EPERM)",
+            DiskError::Other(EACCES) => "permission denied (EACCES)",
+            DiskError::Other(EBUSY) => "it is in use, or a mount point (EBUSY)",
+            DiskError::Other(EXDEV) => "the target is on another file system (EXDEV)",
+            DiskError::Other(ELOOP) => "it is a symbolic link (ELOOP)",
+            other => return other.fmt(f),
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use ::workspace::lock::ticket::Found;
 use ::workspace::paths::Paths;
 use ::workspace::snapshot::manifest::Manifest;
 use ::workspace::snapshot::{self, restore};
-use ::workspace::{Error, Step, Turn, date};
+use ::workspace::{Error, Step, Turn, atomic, date};
 use serde::Serialize;
 use shared::Tried;
 use std::path::Path;
@@ -100,8 +100,7 @@ impl Workspace {
         let found = ledger.map(|sound| format!("{} events, {} bytes", sound.events, sound.end));
         let mut checked = vec![Checked { what: "ledger".to_owned(), found }];
         for name in self.sessions.look(snapshot::saved)? {
-            let damaged = || Error::FileDamaged(self.sessions.paths.state(&name));
-            let version = self.load(&name).and_then(|loaded| Ok(loaded.ok_or_else(damaged)?.version));
+            let version = self.sessions.look(|turn, paths| saved_version(turn, &paths.state(&name)));
             let found = version.map(|version| format!("version {version}"));
             checked.push(Checked { what: format!("state/{name}"), found });
         }
@@ -143,7 +142,7 @@ impl Workspace {
             restore::check_finished(turn, &locker.paths, true)?;
             let salvaged = ledger::salvage(turn, &locker.paths)?;
             if salvaged.is_some() {
-                self.drop_projection();
+                self.clear_projection();
             }
             Ok(salvaged)
         })
@@ -194,7 +193,7 @@ impl Workspace {
             })?,
             removed => removed??,
         }
-        // The disk contract cannot remove directories. If one stays, it is empty and does no harm.
+        // A directory stays if it has somebody else's files.
         let folder = self.path().join("snapshots").join(id);
         let _ = std::fs::remove_dir(folder.join("state"));
         let _ = std::fs::remove_dir(folder);
@@ -209,7 +208,7 @@ impl Workspace {
     pub fn restore(&self, id: &str) -> Result<Manifest, Error> {
         self.under_all_locks(|turn, locker| {
             let manifest = restore::restore(turn, &locker.paths, id)?;
-            self.drop_projection();
+            self.clear_projection();
             Ok(manifest)
         })
     }
@@ -230,17 +229,20 @@ impl Workspace {
         if !workspace.snapshots()?.contains(&id) {
             workspace.snapshot(Some(&id))?;
         }
-        workspace.drop_projection();
+        workspace.clear_projection();
         workspace.under_events(|turn, locker| migrate::migrate(turn, &locker.paths, TOOL))
     }
 
-    /// Removes the projection; it is rebuilt on demand.
-    pub(crate) fn drop_projection(&self) {
-        for ending in ["", "-wal", "-shm", "-journal"] {
-            // If a file stays, the next comparison with the ledger finds it out of date.
-            let _ = std::fs::remove_file(self.path().join(format!("{PROJECTION}{ending}")));
-        }
-    }
+    /// A program without SQLite leaves the projection to the next update, which compares it with the ledger.
+    #[cfg(not(feature = "projection"))]
+    #[allow(clippy::unused_self, reason = "the version with SQLite uses it")]
+    pub(crate) fn clear_projection(&self) {}
+}
+
+/// Checks a saved file without its lock. The version is whole, although it may not be durable yet.
+fn saved_version(turn: &mut Turn<'_>, path: &str) -> Step<u64> {
+    let loaded = turn.load(path, u64::MAX)?.and_then(|bytes| atomic::parse(&bytes));
+    Ok(loaded.ok_or_else(|| Error::FileDamaged(path.to_owned()))?.version)
 }
 
 /// The name of the projection's file in the workspace.

@@ -4,11 +4,13 @@
 // Only this crate connects the workspace to the threads, clocks and files of the machine.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod access;
 pub mod admin;
 pub mod append;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod group;
+mod machine;
 mod open;
 #[cfg(feature = "projection")]
 pub mod projection;

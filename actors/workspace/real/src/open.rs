@@ -2,7 +2,7 @@
 
 use crate::TOOL;
 use crate::append::{Appender, Pace};
-use crate::session::{Session, Sessions, is_unwritable};
+use crate::session::{Session, Sessions, is_denied, is_unwritable};
 use ::workspace::atomic::{self, Loaded, Saved};
 use ::workspace::format::{self, CURRENT, Status};
 use ::workspace::ledger::{self, Cursor, DOMAIN, NewEvent, Page, Wanted};
@@ -12,8 +12,10 @@ use ::workspace::snapshot::{self, restore};
 use ::workspace::{Error, Step, Turn};
 use contract::Duration;
 use serde_json::Value;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 /// How a program waits for locks and shares them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,32 +79,43 @@ impl Workspace {
 
     /// Opens a workspace that this program can use or migrate, and finishes what a crash interrupted.
     pub(crate) fn unchecked(path: &Path, options: Options) -> Result<Workspace, Error> {
-        let workspace = Workspace::prepared(path, options, |_, _, status| {
+        let workspace = Workspace::open_to_repair(path, options)?;
+        match workspace.finish_restore() {
+            Err(error) if is_denied(&error) => Err(Error::RestoreUnfinished),
+            finished => finished.map(|_| workspace),
+        }
+    }
+
+    /// Opens a workspace that this program can use or migrate, and leaves an interrupted restore as it is.
+    pub(crate) fn open_to_repair(path: &Path, options: Options) -> Result<Workspace, Error> {
+        Workspace::open_if(path, options, |_, _, status| {
             Ok(matches!(status, Status::Ready | Status::NeedsMigration { .. }))
-        })?;
-        workspace.finish_restore()?;
-        Ok(workspace)
+        })
     }
 
     /// Opens a workspace in order to [restore](Workspace::restore) a snapshot: ledger and format may be damaged.
     ///
     /// # Errors
-    /// When there is no snapshot, or a newer program wrote the workspace.
+    /// When there is neither a workspace nor a snapshot, or a newer program wrote the workspace.
     pub fn open_to_restore(path: &Path, options: Options) -> Result<Workspace, Error> {
-        Workspace::prepared(path, options, |turn, paths, status| match snapshot::list(turn, paths)?.is_empty() {
-            true => Err(Error::Format(Status::Missing).into()),
-            false => Ok(!matches!(status, Status::TooNew { .. })),
+        Workspace::open_if(path, options, |turn, paths, status| match status {
+            Status::Missing => Ok(!snapshot::list(turn, paths)?.is_empty()),
+            _ => Ok(!matches!(status, Status::TooNew { .. })),
         })
     }
 
-    /// Opens a workspace whose format is `usable`, or will be once an unfinished restore is finished.
-    fn prepared(
+    /// Opens a workspace whose format is `usable`, or will be once an unfinished restore is finished. Writes nothing.
+    fn open_if(
         path: &Path,
         options: Options,
         usable: impl FnOnce(&mut Turn<'_>, &Paths, Status) -> Step<bool>,
     ) -> Result<Workspace, Error> {
-        if !path.is_dir() {
-            return Err(Error::Format(Status::Missing));
+        match path.metadata() {
+            Ok(found) if found.is_dir() => {}
+            Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                return Err(Error::Directory(path.display().to_string(), error.to_string()));
+            }
+            _ => return Err(Error::Format(Status::Missing)),
         }
         let workspace = Workspace::at(path, options)?;
         workspace.sessions.look(|turn, paths| {
@@ -112,11 +125,7 @@ impl Workspace {
             }
             Ok(())
         })?;
-        match workspace.sessions.prepare() {
-            Err(error) if !is_unwritable(&error) => Err(error),
-            // Reads go on, and the first write tries again.
-            _ => Ok(workspace),
-        }
+        Ok(workspace)
     }
 
     fn at(path: &Path, options: Options) -> Result<Workspace, Error> {
@@ -175,7 +184,7 @@ impl Workspace {
     /// # Errors
     /// When the save was not acknowledged.
     pub fn save(&self, name: &str, data: &Value) -> Result<Saved, Error> {
-        self.sessions.run(|turn, locker| {
+        self.sessions.run_save(name, |turn, locker| {
             restore::check_finished(turn, &locker.paths, false)?;
             atomic::save(turn, locker, name, data)
         })
@@ -190,8 +199,24 @@ impl Workspace {
             Err(error) if is_unwritable(&error) => {
                 self.sessions.look(|turn, paths| atomic::load_unlocked(turn, paths, name))?.ok_or(error)
             }
+            Err(error) if is_denied(&error) => self.load_once_unlocked(name)?.ok_or(error),
             loaded => loaded,
         }
+    }
+
+    /// Reads a saved file for a user who cannot take its lock; `None` if others hold that until the timeout.
+    fn load_once_unlocked(&self, name: &str) -> Result<Option<Option<Loaded>>, Error> {
+        let Limits { patience, backoff_first, .. } = self.sessions.limits;
+        let began = Instant::now();
+        self.sessions.look(|turn, paths| {
+            loop {
+                let loaded = atomic::load_unlocked(turn, paths, name)?;
+                if loaded.is_some() || began.elapsed() >= patience {
+                    return Ok(loaded);
+                }
+                turn.wait(backoff_first)?;
+            }
+        })
     }
 
     /// Takes the lock `domain`; no other thread or process can have it until it is released. The domain `events` is the
@@ -224,7 +249,7 @@ impl Workspace {
         if !self.sessions.look(restore::is_unfinished)? {
             return Ok(None);
         }
-        self.under_all_locks(|turn, locker| restore::finish(turn, &locker.paths))
+        self.under_all_locks(|turn, locker| restore::finish(turn, &locker.paths).inspect(|_| self.clear_projection()))
     }
 
     /// Runs an operation while holding every lock that a change to the workspace could need.

@@ -2,7 +2,7 @@
 //!
 //! No protocol reads it. The number of the last event in it changes in the same transaction as the events, so each
 //! event is applied once. The checksum of that event is stored, too: a projection that is damaged, missing or of
-//! another ledger (after a restore, say) is rebuilt.
+//! another ledger (after a restore, say) is rebuilt. Tables, views and indexes that users have added to the file stay.
 //!
 //! | table | columns |
 //! |---|---|
@@ -13,8 +13,9 @@ use crate::admin::PROJECTION;
 use crate::open::Workspace;
 use ::workspace::Error;
 use ::workspace::ledger::{Cursor, Event};
-use rusqlite::{Connection, TransactionBehavior, params};
-use std::path::PathBuf;
+use contract::Open;
+use rusqlite::{Connection, ErrorCode, OpenFlags, TransactionBehavior, params};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// About how many bytes of the ledger to read at once.
@@ -28,6 +29,7 @@ CREATE TABLE IF NOT EXISTS events (
 CREATE INDEX IF NOT EXISTS events_by_key ON events (domain, key);
 CREATE TABLE IF NOT EXISTS applied (
     one INTEGER PRIMARY KEY CHECK (one = 1), last INTEGER NOT NULL, crc INTEGER NOT NULL, cursor TEXT NOT NULL);";
+const CLEAR: &str = "DELETE FROM applied; DELETE FROM events;";
 
 /// The result of updating the projection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,46 +54,75 @@ struct Applied {
 
 /// Why the projection cannot be continued.
 enum Unfit {
-    /// It does not match the ledger, or SQLite failed: discard it.
+    /// It does not match the ledger, so its rows must go.
     Stale,
-    /// The ledger cannot be read.
+    /// SQLite cannot read the file, so a new one is needed.
+    Damaged,
+    /// The ledger cannot be read, or the file cannot be written now.
     Failed(Error),
 }
 
 impl From<rusqlite::Error> for Unfit {
-    /// Whatever SQLite reports, the file can be rebuilt. If the new file fails, too, the caller reports that.
-    fn from(_: rusqlite::Error) -> Self {
-        Unfit::Stale
+    fn from(error: rusqlite::Error) -> Self {
+        match error.sqlite_error_code() {
+            Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) => Unfit::Damaged,
+            Some(_) => Unfit::Failed(Error::Projection(error.to_string())),
+            // A stored value has the wrong type.
+            None => Unfit::Stale,
+        }
     }
 }
 
 impl Workspace {
-    /// Updates the projection to the current ledger, or builds it.
+    /// Updates the projection to the current ledger, or builds it. A damaged file is kept as `projection.damaged-N`.
     ///
     /// # Errors
-    /// When the ledger is damaged, or SQLite cannot write a new file.
+    /// When the ledger is damaged, or SQLite cannot write the file.
     pub fn project(&self) -> Result<Projected, Error> {
         let path = self.path().join(PROJECTION);
-        let existed = path.exists();
-        for rebuilt in [false, existed] {
-            match self.advance(&path) {
+        // The rebuild of a stale projection may be the first to find damage, and then needs a third attempt.
+        for rebuilt in [false, true, true] {
+            if path.symlink_metadata().is_err() {
+                // SQLite would give the file neither the ledger's owner nor its permissions.
+                self.sessions
+                    .look(|turn, paths| Ok(turn.open(&format!("{}/{PROJECTION}", paths.root), Open::Create)?))?;
+            }
+            match self.advance(&path, rebuilt) {
                 Ok((events, added)) => return Ok(Projected { path, events, added, rebuilt }),
                 Err(Unfit::Failed(error)) => return Err(error),
-                Err(Unfit::Stale) => self.drop_projection(),
+                Err(Unfit::Stale) => {}
+                Err(Unfit::Damaged) => set_aside(&path).map_err(|error| Error::Projection(error.to_string()))?,
             }
         }
         Err(Error::Projection(format!("SQLite cannot write {}", path.display())))
     }
 
-    /// Applies the missing events; returns the last event's number, and how many were added.
-    fn advance(&self, path: &PathBuf) -> Result<(u64, u64), Unfit> {
+    /// Removes the events of a replaced ledger from the projection.
+    pub(crate) fn clear_projection(&self) {
+        // If the rows stay, the next update compares them with the ledger.
+        let _ = Connection::open_with_flags(self.path().join(PROJECTION), OpenFlags::SQLITE_OPEN_READ_WRITE)
+            .and_then(|sqlite| sqlite.execute_batch(&format!("BEGIN IMMEDIATE; {CLEAR} COMMIT;")));
+    }
+
+    /// Applies the missing events, or all with `from_start`; returns the last event's number, and how many were added.
+    fn advance(&self, path: &Path, from_start: bool) -> Result<(u64, u64), Unfit> {
         let mut sqlite = Connection::open(path)?;
         sqlite.busy_timeout(BUSY_TIMEOUT)?;
         sqlite.execute_batch("PRAGMA synchronous = NORMAL;")?;
-        sqlite.execute_batch(SCHEMA)?;
         let transaction = sqlite.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        let is_ours = transaction.prepare("SELECT 1 FROM sqlite_master WHERE name = 'applied'")?.exists([])?;
+        transaction.execute_batch(SCHEMA)?;
+        if !is_ours && newest(&transaction)? > 0 {
+            return Err(Unfit::Failed(Error::Projection("another program has filled its table `events`".to_owned())));
+        }
+        if from_start {
+            transaction.execute_batch(CLEAR)?;
+        }
         let mut known = applied(&transaction)?;
         let (mut cursor, mut last) = known.as_ref().map_or((Cursor::START, 0), |known| (known.cursor, known.last));
+        if newest(&transaction)? != last {
+            return Err(Unfit::Stale);
+        }
         let before = last;
         loop {
             let page = match self.read(cursor, PAGE) {
@@ -118,6 +149,25 @@ impl Workspace {
     }
 }
 
+/// Renames a damaged file and its journals, since users may still recover their own tables from them.
+fn set_aside(path: &Path) -> std::io::Result<()> {
+    let mut nth = 1;
+    while path.with_extension(format!("damaged-{nth}")).symlink_metadata().is_ok() {
+        nth += 1;
+    }
+    for ending in ["-wal", "-shm", "-journal", ""] {
+        let from = path.with_file_name(format!("{PROJECTION}{ending}"));
+        if from.exists() {
+            std::fs::rename(from, path.with_extension(format!("damaged-{nth}{ending}")))?;
+        }
+    }
+    Ok(())
+}
+
+fn newest(sqlite: &Connection) -> rusqlite::Result<u64> {
+    sqlite.query_row("SELECT coalesce(max(id), 0) FROM events", [], |row| row.get(0))
+}
+
 fn applied(sqlite: &Connection) -> Result<Option<Applied>, Unfit> {
     let mut found = sqlite.prepare("SELECT last, crc, cursor FROM applied")?;
     let mut rows = found.query([])?;
@@ -129,7 +179,7 @@ fn applied(sqlite: &Connection) -> Result<Option<Applied>, Unfit> {
 
 fn insert(sqlite: &Connection, events: &[&Event], cursor: Cursor) -> Result<(), Unfit> {
     let Some(newest) = events.last() else { return Ok(()) };
-    let mut row = sqlite.prepare_cached("INSERT INTO events VALUES (?, ?, ?, ?, ?)")?;
+    let mut row = sqlite.prepare_cached("INSERT INTO events (id, domain, at, key, payload) VALUES (?, ?, ?, ?, ?)")?;
     for event in events {
         row.execute(params![event.id, event.domain, event.at, event.key, event.payload])?;
     }

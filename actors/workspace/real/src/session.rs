@@ -3,28 +3,24 @@
 //! A ticket costs a sync, so idle sessions are kept for reuse. Their tickets are removed at the end.
 
 use crate::group::locked;
+use crate::machine::Machine;
 use ::workspace::lock::{self, Limits, Locker};
 use ::workspace::paths::Paths;
 use ::workspace::{Error, Step, Turn};
 use contract::DiskError;
-use host::Local;
-use host::local::Silent;
-use shared::Failed;
+use shared::{Failed, Tried};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The maximum number of files that one session has open: its ticket, two of the ledger, and those being copied.
-const OPEN_FILES_MAX: usize = 16;
-
 /// Runs an operation to completion.
-fn run<T>(here: &mut Local, operation: impl FnOnce(&mut Turn<'_>) -> Step<T>) -> Result<T, Error> {
+fn run<T>(here: &mut Machine, operation: impl FnOnce(&mut Turn<'_>) -> Step<T>) -> Result<T, Error> {
     Turn::through(here, &std::thread::sleep, operation)
 }
 
 /// Access to this machine, and a ticket.
 pub struct Session {
-    here: Local,
+    here: Machine,
     locker: Locker,
     /// Its ticket was made on a full disk, and is not reused.
     pub is_blank: bool,
@@ -45,7 +41,7 @@ pub struct Hands {
     parent: PathBuf,
     /// The paths of the workspace.
     pub paths: Paths,
-    limits: Limits,
+    pub(crate) limits: Limits,
     idle: Mutex<Vec<Session>>,
     /// Whether the directories exist and are durable.
     is_prepared: AtomicBool,
@@ -57,9 +53,11 @@ impl Hands {
         Hands { parent: parent.to_owned(), paths, limits, idle: Mutex::default(), is_prepared: AtomicBool::new(false) }
     }
 
-    fn open(&self) -> Result<Local, Error> {
-        let opened = Local::open(&self.parent, OPEN_FILES_MAX, Box::new(Silent));
-        opened.map_err(|error| Error::Directory(self.parent.display().to_string(), error.to_string()))
+    fn open(&self) -> Result<Machine, Error> {
+        let opened = Machine::new(&self.parent, &self.paths.root);
+        opened.map_err(|error| {
+            Error::Directory(self.parent.join(&self.paths.root).display().to_string(), error.to_string())
+        })
     }
 
     /// Runs an operation that takes no lock and so needs no ticket.
@@ -70,7 +68,7 @@ impl Hands {
     /// Creates the directories and makes them durable, unless that has been done.
     pub fn prepare(&self) -> Result<(), Error> {
         if !self.is_prepared.load(Ordering::Acquire) {
-            self.look(|turn, paths| paths.prepare(turn))?;
+            self.look(prepare)?;
             self.is_prepared.store(true, Ordering::Release);
         }
         Ok(())
@@ -103,6 +101,39 @@ impl Hands {
         self.give_back(session);
         done
     }
+
+    /// Like [`Hands::run`], for an operation that writes a draft of the saved file `name`.
+    pub(crate) fn run_save<T>(
+        &self,
+        name: &str,
+        operation: impl FnOnce(&mut Turn<'_>, &Locker) -> Step<T>,
+    ) -> Result<T, Error> {
+        let mut session = self.take()?;
+        session.here.saving = Some(self.parent.join(self.paths.state(name)));
+        let done = session.run(operation);
+        session.here.saving = None;
+        self.give_back(session);
+        done
+    }
+}
+
+/// Creates the directories, also if the one above the workspace cannot be changed.
+fn prepare(turn: &mut Turn<'_>, paths: &Paths) -> Step<()> {
+    let Err(error) = paths.prepare(turn).tried()? else { return Ok(()) };
+    let is_outside = matches!(&error, Error::Disk(failed) if !Path::new(&failed.path).starts_with(&paths.root));
+    let is_closed = |error: &Error| is_denied(error) || is_unwritable(error);
+    if !(is_outside && is_closed(&error)) {
+        return Err(error.into());
+    }
+    // Somebody else has made the workspace's directory, and a plain sync is all that this process can add.
+    if let Err(error) = turn.sync_names(paths.parent()).tried()?.map_err(Error::Disk)
+        && !is_closed(&error)
+    {
+        return Err(error.into());
+    }
+    // Once `tmp` exists, the directory above is left alone.
+    turn.mkdir(&paths.temporaries)?;
+    paths.prepare(turn)
 }
 
 impl Drop for Session {
@@ -115,4 +146,9 @@ impl Drop for Session {
 /// Whether the error says that the disk takes no writes, although it can be read.
 pub fn is_unwritable(error: &Error) -> bool {
     matches!(error, Error::Disk(Failed { error: DiskError::NoSpace | DiskError::ReadOnly, .. }))
+}
+
+/// Whether the error says that this user lacks a permission. Other users may still be writing.
+pub(crate) fn is_denied(error: &Error) -> bool {
+    matches!(error, Error::Disk(failed) if failed.is_denied())
 }

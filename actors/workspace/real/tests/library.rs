@@ -198,6 +198,7 @@ fn a_migration_keeps_its_hands_off_a_damaged_ledger() {
         (format!("{one}\nrubbish\n{two}"), 2),
         (format!("{one}\nrubbish\nrubbish\n"), 2),
         (format!("{one}\nrubbish\n{{\"eventId\""), 2),
+        (format!("{OLD}{{\"eventId\":3,\"domain\":\"tx\",\"note\":1}}\n"), 3),
         (format!("{two}{one}\n"), 1),
         (format!("{OLD}{{\"eventId\":4,\"domain\":\"tx\"}}\n"), 3),
     ] {
@@ -270,6 +271,7 @@ fn the_projection_is_brought_up_to_date_and_made_again_when_it_is_not_of_this_le
     assert_eq!(project(), (3, 3, true), "of another ledger");
     std::fs::write(&path, "not a database at all, and long enough to be looked at").unwrap();
     assert_eq!(project(), (3, 3, true), "damaged");
+    assert!(path.with_extension("damaged-1").exists());
     std::fs::remove_file(&path).unwrap();
     assert_eq!(project(), (3, 3, false), "deleted");
 }
@@ -381,4 +383,79 @@ fn a_salvage_takes_events_only_from_snapshots_of_the_same_history() {
     assert_eq!((salvaged.recovered, salvaged.lost), (1, vec![3..=3]));
     assert_eq!(workspace.append(&[event("E")]), Ok(5..6));
     assert_eq!(keys(&workspace), ["A", "B", "", "D", "E"]);
+}
+
+#[test]
+fn no_operation_deletes_or_reverts_foreign_files() {
+    let scratch = Scratch::new();
+    let path = |name: &str| scratch.workspace().join(name);
+    let write = |names: &[&str], text: &str| {
+        for name in names {
+            std::fs::create_dir_all(path(name).parent().unwrap()).unwrap();
+            std::fs::write(path(name), text).unwrap();
+        }
+    };
+    let early = [".touched", "../.touched", "state/notes.json", "state/My Notes.json", "state/folder.json/a"];
+    write(&early, "old");
+    let workspace = Workspace::init(&scratch.workspace()).unwrap();
+    workspace.append(&[event("a")]).unwrap();
+    workspace.snapshot(Some("s")).unwrap();
+    let late = "tmp/replacement tmp/replace.txt locks/coffee.break state/new.json snapshots/old.tar snapshots/s/README \
+                snapshots/s/state/added.json snapshots/packed/manifest.json.gz snapshots/copy/events.jsonl snapshots/torn/README";
+    let foreign: Vec<&str> = late.split(' ').chain(early).collect();
+    write(&foreign, "{\"version\":1}");
+    write(&["snapshots/torn/manifest.draft", "snapshots/torn/events.jsonl", "tmp/replace.0"], "");
+    std::os::unix::fs::symlink("s", path("snapshots/latest")).unwrap();
+
+    let repaired = workspace.repair().unwrap();
+    assert_eq!((repaired.unfinished_snapshots, repaired.residue_left, path("tmp/replace.0").exists()), (1, 0, false));
+    for taken in ["packed", "copy", "old.tar"] {
+        assert_eq!(workspace.snapshot(Some(taken)).err(), Some(Error::SnapshotExists(taken.to_owned())));
+    }
+    assert!(workspace.remove_snapshot("latest").is_err());
+    workspace.restore("latest").unwrap();
+    workspace.remove_snapshot("s").unwrap();
+    assert!(!path("snapshots/s/events.jsonl").exists());
+    for name in foreign {
+        assert_eq!(std::fs::read_to_string(path(name)).ok().as_deref(), Some("{\"version\":1}"), "{name}");
+    }
+}
+
+#[test]
+fn a_users_tables_in_the_projection_survive_a_rebuild() {
+    let scratch = Scratch::new();
+    let workspace = Workspace::init(&scratch.workspace()).unwrap();
+    let sqlite = || rusqlite::Connection::open(scratch.workspace().join("projection.sqlite")).unwrap();
+    let rows = |table| sqlite().query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get::<_, u32>(0));
+    workspace.append(&[event("a")]).unwrap();
+    workspace.snapshot(Some("s")).unwrap();
+    sqlite().execute_batch("CREATE TABLE events AS SELECT 1 AS id, 2 AS domain, 3 AS key").unwrap();
+    assert!(matches!(workspace.project(), Err(Error::Projection(_))));
+    workspace.restore("s").unwrap();
+    sqlite().execute_batch("ALTER TABLE events RENAME TO notes").unwrap();
+    workspace.project().unwrap();
+    sqlite().execute_batch("DROP TABLE events").unwrap();
+    assert!(workspace.project().unwrap().rebuilt);
+    workspace.restore("s").unwrap();
+    assert_eq!(["notes", "events"].map(rows), [Ok(1), Ok(0)]);
+}
+
+#[test]
+fn snapshots_and_saved_files_can_be_on_another_disk() {
+    for folder in ["snapshots", "state"] {
+        let disk = match SmallDisk::new(1 << 20) {
+            Ok(disk) => disk,
+            Err(why) => return skip::because(why),
+        };
+        let scratch = Scratch::new();
+        std::fs::create_dir(scratch.workspace()).unwrap();
+        std::os::unix::fs::symlink(disk.data_dir(), scratch.workspace().join(folder)).unwrap();
+        let workspace = Workspace::init(&scratch.workspace()).unwrap();
+        workspace.save("totals", &1.into()).unwrap();
+        workspace.snapshot(Some("s")).unwrap();
+        workspace.save("totals", &2.into()).unwrap();
+        workspace.restore("s").unwrap();
+        assert_eq!(workspace.load("totals").unwrap().unwrap().data, 1);
+        assert_eq!(disk.data_dir().read_dir().unwrap().count(), 1);
+    }
 }

@@ -140,6 +140,8 @@ impl Converted {
         let (id, event) = match (line::read(line), serde_json::from_slice::<Old<'_>>(content)) {
             (Some(sealed), _) => (sealed.id, None),
             (None, Ok(old)) => (old.event_id, Some(old)),
+            // No crash writes a whole event with members that format 1 lacks, so it must not be cut off.
+            (None, Err(_)) if line::has_foreign_event(content) => return Err(Error::OldLine(self.lines, self.offset)),
             (None, Err(_)) => return Ok(false),
         };
         if self.bad.is_none() && id != self.events + 1 {

@@ -116,7 +116,7 @@ pub fn read(line: &[u8]) -> Option<Event> {
 }
 
 /// Whether these bytes contain an event in a form that no crash produces: in format 1, or with a Windows line ending.
-pub(super) fn has_foreign_event(bytes: &[u8]) -> bool {
+pub(crate) fn has_foreign_event(bytes: &[u8]) -> bool {
     for line in bytes.split(|byte| *byte == b'\n') {
         let Ok(members) = serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(line) else { continue };
         let is_old = members.contains_key("eventId") && !members.contains_key("batch") && !members.contains_key("crc");

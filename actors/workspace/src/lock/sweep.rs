@@ -1,9 +1,9 @@
 //! Residue: what dead processes and failed operations of this one have left in `tmp` and `locks` (A4).
 
+use super::takeover::is_guard;
 use super::ticket::Found;
 use super::token::Token;
 use super::{Holder, Locker, obtain, planted, release};
-use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
 use shared::{Over, Tried};
@@ -22,7 +22,7 @@ pub fn sweep(turn: &mut Turn<'_>, locker: &Locker) -> Step<u64> {
             left += u64::from(turn.unlink(&path).tried()?.is_err());
         }
     }
-    for name in turn.list(&locker.paths.locks)?.iter().filter(|name| name.ends_with(Paths::GUARD)) {
+    for name in turn.list(&locker.paths.locks)?.iter().filter(|name| is_guard(name)) {
         left += u64::from(!clear(turn, locker, name)?);
     }
     Ok(left)

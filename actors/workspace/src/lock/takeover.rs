@@ -87,6 +87,14 @@ fn guard(path: &str, judged: Found) -> String {
     }
 }
 
+/// Whether a file name has the form that [`guard`] gives it.
+pub(super) fn is_guard(name: &str) -> bool {
+    let Some((_, holder)) = name.strip_suffix(Paths::GUARD).and_then(|stem| stem.rsplit_once('.')) else {
+        return false;
+    };
+    holder.starts_with("inode-") || holder.len() == 16 && u64::from_str_radix(holder, 16).is_ok()
+}
+
 /// The holder whose lock is replaced: short, for the names of guards, and in full.
 fn whom(judged: Found) -> (String, String) {
     match judged {
@@ -113,6 +121,7 @@ mod tests {
             assert!(names.insert(next.clone()), "{next} guards two locks");
             let is_plain = next.starts_with(path.rsplit_once('.').unwrap().0);
             assert_eq!(is_plain, random < 8, "the first eight names are those of earlier releases");
+            assert!(is_guard(&next), "{next}");
             path = next;
         }
         let name = path.rsplit('/').next().unwrap_or_default();

@@ -5,6 +5,9 @@
 //! ([`domains`]). So the copied ledger consists of whole batches, and every saved file is the version that was current
 //! at its end. A file that is saved for the first time meanwhile may be missing.
 //!
+//! While a snapshot is being taken or removed, its manifest is named `manifest.draft`. Only that name shows that a
+//! directory is unfinished work of the workspace. A directory with neither name belongs to somebody else.
+//!
 //! | to | call |
 //! |---|---|
 //! | take one | [`take`] |
@@ -17,8 +20,8 @@ pub mod manifest;
 pub mod restore;
 
 use crate::paths::Paths;
-use crate::{Error, Step, Turn, date};
-use contract::DiskError;
+use crate::{Error, Step, Turn, atomic, date};
+use contract::{DiskError, Open};
 use manifest::{Entry, MANIFEST_BYTES_MAX, Manifest};
 use shared::{Failed, Tried};
 
@@ -43,7 +46,10 @@ pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Ma
     check_name(id)?;
     turn.mkdir(&paths.snapshots)?;
     turn.mkdir(&paths.snapshot(id))?;
-    if turn.stat(&paths.manifest(id))?.is_some() {
+    if is_unfinished(turn, paths, id)? {
+        empty(turn, paths, id)?;
+    }
+    if !is_vacant(turn, &paths.snapshot(id))? {
         return Err(Error::SnapshotExists(id.to_owned()).into());
     }
     let taken = write(turn, paths, id, tool).tried()?;
@@ -57,7 +63,9 @@ pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Ma
 fn write(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manifest> {
     let root = &paths.root;
     let directory = paths.snapshot(id);
-    empty(turn, paths, id)?;
+    let draft = paths.manifest_draft(id);
+    turn.create(&draft, &[], false)?;
+    turn.sync_names(&directory)?;
     turn.mkdir(&format!("{directory}/state"))?;
     let mut files = Vec::new();
     for path in sources(turn, paths)? {
@@ -69,7 +77,10 @@ fn write(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manif
     for parent in [&*format!("{directory}/state"), &directory, &paths.snapshots, root] {
         turn.sync_names(parent)?;
     }
-    turn.replace(&directory, &paths.manifest(id), &paths.draft, &manifest.encode())?;
+    let file = turn.open(&draft, Open::Write)?;
+    turn.with(&file, |turn| turn.append(&file, &manifest.encode()).and_then(|()| turn.sync(&file)))?;
+    turn.rename(&draft, &paths.manifest(id))?;
+    turn.sync_names(&directory)?;
     Ok(manifest)
 }
 
@@ -80,7 +91,7 @@ fn write(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manif
 pub fn list(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
     let mut complete = Vec::new();
     for id in turn.list(&paths.snapshots)?.iter() {
-        if turn.stat(&paths.manifest(id))?.is_some() {
+        if is_visible(turn, &paths.manifest(id))? {
             complete.push(id.clone());
         }
     }
@@ -113,8 +124,8 @@ pub fn verify(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     if problems.is_empty() { Ok(manifest) } else { Err(damaged(problems).into()) }
 }
 
-/// Removes a snapshot, manifest first, so that a partly removed one no longer counts. Its empty directory
-/// stays. The caller holds the lock `events`.
+/// Removes a snapshot, manifest first, so that a partly removed one no longer counts. Its directory stays, with
+/// any files that others have put there. The caller holds the lock `events`.
 ///
 /// # Errors
 /// When there is no such snapshot, an unfinished restore needs it, or the disk refuses.
@@ -125,6 +136,9 @@ pub fn remove(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<()> {
     }
     if restore::intent(turn, paths)?.as_deref() == Some(id) {
         return Err(Error::SnapshotInUse(id.to_owned()).into());
+    }
+    if !is_directory(turn, &paths.snapshot(id))? {
+        return Err(Error::Directory(paths.snapshot(id), "it is a symbolic link; remove it with rm".to_owned()).into());
     }
     empty(turn, paths, id)?;
     Ok(())
@@ -137,26 +151,70 @@ pub fn remove(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<()> {
 /// When the disk refuses.
 pub fn sweep(turn: &mut Turn<'_>, paths: &Paths) -> Step<u64> {
     restore::remove_drafts(turn, paths)?;
-    let complete = list(turn, paths)?;
     let mut removed = 0;
-    for id in turn.list(&paths.snapshots)?.iter().filter(|id| !complete.contains(id)) {
-        removed += empty(turn, paths, id)?;
+    for id in turn.list(&paths.snapshots)?.iter() {
+        if is_unfinished(turn, paths, id)? {
+            removed += empty(turn, paths, id)?;
+        }
     }
     Ok(removed)
 }
 
-/// Removes the files of a snapshot. Its directories stay: the disk contract has no call to remove them.
+fn is_unfinished(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<bool> {
+    Ok(is_directory(turn, &paths.snapshot(id))?
+        && is_visible(turn, &paths.manifest_draft(id))?
+        && turn.stat(&paths.manifest(id))?.is_none())
+}
+
+/// Whether `directory` is new, or as a removal leaves it.
+fn is_vacant(turn: &mut Turn<'_>, directory: &str) -> Step<bool> {
+    Ok(is_directory(turn, directory)?
+        && turn.list(directory)?.iter().all(|name| name == "state")
+        && turn.list(&format!("{directory}/state"))?.is_empty())
+}
+
+fn is_directory(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
+    Ok(turn.stat(path)?.is_some_and(|stat| stat.directory))
+}
+
+/// Whether `path` exists in a directory that this user may enter. A mounted disk has a `lost+found` that only root may.
+fn is_visible(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
+    match turn.stat(path).tried()? {
+        Err(failed) if failed.is_denied() => Ok(false),
+        found => Ok(found.map_err(Error::Disk)?.is_some()),
+    }
+}
+
+/// Removes the files that the workspace wrote for a snapshot; returns the number of copies among them.
 fn empty(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<u64> {
+    let directory = paths.snapshot(id);
+    let manifest = paths.manifest(id);
+    let draft = paths.manifest_draft(id);
+    let is_complete = turn.stat(&manifest)?.is_some();
+    let listing = turn.load(if is_complete { &manifest } else { &draft }, MANIFEST_BYTES_MAX).tried()?;
+    let copies: Vec<String> = match listing.ok().flatten().and_then(|bytes| Manifest::decode(&bytes).ok()) {
+        Some(listed) => listed.files.into_iter().map(|entry| entry.path).collect(),
+        None => sources(turn, &Paths::of(&directory))?,
+    };
     // The manifest goes first: otherwise a crash would leave a snapshot with missing files.
-    turn.unlink(&paths.manifest(id))?;
-    turn.sync_names(&paths.snapshot(id))?;
+    if is_complete {
+        // A full disk may refuse the new name, and a removal must still free space.
+        let _ = turn.rename(&manifest, &draft).tried()?;
+        turn.unlink(&manifest)?;
+    }
+    turn.sync_names(&directory)?;
     let mut removed = 0;
-    for folder in [format!("{}/state", paths.snapshot(id)), paths.snapshot(id)] {
-        for name in turn.list(&folder)?.iter().filter(|name| *name != "state") {
-            turn.unlink(&format!("{folder}/{name}"))?;
-            removed += 1;
+    for path in copies {
+        removed += u64::from(turn.unlink(&format!("{directory}/{path}"))?);
+    }
+    // The draft goes last, because a sweep leaves copies alone that a power loss brings back without it.
+    for folder in [format!("{directory}/state"), directory.clone()] {
+        if is_directory(turn, &folder)? {
+            turn.sync_names(&folder)?;
         }
     }
+    turn.unlink(&draft)?;
+    turn.sync_names(&directory)?;
     Ok(removed)
 }
 
@@ -177,8 +235,13 @@ fn sources(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
 /// # Errors
 /// When the disk refuses.
 pub fn saved(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
-    let names = turn.list(&paths.states)?;
-    Ok(names.iter().filter_map(|name| name.strip_suffix(".json").map(str::to_owned)).collect())
+    let mut saved = Vec::new();
+    for name in turn.list(&paths.states)?.iter().filter_map(|name| name.strip_suffix(".json")) {
+        if atomic::check_name(name).is_ok() && !is_directory(turn, &paths.state(name))? {
+            saved.push(name.to_owned());
+        }
+    }
+    Ok(saved)
 }
 
 /// Checks that `id` is a valid name: it becomes part of a path.

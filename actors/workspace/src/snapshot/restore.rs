@@ -4,10 +4,10 @@
 //! the workspace is a mixture of old and new: nobody may append or save, and the next process to find it finishes the
 //! restore first ([`finish`]). Repeating a restore is harmless: each file is replaced as a whole by its copy.
 
-use super::manifest::Manifest;
+use super::manifest::{Entry, Manifest};
 use super::{sources, verify};
 use crate::paths::Paths;
-use crate::{Error, Step, Turn};
+use crate::{Error, Step, Turn, atomic};
 use serde_json::{Value, json};
 use shared::Tried;
 
@@ -23,15 +23,18 @@ const INTENT_BYTES_MAX: u64 = 4_096;
 /// unfinished, and [`finish`] continues it.
 pub fn restore(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     let manifest = verify(turn, paths, id)?;
+    let copies = copies(turn, paths, id, &manifest)?;
+    // A file that cannot be examined must stop the restore before the intent exists.
+    newer_files(turn, paths, &manifest)?;
     let intent = json!({ "snapshot": id }).to_string();
     // All space is taken before the intent exists, so a full disk cannot leave the workspace half restored.
-    let begun = stage(turn, paths, id, &manifest)
+    let begun = stage(turn, paths, id, &copies)
         .and_then(|()| Ok(turn.replace(&paths.root, &paths.restoring, &paths.draft, intent.as_bytes())?));
     if let Err(error) = begun.tried()? {
         let _ = remove_drafts(turn, paths).tried()?;
         return Err(error.into());
     }
-    put_back(turn, paths, &manifest)?;
+    put_back(turn, paths, &manifest, &copies)?;
     Ok(manifest)
 }
 
@@ -73,8 +76,9 @@ pub fn finish(turn: &mut Turn<'_>, paths: &Paths) -> Step<Option<String>> {
         return Ok(None);
     };
     let manifest = verify(turn, paths, &snapshot)?;
-    stage(turn, paths, &snapshot, &manifest)?;
-    put_back(turn, paths, &manifest)?;
+    let copies = copies(turn, paths, &snapshot, &manifest)?;
+    stage(turn, paths, &snapshot, &copies)?;
+    put_back(turn, paths, &manifest, &copies)?;
     Ok(Some(snapshot))
 }
 
@@ -93,10 +97,36 @@ fn staged(paths: &Paths, nth: usize) -> String {
     format!("{}.{nth}", paths.draft)
 }
 
+/// The snapshot's files that are put back. Somebody else's file in `state` stays as it is, even if the snapshot has a copy.
+fn copies(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &Manifest) -> Step<Vec<String>> {
+    let mut copies = Vec::new();
+    for Entry { path, .. } in &manifest.files {
+        if !(is_foreign(turn, &paths.snapshot(id), path)? && is_foreign(turn, &paths.root, path)?) {
+            copies.push(path.clone());
+        }
+    }
+    Ok(copies)
+}
+
+/// The workspace's own files that the snapshot does not have.
+fn newer_files(turn: &mut Turn<'_>, paths: &Paths, manifest: &Manifest) -> Step<Vec<String>> {
+    let mut newer = Vec::new();
+    for path in sources(turn, paths)? {
+        if manifest.files.iter().all(|entry| entry.path != path) && !is_foreign(turn, &paths.root, &path)? {
+            newer.push(path);
+        }
+    }
+    Ok(newer)
+}
+
+fn is_foreign(turn: &mut Turn<'_>, directory: &str, path: &str) -> Step<bool> {
+    Ok(path.starts_with("state/") && atomic::is_foreign(turn, &format!("{directory}/{path}"))?)
+}
+
 /// Copies the snapshot's files to `tmp`.
-fn stage(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &Manifest) -> Step<()> {
-    for (nth, entry) in manifest.files.iter().enumerate() {
-        turn.copy(&format!("{}/{}", paths.snapshot(id), entry.path), &staged(paths, nth))?;
+fn stage(turn: &mut Turn<'_>, paths: &Paths, id: &str, copies: &[String]) -> Step<()> {
+    for (nth, path) in copies.iter().enumerate() {
+        turn.copy(&format!("{}/{path}", paths.snapshot(id)), &staged(paths, nth))?;
     }
     turn.sync_names(&paths.temporaries)?;
     Ok(())
@@ -106,28 +136,27 @@ fn stage(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &Manifest) -> S
 pub(super) fn remove_drafts(turn: &mut Turn<'_>, paths: &Paths) -> Step<()> {
     for name in turn.list(&paths.temporaries)?.iter() {
         let path = paths.temporary(name);
-        if path.starts_with(&paths.draft) {
+        let nth = name.rsplit_once('.').and_then(|(_, nth)| nth.parse().ok());
+        if path == paths.draft || nth.is_some_and(|nth| path == staged(paths, nth)) {
             turn.unlink(&path)?;
         }
     }
     Ok(())
 }
 
-/// Replaces each file with its copy, removes files that the snapshot does not have, and then removes the intent.
-fn put_back(turn: &mut Turn<'_>, paths: &Paths, manifest: &Manifest) -> Step<()> {
+/// Replaces each file with its copy, removes the newer files, and then removes the intent.
+fn put_back(turn: &mut Turn<'_>, paths: &Paths, manifest: &Manifest, copies: &[String]) -> Step<()> {
     let root = &paths.root;
     // These describe the old ledger and must not be applied to the new one.
     turn.unlink(&paths.watermark)?;
     turn.unlink(&paths.redo())?;
-    for (nth, entry) in manifest.files.iter().enumerate() {
-        turn.rename(&staged(paths, nth), &format!("{root}/{}", entry.path))?;
+    for (nth, path) in copies.iter().enumerate() {
+        turn.rename(&staged(paths, nth), &format!("{root}/{path}"))?;
     }
     // Once the restore is reported as done, no power loss may bring the temporary files back.
     turn.sync_names(&paths.temporaries)?;
-    for path in sources(turn, paths)? {
-        if !manifest.files.iter().any(|entry| entry.path == path) {
-            turn.unlink(&format!("{root}/{path}"))?;
-        }
+    for path in newer_files(turn, paths, manifest)? {
+        turn.unlink(&format!("{root}/{path}"))?;
     }
     turn.sync_names(&paths.states)?;
     turn.sync_names(root)?;

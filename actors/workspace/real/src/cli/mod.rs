@@ -10,12 +10,13 @@ mod show;
 
 use crate::admin::Checked;
 use crate::open::{Options, Workspace};
-use crate::session::is_unwritable;
+use crate::session::{is_denied, is_unwritable};
 use ::workspace::Error;
 use ::workspace::ledger::LOST_DOMAIN;
 use clap::{Args, Parser, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -27,7 +28,9 @@ pub const ABOUT: &str = "A workspace on this machine's disk: event ledger, locks
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 damaged · 2 usage, or no such workspace or snapshot · 3 held by another process: ask again
-  4 this program may not use it: migrate it, or use the program that wrote it · 7 the disk refused
+  4 this program may not use it: migrate it, or use the program that wrote it
+  6 `lock` lost its lock while the command ran
+  7 the disk failed; `append` says whether the events may be stored
   `lock` ends with the code of the command that it ran.";
 
 #[derive(Parser)]
@@ -171,11 +174,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
     let (common, result) = match cli.command {
         Command::Append(args) => match append::run(&args) {
             Ok(()) => (args.common, Outcome::of("", Value::Null)),
-            Err(append::Failure::Workspace(error)) => (args.common, Err(error)),
-            Err(append::Failure::Input(error)) => {
-                report(&args.common, &error, &[remedy::SEE_THE_FORM.to_owned()]);
-                return ExitCode::from(client::cli::USAGE);
-            }
+            Err(stopped) => return stopped.report(&args.common, &again),
         },
         Command::Log(args) => (args.common.clone(), show::log(&args)),
         Command::Lock(args) => {
@@ -210,7 +209,7 @@ fn finish(common: &Common, again: &[String], result: Result<Outcome, Error>) -> 
         }
     }
     for error in &failures {
-        report(common, error, &remedy::remedies(error, &common.dir, again));
+        report(common, error, &remedy::remedies(error, &common.dir, again), json!({}));
     }
     let code = ExitCode::from(failures.first().map_or(0, remedy::code));
     match common.how.json {
@@ -219,9 +218,12 @@ fn finish(common: &Common, again: &[String], result: Result<Outcome, Error>) -> 
     }
 }
 
-fn report(common: &Common, error: &dyn std::error::Error, remedies: &[String]) {
+/// Prints a failure. In JSON, it also has the members of `object`.
+fn report(common: &Common, error: &dyn Display, remedies: &[String], mut object: Value) {
     if common.how.json {
-        eprintln!("{}", json!({ "error": error.to_string(), "remedies": remedies }));
+        object["error"] = json!(error.to_string());
+        object["remedies"] = json!(remedies);
+        eprintln!("{object}");
     } else {
         eprintln!("error: {error}");
         for remedy in remedies {
@@ -252,6 +254,7 @@ fn verify(common: &Common) -> Result<Outcome, Error> {
     let checked = common.open()?.verify()?;
     let line = |Checked { what, found }: &Checked| match found {
         Ok(found) => format!("{what:<24} sound    {found}"),
+        Err(error) if is_denied(error) => format!("{what:<24} not checked"),
         Err(_) => format!("{what:<24} damaged"),
     };
     let object = |Checked { what, found }: &Checked| {
@@ -265,7 +268,8 @@ fn verify(common: &Common) -> Result<Outcome, Error> {
 
 fn repair(RepairArgs { common, salvage }: &RepairArgs) -> Result<Outcome, Error> {
     let salvaged = if *salvage { common.open()?.salvage()? } else { None };
-    let repaired = Workspace::unchecked(&common.dir, common.options())?.repair()?;
+    let workspace = Workspace::open_to_repair(&common.dir, common.options())?;
+    let repaired = workspace.repair()?;
     let restored = repaired.restored.as_ref().map_or(String::new(), |id| format!("finished the restore of {id}\n"));
     let kept = if repaired.cut > 0 { "; they are kept in a file events.cut-*" } else { "" };
     let mut text = format!(
@@ -290,6 +294,30 @@ fn repair(RepairArgs { common, salvage }: &RepairArgs) -> Result<Outcome, Error>
         }
         json["salvaged"] = json!(salvaged);
     }
+    let snapshots = workspace.snapshots()?;
+    let mut others = entries(&common.dir.join("snapshots"));
+    others.retain(|path| !snapshots.iter().any(|id| path.ends_with(id)) && !is_emptied(path));
+    with_kept(text, json, &others, "is not a snapshot")
+}
+
+/// The paths in a directory, sorted; none if it cannot be read.
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let mut paths: Vec<PathBuf> = directory.read_dir().into_iter().flatten().flatten().map(|it| it.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// Whether `path` has only the empty directories that remain of an unfinished snapshot.
+fn is_emptied(path: &Path) -> bool {
+    path.read_dir().is_ok() && entries(path).iter().all(|below| below.ends_with("state") && is_emptied(below))
+}
+
+/// Adds the files that a command has left alone to its result.
+fn with_kept(mut text: String, mut json: Value, kept: &[PathBuf], why: &str) -> Result<Outcome, Error> {
+    for path in kept {
+        text += &format!("\nkept {}, which {why}", path.display());
+    }
+    json["kept"] = kept.iter().map(|path| path.display().to_string()).collect();
     Outcome::of(text, json)
 }
 
@@ -307,7 +335,8 @@ fn snapshot(args: &SnapshotArgs) -> Result<Outcome, Error> {
     }
     if let Some(id) = &args.remove {
         workspace.remove_snapshot(id)?;
-        return Outcome::of(format!("removed snapshot {id}"), json!({ "removed": id }));
+        let kept = entries(&args.common.dir.join("snapshots").join(id));
+        return with_kept(format!("removed snapshot {id}"), json!({ "removed": id }), &kept, "was not part of it");
     }
     let (id, manifest) = workspace.snapshot(args.name.as_deref())?;
     let bytes: u64 = manifest.files.iter().map(|file| file.size).sum();
@@ -317,7 +346,11 @@ fn snapshot(args: &SnapshotArgs) -> Result<Outcome, Error> {
 
 fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
     let workspace = Workspace::open_to_restore(&args.common.dir, args.common.options())?;
-    let manifest = workspace.restore(&args.snapshot)?;
+    let manifest = workspace.restore(&args.snapshot).inspect_err(|_| {
+        if workspace.sessions.look(::workspace::snapshot::restore::is_unfinished) == Ok(true) {
+            client::cli::warn("a restore has begun, and the next command will finish it", args.common.how.json);
+        }
+    })?;
     let text = format!("restored {}, of {}: {} files", args.snapshot, manifest.created_at, manifest.files.len());
     Outcome::of(text, json!({ "restored": args.snapshot, "manifest": manifest }))
 }

@@ -14,8 +14,12 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     let here = quoted(&dir.display().to_string());
     let ask_again = command_line(again);
     match error {
+        Error::Disk(failed) if failed.is_denied() => vec![
+            format!("check permissions:   id; namei -l {}", quoted(&shown(dir, &failed.path))),
+            format!("ask again:           {ask_again}"),
+        ],
         Error::Disk(failed) | Error::Unsafe(failed) => disk(failed.error, &here, &ask_again),
-        Error::Directory(..) => vec![format!("look at it:          ls -ld {here}")],
+        Error::Directory(..) => vec![format!("look at it:          namei -l {here}")],
         Error::Name(_) => vec!["choose a name of a-z, 0-9, - and _".to_owned()],
         Error::Format(status) => vec![format(*status, &here)],
         Error::AlreadyThere => vec![format!("look at it:          stormproof workspace status {here}")],
@@ -39,26 +43,23 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
             vec![format!("look at it:          cat {path}"), format!("when nobody uses it: rm {path} && {ask_again}")]
         }
         Error::LockLost(_) => vec![format!("see what is there:   stormproof workspace verify {here}")],
-        Error::Stuck(error) | Error::Unsettled(error) => remedies(error, dir, again),
+        Error::Stuck(error) => remedies(error, dir, again),
         Error::Unfit(_) => vec![SEE_THE_FORM.to_owned()],
-        Error::LedgerDamaged(..) => vec![
-            format!("keep valid events:   stormproof workspace repair {here} --salvage"),
-            format!("or, if you put an older ledger there on purpose: rm {here}/events.watermark"),
-            format!("see the snapshots:   ls {here}/snapshots"),
-            format!("go back to one:      stormproof workspace restore SNAPSHOT {here}"),
-        ],
-        Error::FileDamaged(_) => vec![
-            format!("keep what is there:  cp -a {here} {here}.damaged"),
-            format!("see the snapshots:   ls {here}/snapshots"),
-            format!("go back to one:      stormproof workspace restore SNAPSHOT {here}"),
-        ],
+        Error::LedgerDamaged(..) => damaged_ledger(&here),
+        Error::FileDamaged(path) => damaged_file(&here, &quoted(&shown(dir, path))),
         Error::LedgerReplaced(_) => vec![format!("ask again:           {ask_again}")],
-        Error::Abandoned => vec![format!("see what is there:   stormproof workspace log {here}")],
+        Error::Unsettled(_) | Error::Abandoned => vec![
+            format!("settle the outcome:  stormproof workspace repair {here}"),
+            format!("append again only if the events are then missing from: stormproof workspace log {here}"),
+        ],
         Error::Projection(_) => vec![
             format!("check space, access: df -h {here}; ls -l {here}/projection.sqlite"),
-            format!("rebuild it:          rm -f {here}/projection.sqlite* && stormproof workspace project {here}"),
+            format!("rebuild it:          mv -i {here}/projection.sqlite {here}/projection.old && {ask_again}"),
         ],
         Error::SnapshotName(_) => vec![format!("name it by the date: stormproof workspace snapshot {here}")],
+        Error::SnapshotExists(id) if !dir.join(format!("snapshots/{id}/manifest.json")).exists() => {
+            vec![format!("other files have that name; choose another, or move {here}/snapshots/{id}")]
+        }
         Error::SnapshotExists(id) => vec![
             format!("name it by the date: stormproof workspace snapshot {here}"),
             format!("remove the old one:  stormproof workspace snapshot {here} --remove {id}"),
@@ -74,6 +75,21 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     }
 }
 
+fn damaged_ledger(here: &str) -> Vec<String> {
+    let salvage = format!("keep valid events:   stormproof workspace repair {here} --salvage");
+    or_restore(here, [salvage, format!("or, if you put an older ledger there on purpose: rm {here}/events.watermark")])
+}
+
+fn damaged_file(here: &str, path: &str) -> Vec<String> {
+    let keep = format!("keep what is there:  cp -a {here} {here}.damaged");
+    or_restore(here, [format!("do without the file: mv -i {path} {path}.old"), keep])
+}
+
+fn or_restore(here: &str, first: [String; 2]) -> Vec<String> {
+    let list = format!("see the snapshots:   ls {here}/snapshots");
+    [first, [list, format!("go back to one:      stormproof workspace restore SNAPSHOT {here}")]].concat()
+}
+
 fn is_visible(owner: Identity) -> bool {
     [Liveness::Alive { started: owner.started }, Liveness::NotPermitted].contains(&host::identity::liveness(owner.pid))
 }
@@ -85,10 +101,11 @@ pub fn code(error: &Error) -> u8 {
         Error::FileDamaged(_) | Error::LedgerDamaged(..) | Error::SnapshotDamaged(..) => 1,
         Error::Format(Status::Missing) | Error::AlreadyThere | Error::Name(_) | Error::Unfit(_) => 2,
         Error::SnapshotName(_) | Error::SnapshotExists(_) | Error::SnapshotUnknown(_) => 2,
-        Error::Contention(..) | Error::LockTooDeep(_) | Error::LockLost(_) | Error::LedgerReplaced(_) => 3,
+        Error::Contention(..) | Error::LockTooDeep(_) | Error::LedgerReplaced(_) => 3,
         Error::SnapshotInUse(_) | Error::RestoreUnfinished => 3,
         Error::Format(_) => 4,
         Error::Stuck(error) | Error::Unsettled(error) => code(error),
+        Error::LockLost(_) => 6,
         Error::Disk(_) | Error::Unsafe(_) | Error::Directory(..) | Error::Projection(_) | Error::Abandoned => 7,
     }
 }
@@ -137,7 +154,17 @@ fn quoted(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::with_longer_timeout;
+    use super::*;
+
+    #[test]
+    fn a_blind_repeat_is_advised_only_if_nothing_was_appended() {
+        let refused =
+            Error::Disk(shared::Failed { what: "sync", path: "w/events.jsonl".to_owned(), error: DiskError::Io });
+        for (error, expected) in [(Error::Unsettled(Box::new(refused.clone())), (7, false)), (refused, (7, true))] {
+            let advises_repeat = remedies(&error, Path::new("w"), &[]).concat().contains("ask again");
+            assert_eq!((code(&error), advises_repeat), expected);
+        }
+    }
 
     #[test]
     fn a_timeout_is_added_unless_our_own_options_set_one() {

@@ -3,6 +3,7 @@
 
 use super::{Expected, paths, run, start, write_back};
 use crate::snapshot::{self, restore};
+use crate::{atomic, sealed};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
 use shared::Process;
@@ -43,7 +44,7 @@ const BYTES_MAX: u64 = 64;
 fn content(process: &mut Process, disk: &mut Disk<'_>, root: &str) -> Result<Content, String> {
     let mut read = |name: &str| {
         let bytes = run(process, disk, |turn| Ok(turn.load(&format!("{root}/{name}"), BYTES_MAX)?))?;
-        let number = bytes.map_or(Some(0), |bytes| std::str::from_utf8(&bytes).ok()?.parse().ok());
+        let number = bytes.map_or(Some(0), |bytes| atomic::parse(&bytes)?.version.try_into().ok());
         number.ok_or(format!("A1: {root}/{name} is not what anybody wrote"))
     };
     Ok(Content { ledger: read("events.jsonl")?, saved: read("state/a.json")? })
@@ -75,6 +76,11 @@ impl FileProtocol for RestoreFiles {
             snapshot::list(turn, &paths())
         })?;
         let mut found = Found { now: content(&mut process, disk, &paths().root)?, snapshots: BTreeMap::new() };
+        for id in disk.list(&paths().snapshots).unwrap_or_default().iter().filter(|id| !ids.contains(id)) {
+            if content(&mut process, disk, &paths().snapshot(id))? != Content::default() {
+                return Err(format!("A4: the sweep left files of the unfinished snapshot {id}"));
+            }
+        }
         for id in ids {
             // No crash may damage a complete snapshot.
             let files = run(&mut process, disk, |turn| snapshot::verify(turn, &paths(), &id))?.files;
@@ -93,7 +99,7 @@ impl FileProtocol for RestoreFiles {
         run(process, disk, |turn| {
             match op {
                 Op::Write(number) => {
-                    let bytes = number.to_string().into_bytes();
+                    let bytes = sealed::seal(&format!("{{\"version\":{number},\"data\":0"));
                     turn.replace(&paths.root, &paths.ledger, &paths.draft, &bytes)?;
                     turn.replace(&paths.states, &paths.state("a"), &paths.draft, &bytes)?;
                 }
