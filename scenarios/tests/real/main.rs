@@ -15,6 +15,8 @@ mod inputs;
 mod log;
 mod operating;
 mod outbound;
+mod outcomes;
+mod permissions;
 #[path = "../running/mod.rs"]
 mod running;
 mod service;

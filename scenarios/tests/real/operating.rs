@@ -27,7 +27,7 @@ fn an_edge_stores_nothing_after_a_yes() {
     setup.expect("cluster up edge-0", 0, "");
     setup.expect("cluster check", 1, "may store new ones");
     setup.expect("cluster check edge-0", 0, "until `cluster up`");
-    setup.expect("edge put one --deadline 1", 3, "");
+    setup.expect("edge put one --deadline 1", 4, "");
     setup.expect("cluster up edge-0", 0, "check it again");
     setup.expect("edge put two", 0, "");
     setup.expect("cluster check edge-0", 1, "only copy");

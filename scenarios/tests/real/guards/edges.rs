@@ -9,7 +9,7 @@ fn a_full_edge_and_a_damaged_file_are_reported() {
     setup.check(&["cluster", "up", "edge-0"], 0);
     setup.feed(&["edge", "put", "--deadline", "60"], &"reading\n".repeat(64), 0);
     // A busy machine may need a longer deadline.
-    let mut errors = ["1", "4", "16"].iter().map(|it| setup.check(&["edge", "put", "more", "--deadline", it], 3));
+    let mut errors = ["1", "4", "16"].iter().map(|it| setup.check(&["edge", "put", "more", "--deadline", it], 4));
     assert!(errors.any(|error| error.contains("edge-0 is full, with 64 undelivered records")));
     assert!(log().lines().any(|line| line.contains("edge.full") && line.contains("records_max")));
 

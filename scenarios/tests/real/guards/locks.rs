@@ -97,20 +97,20 @@ fn a_lost_lock_ends_all_processes() {
     let mut holder = Holder::start(&setup, "rcs lock deleted", FAMILY);
     assert!(setup.check(&["rcs", "delete", "elections/deleted"], 5).contains("the holder of a lock"));
     setup.check(&["rcs", "delete", "elections/deleted", "--force"], 0);
-    assert_eq!(holder.process.wait().unwrap().code(), Some(3));
+    assert_eq!(holder.process.wait().unwrap().code(), Some(4));
     assert!(!holder.job_runs());
 
     let mut holder = Holder::start(&setup, "workspace lock removed w", FAMILY);
     std::fs::remove_file(setup.folder.join("w/locks/removed.lock")).unwrap();
     let is_alone = format!("! test -e /proc/{}", holder.printed[3]);
     assert!(command(&setup, "workspace lock removed w", &is_alone).status().unwrap().success());
-    assert!(!holder.process.wait().unwrap().success());
+    assert_eq!(holder.process.wait().unwrap().code(), Some(6));
 
     let mut holder = Holder::start(&setup, "rcs lock expired --ttl 4", FAMILY);
     send("STOP", holder.process.id());
     until("the end of the job", || (!holder.job_runs()).then_some(()));
     send("CONT", holder.process.id());
-    assert_eq!(holder.process.wait().unwrap().code(), Some(3));
+    assert_eq!(holder.process.wait().unwrap().code(), Some(4));
 }
 
 #[test]
