@@ -113,13 +113,17 @@ impl Folder {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        rustix::fs::statvfs(self.disk()).is_ok_and(|it| it.f_bavail.saturating_mul(it.f_frsize) < FREE_MIN)
+        free_bytes(&self.disk()).is_some_and(|free| free < FREE_MIN)
     }
 
     /// The folder itself.
     pub fn path(&self) -> &Path {
         &self.path
     }
+}
+
+pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
+    rustix::fs::statvfs(path).ok().map(|space| space.f_bavail.saturating_mul(space.f_frsize))
 }
 
 /// Whether no node has used the folder.
@@ -144,6 +148,10 @@ pub(crate) fn make(path: &Path) -> io::Result<()> {
 /// # Errors
 /// If the disk does not take it, which the node survives.
 pub fn show(path: &Path, status: &Status) -> io::Result<()> {
+    write_status(path, status)
+}
+
+pub(crate) fn write_status(path: &Path, status: &impl Serialize) -> io::Result<()> {
     let path = path.join("status.json");
     let bytes = serde_json::to_vec(status)?;
     match replace(&path, &bytes, false) {
@@ -225,11 +233,19 @@ pub(crate) struct Flaw {
     remedy: &'static str,
     /// Whether the folder belongs to another node.
     pub(crate) foreign: bool,
+    /// Whether `node.toml` is missing or damaged, so that the data may still be fine.
+    pub(crate) is_identity_lost: bool,
 }
 
 impl Flaw {
     fn new(what: impl Into<String>, remedy: &'static str) -> Flaw {
-        Flaw { what: what.into(), remedy, foreign: false }
+        Flaw { what: what.into(), remedy, foreign: false, is_identity_lost: false }
+    }
+
+    fn identity_lost(what: &str) -> Flaw {
+        let remedy = "put that file back; if the data is this node's latest, `cluster replace NODE --keep-data` \
+                      writes a new one";
+        Flaw { is_identity_lost: true, ..Flaw::new(what, remedy) }
     }
 }
 
@@ -245,18 +261,23 @@ fn identify(path: &Path, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     }
     match read_identity(&path.join("node.toml")) {
         Ok(Some(text)) => check(&text, cluster, node),
-        Ok(None) if path.join("disk").exists() => Err(Flaw::new(
-            "has data, but no node.toml to identify it",
-            "put node.toml back, or set the data aside with `cluster replace`",
-        )),
+        Ok(None) if has_files(&path.join("disk")) => {
+            Err(Flaw::identity_lost("has data, but no node.toml to identify it"))
+        }
         Ok(None) => Ok(Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation: 0 }),
         Err(error) => Err(Flaw::new(format!("has an unreadable node.toml ({error})"), "check its owner and the disk")),
     }
 }
 
+/// Directories do not count, because a new volume has `lost+found`.
+fn has_files(directory: &Path) -> bool {
+    let mut entries = directory.read_dir().into_iter().flatten().flatten();
+    entries.any(|entry| !entry.file_type().is_ok_and(|kind| kind.is_dir()) || has_files(&entry.path()))
+}
+
 /// The identity in `text`, if it is that of `node` in `cluster`.
 fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
-    let damaged = || Flaw::new("has a damaged node.toml", "restore it from a backup");
+    let damaged = || Flaw::identity_lost("has a damaged node.toml");
     let table: toml::Table = text.parse().map_err(|_| damaged())?;
     // Checked first: a newer format may have other fields.
     let format = table.get("format").and_then(toml::Value::as_integer).ok_or_else(damaged)?;
@@ -268,8 +289,8 @@ fn check(text: &str, cluster: &str, node: &str) -> Result<Identity, Flaw> {
     if (&*identity.cluster, &*identity.node) != (cluster, node) {
         let Identity { cluster: other, node: its, .. } = identity;
         let what = format!("belongs to node {its} of cluster {other:?}, not to {node} of {cluster:?}");
-        let remedy = "correct `data` in the cluster file, or move the folder away and run `cluster replace`";
-        return Err(Flaw { what, remedy, foreign: true });
+        let remedy = "correct `data` or `name` in the cluster file, or move the folder away and run `cluster replace`";
+        return Err(Flaw { foreign: true, ..Flaw::new(what, remedy) });
     }
     Ok(identity)
 }
@@ -346,8 +367,10 @@ mod tests {
             std::fs::write(path.join("node.toml"), text).unwrap();
             assert!(refused(&path, "demo", "rcs-0").contains(why), "{text}");
         }
-        std::fs::create_dir(path.join("disk")).unwrap();
+        std::fs::create_dir_all(path.join("disk/lost+found")).unwrap();
         std::fs::remove_file(path.join("node.toml")).unwrap();
+        assert!(Folder::claim(&path, "demo", "rcs-0").is_ok(), "an empty volume has no data");
+        std::fs::write(path.join("disk/file"), "").unwrap();
         assert!(refused(&path, "demo", "rcs-0").contains("no node.toml"));
     }
 }

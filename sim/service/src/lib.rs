@@ -26,6 +26,7 @@ pub mod folder;
 mod identity;
 pub mod log;
 mod monitor;
+mod obstacles;
 mod otlp;
 pub mod recordings;
 mod series;

@@ -15,6 +15,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 mod undelivered;
+mod volume;
 
 pub(crate) use restore::{last_restore, restore};
 pub(crate) use undelivered::Undelivered;
