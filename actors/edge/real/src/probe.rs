@@ -76,7 +76,7 @@ fn finding(node: &str, located: &Located, cordon: Option<Duration>) -> Option<Fi
         return Some(Finding::Refused(format!("{node} cannot write to its disk: free space or replace the disk")));
     }
     let held = located.total();
-    let remedy = "check the primary, or raise `segment_bytes` and `records_max`";
+    let remedy = "check the primary, or raise `records_max`";
     (held > 0).then(|| Finding::Refused(format!("{node} is full, with {held} undelivered records: {remedy}")))
 }
 
