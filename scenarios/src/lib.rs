@@ -47,6 +47,7 @@ pub fn registry() -> Registry {
             Arc::new(journal::crash_points::LogFiles::Guarded),
             Arc::new(consensus::testing::crash_points::WalFiles),
             Arc::new(edge::testing::crash_points::BufferFiles),
+            Arc::new(edge::testing::crash_points::BacklogFiles::default()),
             Arc::new(edge::testing::crash_points::LedgerFiles),
             Arc::new(dss::testing::crash_points::StoreFiles),
             Arc::new(workspace::testing::crash_points::LedgerFiles),
@@ -70,7 +71,7 @@ fn cluster_commands() -> Vec<runner::Extra> {
         runner::Extra {
             name: "cluster",
             about: "Starts, shows and stops a cluster's nodes on this machine",
-            main: |args| service::cli::cluster_by_intent(&services(), removal::check_for, args),
+            main: |args| service::cli::internal::cluster(&services(), removal::check_for, removal::uncordon, args),
         },
         runner::Extra {
             name: "node",

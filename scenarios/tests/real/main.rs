@@ -15,12 +15,15 @@ mod inputs;
 mod log;
 mod operating;
 mod outbound;
+mod outcomes;
+mod permissions;
 #[path = "../running/mod.rs"]
 mod running;
 mod service;
 mod snapshot;
 mod territory;
 mod trusted;
+mod undelivered;
 mod workspace;
 
 use running::program;
