@@ -134,9 +134,6 @@ impl Oracle for Repositories {
         if !self.is_requested {
             return None;
         }
-        if self.trees.values().all(Records::is_empty) {
-            return Some("no record was written".to_owned());
-        }
         let none = Records::new();
         for (did, hosted) in &self.hosted {
             let expected = self.trees.get(&hosted.tree).filter(|_| hosted.is_active).unwrap_or(&none);
@@ -152,7 +149,10 @@ impl Oracle for Repositories {
     }
 
     fn promises(&self) -> Option<Promises> {
-        let compared = self.hosted.keys().filter(|did| self.is_requested && self.archived.contains_key(*did)).count();
-        Some(Promises::new(self.hosted.len(), "hosted", compared, "compared with the archive"))
+        // Empty repositories match any archive, so a run without records is inconclusive.
+        let is_tested = self.is_requested && !self.trees.values().all(Records::is_empty);
+        let compared = self.hosted.keys().filter(|did| is_tested && self.archived.contains_key(*did)).count();
+        let promises = Promises::new(self.hosted.len(), "hosted", compared, "compared with the archive");
+        Some(if self.is_requested { promises.expecting_some() } else { promises })
     }
 }
