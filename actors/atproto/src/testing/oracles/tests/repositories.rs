@@ -29,12 +29,14 @@ fn the_archive_must_come_to_equal_the_repositories() {
 
 #[test]
 fn a_run_without_records_tests_nothing_and_is_no_stall() {
-    let mut panel = oracles::Panel::new(&[oracle::<Repositories>()]);
+    let mut repositories = (oracle::<Repositories>().make)();
     let history = "client comparison.requested
         pds server.status did=anna moves=0 is_active=true
         archive archive.took seq=1 did=anna kind=commit records=[] tree=0";
     check(oracle::<Repositories>(), &format!("{history}\npending nothing"));
-    panel.observe_all(&component::trial::observed(history)).unwrap();
-    let report = oracles::internal::reports(&panel).into_iter().flatten().next().unwrap();
+    for seen in component::trial::observed(history) {
+        repositories.observe(&seen).unwrap();
+    }
+    let report = component::internal::Report::of(repositories.promises().unwrap());
     assert_eq!((report.made, report.tested, report.expects_some), (1, 0, true));
 }
