@@ -3,7 +3,7 @@
 //! A run checks its time limit between two slices, so a stuck run never does. No thread can be stopped safely from outside.
 //! So another thread names the run and exits.
 
-#![allow(clippy::disallowed_methods, reason = "a stuck run shows only in real time")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a stuck run shows only in real time")]
 
 use contract::time::Duration;
 use scenario::internal::{Blame, ChildTime, Model, RunResult};
