@@ -132,3 +132,17 @@ fn root_hands_over_nothing_behind_a_link_to_its_own_directory() {
     site.run(ROOT, "snapshot w --name s", 0);
     assert_eq!((site.access("s").0, site.access("s/events.jsonl")), (ROOT, (ROOT, 0o600)));
 }
+
+#[test]
+fn root_neither_copies_nor_restores_saved_files_behind_a_link_to_its_own_directory() {
+    let Some(site) = Site::new(0o755) else { return };
+    site.run(SERVICE, "snapshot w --name before", 0);
+    fs::create_dir(site.path("private")).unwrap();
+    fs::rename(site.path("w/state/totals.json"), site.path("private/secret.json")).unwrap();
+    fs::remove_dir_all(site.path("w/state")).unwrap();
+    symlink("../private", site.path("w/state")).unwrap();
+    site.run(ROOT, "snapshot w --name after", 7);
+    assert!(!site.path("w/snapshots/after/state/secret.json").exists());
+    site.run(ROOT, "restore before w", 7);
+    assert!(!site.path("private/totals.json").exists() && site.path("private/secret.json").exists());
+}

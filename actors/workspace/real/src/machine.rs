@@ -75,6 +75,17 @@ impl Machine {
         }
     }
 
+    /// Refuses if the workspace's owner has linked a directory of `path` to one of another user, and root would follow it.
+    /// Root would hand that user's files to the owner. Snapshots are exempt, because a backup disk may belong to root.
+    fn check_links(&self, path: &str) -> Result<(), DiskError> {
+        let below = self.below(path).filter(|below| below.contains('/') && !below.starts_with("snapshots/"));
+        let Some(below) = below.filter(|_| rustix::process::geteuid().is_root()) else { return Ok(()) };
+        match Access::inherited(&self.root, None).map(|access| access.open(&self.root, below.as_ref(), OFlags::PATH)) {
+            Some(Ok(None)) => Err(disk_error(Errno::ACCESS)),
+            _ => Ok(()),
+        }
+    }
+
     /// Creates a file with the attributes that it inherits.
     fn create(&self, below: &str) -> Result<(), Errno> {
         let access = Access::inherited(&self.root, self.template(below).as_deref()).ok_or(Errno::NOENT)?;
@@ -148,6 +159,7 @@ impl Storage for Machine {
         let path = &*real_name(path);
         let located = self.locate(path)?;
         let Some(below) = self.below(path) else { return self.local.storage().open(located, mode) };
+        self.check_links(path)?;
         if mode != Open::CreateNew {
             let existing = self.local.storage().open(located, if mode == Open::Read { mode } else { Open::Write });
             if let (Ok(file), Open::Read) = (existing, mode) {
@@ -170,6 +182,7 @@ impl Storage for Machine {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.check_links(to)?;
         self.keep_access(from, to).map_err(disk_error)?;
         let (old, new) = (self.locate(from)?, self.locate(to)?);
         let renamed = self.local.storage().rename(old, new);
@@ -202,6 +215,7 @@ impl Storage for Machine {
         self.local.storage().link(existing, to)
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
+        self.check_links(path)?;
         self.locate(&real_name(path)).and_then(|path| self.local.storage().unlink(path))
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {

@@ -99,8 +99,12 @@ impl Workspace {
 
     /// Removes the events of a replaced ledger from the projection.
     pub(crate) fn clear_projection(&self) {
-        // If the rows stay, the next update compares them with the ledger.
-        let _ = Connection::open_with_flags(self.path().join(PROJECTION), OpenFlags::SQLITE_OPEN_READ_WRITE)
+        // If the rows stay, the next update compares them with the ledger. A link may lead to another workspace.
+        let path = self.path().join(PROJECTION);
+        if path.is_symlink() {
+            return;
+        }
+        let _ = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)
             .and_then(|sqlite| sqlite.execute_batch(&format!("BEGIN IMMEDIATE; {CLEAR} COMMIT;")));
     }
 
