@@ -5,7 +5,7 @@ use crate::cluster::{Cluster, Node};
 use crate::identity::stored;
 use anyhow::{Result, anyhow, bail};
 use contract::Wall;
-use contract::admission::{Cookie, Roster};
+use contract::admission::{Cookie, Mismatch, Roster};
 use std::collections::BTreeSet;
 use std::path::Path;
 use xxhash_rust::xxh3::Xxh3;
@@ -68,7 +68,10 @@ pub(super) fn is_foreign_disk(cluster: &Cluster, node: &str, source: &Path) -> b
     let is_same_disk = saved_and_present(cluster, node, source).is_some_and(|[saved, present]| {
         saved.stamp.is_some() && Cookie::new(node, present.stamp, saved.roster).own_mismatch().is_none()
     });
-    !is_same_disk && is_other_cluster(cluster, node, source)
+    // The roster lies outside a volume that is mounted at `disk`, so only the stamp shows that it is the wrong one.
+    let is_other_volume = stored::read_cookie(&cluster.data.join(node), node)
+        .is_ok_and(|present| present.own_mismatch() == Some(Mismatch::OtherDisk));
+    !is_same_disk && (is_other_volume || is_other_cluster(cluster, node, source))
 }
 
 fn saved_and_present(cluster: &Cluster, node: &str, source: &Path) -> Option<[Cookie; 2]> {

@@ -32,18 +32,20 @@ pub(super) fn carry(folder: &Path, staged: &Path, is_foreign: bool) -> Result<Un
     let disk = folder.join("disk");
     let saved = folder.join(SAVED);
     release(folder)?;
-    if is_foreign {
+    // An interrupted attempt that saved the records has shown that they are ours, and may have moved the proof aside.
+    if is_foreign && !saved.exists() {
         return Ok(Undelivered::Foreign(size(&disk)?));
     }
     files::make_folder(&saved)?;
-    merge(&disk, &saved)?;
-    merge(&saved, &staged.join("disk"))?;
+    merge(&disk, &saved, Tie::Keep)?;
+    merge(&saved, &staged.join("disk"), Tie::Keep)?;
     Ok(Undelivered::Kept(size(&saved)?))
 }
 
 /// Adds the record files of the backup in `staged` to the present disk of the edge in `folder`.
 pub(super) fn add(staged: &Path, folder: &Path) -> Result<Undelivered> {
-    merge(&staged.join("disk"), &folder.join("disk"))?;
+    // The backup was verified, while a present file may have rotted.
+    merge(&staged.join("disk"), &folder.join("disk"), Tie::Replace)?;
     Ok(Undelivered::Added(size(&staged.join("disk"))?))
 }
 
@@ -56,13 +58,20 @@ pub(super) fn release(folder: &Path) -> Result<()> {
     Ok(())
 }
 
+/// What [`merge`] does with a target that is as long as its source.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tie {
+    Keep,
+    Replace,
+}
+
 /// Durably adds the record files of `from` to `to`. Files only grow, so the longer of two with one name has all records.
-fn merge(from: &Path, to: &Path) -> Result<()> {
+fn merge(from: &Path, to: &Path, tie: Tie) -> Result<()> {
     let draft = to.join(DRAFT);
     for (name, bytes) in record_files(from)? {
         let source = from.join(&name);
         let target = to.join(&name);
-        if target.metadata().is_ok_and(|found| found.len() >= bytes) {
+        if target.metadata().is_ok_and(|found| found.len() > bytes || (found.len() == bytes && tie == Tie::Keep)) {
             continue;
         }
         files::remove(&draft)?;
@@ -113,11 +122,21 @@ mod tests {
         for attempt in ["first", "second"] {
             let staged = folder.join(attempt);
             fill(&staged, &[("staging.log-1-a", "saved"), ("active.log-2-a", "gr")]);
-            assert_eq!(carry(folder, &staged, false).unwrap(), Undelivered::Kept(8));
+            assert_eq!(carry(folder, &staged, attempt == "second").unwrap(), Undelivered::Kept(8));
             assert_eq!(size(&staged.join("disk")).unwrap(), 13);
             fs::write(folder.join(RESTORING), "").unwrap();
             let _ = fs::remove_dir_all(folder.join("disk"));
         }
+    }
+
+    #[test]
+    fn a_verified_backup_replaces_a_rotted_file_of_the_same_length() {
+        let root = tempfile::TempDir::new().unwrap();
+        let staged = root.path().join("staged");
+        fill(root.path(), &[("staging.log-1-a", "r#cord")]);
+        fill(&staged, &[("staging.log-1-a", "record")]);
+        add(&staged, root.path()).unwrap();
+        assert_eq!(fs::read_to_string(root.path().join("disk/staging.log-1-a")).unwrap(), "record");
     }
 
     #[test]

@@ -63,8 +63,11 @@ impl<'a> Keeper<'a> {
             let keep = "if the data is this node's latest, keep it with";
             StartError::Invalid(format!("{why}: mount the right volume; {keep} `{replace} --keep-data`"))
         })?;
+        let last = last_run::read(cluster);
+        // Once an edge has joined a later restore, its last run no longer shows that its disk is an old copy.
+        let was_behind = cookie.roster.restored_at() == last.restored_at() && cookie.is_behind(&last);
         let voters = rejoin::reconcile(cluster, &mut cookie, &peers::all(cluster, node, trust.clone()).await);
-        if cookie.is_behind(&last_run::read(cluster)) {
+        if was_behind || cookie.is_behind(&last) {
             let witness = last_run::path(cluster).unwrap_or_default().display().to_string();
             return Err(explain::rejection(cluster, described, Mismatch::Outdated, &[witness]));
         }
