@@ -1,4 +1,6 @@
-//! `make audit-table`: how well the audit of a relay finds what the relay hides, over 1,000 runs or as many as its argument says.
+//! `make audit-table`: how well the audit of a relay finds what the relay hides, with and without faults.
+//!
+//! The arguments are the number of runs, and the first seed.
 //!
 //! The relay in the simulator says what it hides, so the numbers need no estimate.
 
@@ -13,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const SCENARIO: &str = "scenarios/fast/atproto_main.toml";
 
+/// The audit was developed on lower seeds.
+const FIRST_SEED: u64 = 1_000_000;
+
 /// What all runs have said.
 #[derive(Default)]
 struct Table {
@@ -26,17 +31,25 @@ struct Table {
 }
 
 fn main() -> Result<(), String> {
-    let seeds =
-        std::env::args().nth(1).map_or(Ok(1_000), |text| text.parse::<u64>().map_err(|error| error.to_string()))?;
+    let argument = |nth, default| {
+        std::env::args()
+            .nth(nth)
+            .map_or(Ok(default), |text| text.parse::<u64>().map_err(|error| format!("{text}: {error}")))
+    };
+    let (runs, first) = (argument(1, 1_000)?, argument(2, FIRST_SEED)?);
     let registry = scenarios::registry();
-    let scenario = Scenario::load(SCENARIO, &registry).map_err(|error| format!("{SCENARIO}: {error:?}"))?;
-    let mut table = Table::default();
-    for seed in 0..seeds {
-        let drawn = draw(&scenario, seed, 0, false).map_err(|error| format!("{error:?}"))?;
-        let history = Engine::new(&scenario, &drawn, &registry).recording().run().history;
-        table.add(history.iter().filter_map(|seen| Fact::read(&seen.mark)?.ok()));
+    let mut scenario = Scenario::load(SCENARIO, &registry).map_err(|error| format!("{SCENARIO}: {error:?}"))?;
+    for faults in ["with", "without"] {
+        let mut table = Table::default();
+        for seed in first..first + runs {
+            let drawn = draw(&scenario, seed, 0, false).map_err(|error| format!("{error:?}"))?;
+            let run = Engine::new(&scenario, &drawn, &registry).recording().run();
+            table.add(run.history.iter().filter_map(|seen| Fact::read(&seen.mark)?.ok()));
+        }
+        println!("\n{runs} runs of {SCENARIO} {faults} faults, from seed {first}");
+        table.show();
+        scenario.faults.clear();
     }
-    table.show(seeds);
     Ok(())
 }
 
@@ -68,8 +81,8 @@ impl Table {
         }
     }
 
-    fn show(&mut self, seeds: u64) {
-        println!("{seeds} runs of {SCENARIO}, in which the mesh has seen {} commits\n", self.seen);
+    fn show(&mut self) {
+        println!("the mesh has seen {} commits\n", self.seen);
         println!("{:>8}  hidden by the relay; the audit says", self.hidden);
         for (verdict, count) in &self.verdicts {
             println!("{count:>8}  - {verdict}");
@@ -78,10 +91,7 @@ impl Table {
         let found = self.verdicts.get("hidden").copied().unwrap_or(0);
         let ratio = |good: usize, all: usize| good as f64 / all.max(1) as f64;
         println!("precision {:.4}", ratio(self.accused - self.falsely, self.accused));
-        println!(
-            "recall    {:.4}; the others cannot be known, which the judge `audits` checks",
-            ratio(found, self.hidden)
-        );
+        println!("recall    {:.4}", ratio(found, self.hidden));
         self.later.sort_unstable();
         let at = |part: usize| self.later.get(self.later.len() * part / 100).copied().unwrap_or(0);
         println!("the others come later through the relay by {} ms (median), {} ms (99 %)", at(50), at(99));

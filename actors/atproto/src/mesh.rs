@@ -3,21 +3,24 @@
 //! Its log makes each sighting final, so that readers get every event once. The crawler tells it which servers there are. Sightings
 //! are numbered as entries of the log, so some numbers are left out.
 
+mod sightings;
+
+use crate::audit::internal::{Event, FollowEvents, Kind, microseconds};
 use crate::fact::{Fact, id};
-use crate::message::{Crawl, Follow, Hosts, Resolve, Sighting, Subscribe, Verify};
+use crate::message::{Crawl, Follow, Hosts, Resolve, Subscribe, Verify};
 use crate::stream::guard::{self, Guard};
 use crate::stream::intake::{self, Arrival, Intake, New, Progress, Recalled, What};
 use crate::stream::parts::fitting;
 use crate::stream::watchdog::Watchdog;
-use component::{Call, Ctx, Reply, Request, Service};
+use crate::wire::Frame;
+use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, limit, mark};
 use journal::Log;
 use serde::{Deserialize, Serialize};
+use sightings::{Reader, Sightings};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Sightings in one reply.
-const PAGE: usize = 100;
 /// Bytes of entries that are written at once.
 const WRITE_BYTES: usize = 256 * 1024;
 
@@ -60,8 +63,21 @@ enum Entry {
     },
     /// A checkpoint of servers or accounts, as 0.1.0 wrote it.
     Recalled(Recalled),
-    /// An event, and where its server is resumed after it.
+    /// An event, and where its server is resumed after it, as 0.1.1 wrote it.
     Passed { server: (String, u64), did: String, what: What, progress: Progress },
+    /// The same, with what the audit needs to know of the event's frame.
+    Framed { server: (String, u64), did: String, what: What, progress: Progress, origin: Origin },
+}
+
+/// The frame in which an event came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Origin {
+    /// The frame was not logged, or the intake made the event itself.
+    Unknown,
+    Commit,
+    Sync,
+    /// An `#account` or `#identity` with this date, in microseconds since 1970.
+    Dated(i64),
 }
 
 /// The mesh.
@@ -73,15 +89,7 @@ pub struct Mesh {
     watchdog: Watchdog,
     /// Events that are seen as soon as they are durable.
     unwritten: VecDeque<Entry>,
-    sightings: VecDeque<Sighting>,
-    waiting: Vec<Waiting>,
-}
-
-/// A reader that gets its reply as soon as there is a sighting after its last one.
-#[derive(Clone, Debug)]
-struct Waiting {
-    call: Call<Follow>,
-    after: u64,
+    sightings: Sightings,
 }
 
 impl Service for Mesh {
@@ -102,21 +110,17 @@ impl Service for Mesh {
             intake,
             watchdog: Watchdog::default(),
             unwritten: VecDeque::new(),
-            sightings: VecDeque::new(),
-            waiting: Vec::new(),
+            sightings: Sightings::default(),
         };
         for (number, entry) in (first..).zip(entries) {
-            match entry {
-                Entry::Event { server, did, what } => {
-                    mesh.intake.replay(number, &server, &did, &what, None, ctx)?;
-                    mesh.add_sighting(number, server, did, what, ctx);
+            match &entry {
+                Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
+                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
+                    mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
                 }
-                Entry::Passed { server, did, what, progress } => {
-                    mesh.intake.replay(number, &server, &did, &what, Some(progress), ctx)?;
-                    mesh.add_sighting(number, server, did, what, ctx);
-                }
-                Entry::Recalled(recalled) => mesh.intake.migrate(recalled, ctx)?,
+                Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
             }
+            mesh.add_sighting(number, entry, ctx);
         }
         mesh.intake.trim(mesh.log.next() - 1, ctx)?;
         // The others follow when the crawler names them again.
@@ -144,10 +148,7 @@ impl Service for Mesh {
                 return Ok(());
             }
             Heard::Follow(Request { call, question }) => {
-                // A repeated request replaces the waiting one.
-                self.waiting.retain(|waiting| waiting.call.id != call.id);
-                self.waiting.push(Waiting { call, after: question.after });
-                self.reply_to_waiting(ctx);
+                self.sightings.serve(Reader::Commits(call), question.after, ctx);
                 return Ok(());
             }
             Heard::Hosts(Request { call, question }) => {
@@ -158,13 +159,14 @@ impl Service for Mesh {
             Heard::Resolved(answer) => self.intake.on_resolved(answer, ctx),
             Heard::Verified(answer) => self.intake.on_verified(answer, ctx),
         };
-        while let Some(Arrival { server: (server, seq), did, what, .. }) = arrival {
+        while let Some(Arrival { server: (server, seq), did, what, message }) = arrival {
             // An `#identity` is logged too, or a restart would repeat its lookup.
             if !matches!(what, What::Restated) {
+                let origin = self.origin(server, &message);
                 self.intake.note(server, &did, &what);
                 let progress = self.intake.advance(server);
                 let server = (self.intake.address(server).to_owned(), seq);
-                self.unwritten.push_back(Entry::Passed { server, did, what, progress });
+                self.unwritten.push_back(Entry::Framed { server, did, what, progress, origin });
             }
             arrival = self.intake.go_on(server as usize, ctx);
         }
@@ -181,41 +183,53 @@ impl Service for Mesh {
             let entries: Vec<Entry> = self.unwritten.drain(..fit).collect();
             let first = self.log.append_all(&entries, &mut ctx.disk())?;
             for (number, entry) in (first..).zip(entries) {
-                let Entry::Passed { server, did, what, .. } = entry else { unreachable!("only events were written") };
-                self.add_sighting(number, server, did, what, ctx);
+                self.add_sighting(number, entry, ctx);
             }
         }
         self.intake.settle(ctx);
-        self.reply_to_waiting(ctx);
+        self.sightings.reply_to_waiting(ctx);
         self.cut_log(ctx)
     }
 }
 
 impl Mesh {
-    /// Notes a sighting, if the event is a commit.
-    fn add_sighting(&mut self, number: u64, server: (String, u64), did: String, what: What, ctx: &mut Ctx<'_, Self>) {
-        let What::Commit(New { head, key }) = what else { return };
-        ctx.emit(Fact::Seen { number, did: did.clone(), rev: head.rev.to_string(), commit: id(&head.commit) });
-        self.sightings.push_back(Sighting { number, server, did, rev: head.rev, commit: head.commit, key });
-        if self.sightings.len() > self.config.sightings {
-            self.sightings.pop_front();
+    fn origin(&mut self, server: u32, message: &[u8]) -> Origin {
+        match Frame::decode(message) {
+            Ok(Frame::Commit(_)) => Origin::Commit,
+            Ok(Frame::Sync(_)) => Origin::Sync,
+            Ok(Frame::Account(event)) if !self.intake.has_inserted(server, event.did) => {
+                Origin::Dated(microseconds(event.time))
+            }
+            Ok(Frame::Identity(event)) => Origin::Dated(microseconds(event.time)),
+            _ => Origin::Unknown,
         }
     }
 
-    /// Answers the readers for whom there is something new.
-    fn reply_to_waiting(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let last = self.sightings.back().map_or(0, |last| last.number);
-        for Waiting { call, after } in self.waiting.extract_if(.., |waiting| waiting.after < last) {
-            let next = self.sightings.partition_point(|sighting| sighting.number <= after);
-            let page = self.sightings.range(next..).take(limit!(ctx, PAGE, 8));
-            call.reply(fitting(page.cloned(), ctx.message_bytes_max()), ctx);
-        }
+    /// Makes a sighting of a durable entry, if the audit can recognise its event on a relay's stream.
+    fn add_sighting(&mut self, number: u64, entry: Entry, ctx: &mut Ctx<'_, Self>) {
+        let ((server, seq), did, what, origin) = match entry {
+            Entry::Event { server, did, what } | Entry::Passed { server, did, what, .. } => {
+                (server, did, what, Origin::Unknown)
+            }
+            Entry::Framed { server, did, what, origin, .. } => (server, did, what, origin),
+            Entry::Recalled(_) => return,
+        };
+        let kind = match (what, origin) {
+            (What::Commit(New { head, key }), _) => {
+                ctx.emit(Fact::Seen { number, did: did.clone(), rev: head.rev.to_string(), commit: id(&head.commit) });
+                Kind::Commit { rev: head.rev, commit: head.commit, key, may_be_sync: origin != Origin::Commit }
+            }
+            (What::Account(status), Origin::Dated(time)) => Kind::Account { status, time },
+            (What::Identity, Origin::Dated(time)) => Kind::Identity { time },
+            _ => return,
+        };
+        self.sightings.add(Event { number, server, seq, did, kind }, self.config.sightings);
     }
 
     /// Cuts the log once half of it is no longer needed, and bounds the accounts in memory.
     fn cut_log(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let next = self.log.next();
-        let oldest = self.sightings.front().map_or(next, |sighting| sighting.number);
+        let oldest = self.sightings.oldest().unwrap_or(next);
         let needless = oldest - self.log.start();
         if needless > (next - oldest).max(self.config.sightings as u64) || needless > 0 && ctx.choose("mesh.cut_soon") {
             // The cut removes events that a restart would otherwise replay into the accounts.
@@ -224,5 +238,52 @@ impl Mesh {
             self.log.cut_before(oldest, &mut ctx.disk())?;
         }
         self.intake.trim(next - 1, ctx)
+    }
+}
+
+component::hears! {
+    /// [`Heard`], and the request that only the audit sends.
+    pub(crate) enum Input {
+        Crawl(Request<Crawl>),
+        Follow(Request<Follow>),
+        Hosts(Request<Hosts>),
+        Batch(Reply<Subscribe>),
+        Resolved(Reply<Resolve>),
+        Verified(Reply<Verify>),
+        FollowEvents(Request<FollowEvents>),
+    }
+}
+
+/// A mesh that also reports `#account` and `#identity` events, for which the released [`Heard`] has no request.
+#[derive(Clone, Debug)]
+pub(crate) struct MeshV2(Mesh);
+
+impl Service for MeshV2 {
+    type Config = Config;
+    type Heard = Input;
+    type Timer = ();
+
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        Mesh::boot(config, &mut ctx.lend()).map(MeshV2)
+    }
+
+    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let heard = match input {
+            Input::Crawl(message) => Heard::Crawl(message),
+            Input::Follow(message) => Heard::Follow(message),
+            Input::Hosts(message) => Heard::Hosts(message),
+            Input::Batch(message) => Heard::Batch(message),
+            Input::Resolved(message) => Heard::Resolved(message),
+            Input::Verified(message) => Heard::Verified(message),
+            Input::FollowEvents(request) => {
+                self.0.sightings.follow(&request, self.0.log.next() - 1, ctx);
+                return Ok(());
+            }
+        };
+        self.0.hear(heard, &mut ctx.lend())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.0.wake((), &mut ctx.lend())
     }
 }

@@ -172,6 +172,8 @@ pub enum Verified {
 }
 
 /// Asks a relay for the status of a server and an account (`getHostStatus`, `getRepoStatus`).
+///
+/// Without an account, only the reply's fields about the server count. Without a server too, only its `seq` counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ask {
     /// The account.

@@ -6,6 +6,14 @@ use std::collections::BTreeSet;
 
 pub use commits::Defect;
 
+/// Defects of an audit that cannot read its relay from the first event on.
+pub mod joining {
+    component::defects! {
+        P208 LateBase = "the audit takes a server's base only when one of its events is already missing",
+        P209 ForgetsAtRestart = "the audit forgets its cursors and findings when it restarts",
+    }
+}
+
 mod commits {
     component::defects! {
         P50 HiddenByDate = "the audit takes an event for hidden five seconds after its date, whatever the relay says",
@@ -30,6 +38,7 @@ pub mod trust {
 /// The defects that are switched on in one process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
+    pub(crate) joining: joining::Planted,
     commits: commits::Planted,
     pub(crate) trust: trust::Planted,
 }
@@ -40,7 +49,11 @@ impl Planted {
     /// # Errors
     /// If one is wanted and this build has none.
     pub fn among(wanted: &BTreeSet<String>) -> Result<Self, PlanError> {
-        Ok(Planted { commits: commits::Planted::among(wanted)?, trust: trust::Planted::among(wanted)? })
+        Ok(Planted {
+            joining: joining::Planted::among(wanted)?,
+            commits: commits::Planted::among(wanted)?,
+            trust: trust::Planted::among(wanted)?,
+        })
     }
 
     /// Whether `defect` is switched on.

@@ -11,6 +11,7 @@ mod entry;
 mod tests;
 mod window;
 
+use crate::audit::internal::WasRefused;
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
@@ -202,13 +203,28 @@ component::config! {
     }
 }
 
-/// A relay with the settings that [`Config`] cannot take, because programs construct it.
+component::hears! {
+    /// [`Heard`], and the request that only the audit sends.
+    pub(crate) enum Input {
+        Subscribe(Request<Subscribe>),
+        Standing(Request<message::Ask>),
+        Crawl(Request<Crawl>),
+        Hosts(Request<Hosts>),
+        Repos(Request<Repos>),
+        Batch(Reply<Subscribe>),
+        Resolved(Reply<Resolve>),
+        Verified(Reply<Verify>),
+        WasRefused(Request<WasRefused>),
+    }
+}
+
+/// A relay with the settings and requests that the released [`Config`] and [`Heard`] cannot take.
 #[derive(Clone, Debug)]
 pub(crate) struct RelayV2(Relay);
 
 impl Service for RelayV2 {
     type Config = ConfigV2;
-    type Heard = Heard;
+    type Heard = Input;
     type Timer = Timer;
 
     fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -217,7 +233,26 @@ impl Service for RelayV2 {
         Ok(RelayV2(relay))
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let heard = match input {
+            Input::Subscribe(message) => Heard::Subscribe(message),
+            Input::Standing(message) => Heard::Standing(message),
+            Input::Crawl(message) => Heard::Crawl(message),
+            Input::Hosts(message) => Heard::Hosts(message),
+            Input::Repos(message) => Heard::Repos(message),
+            Input::Batch(message) => Heard::Batch(message),
+            Input::Resolved(message) => Heard::Resolved(message),
+            Input::Verified(message) => Heard::Verified(message),
+            Input::WasRefused(Request { call, question: WasRefused { server, seq } }) => {
+                self.0.write_all(&mut ctx.lend())?;
+                let was_refused = self.0.intake.may_have_refused(&server, seq);
+                if was_refused {
+                    ctx.mark(mark!("relay.refusal_admitted", server = server, seq = seq));
+                }
+                call.reply(was_refused, ctx);
+                return Ok(());
+            }
+        };
         self.0.hear(heard, &mut ctx.lend())
     }
 
@@ -343,6 +378,7 @@ impl Relay {
             return true;
         }
         if let Some(why) = self.bars(server.0, did) {
+            self.intake.note_decision(server.0, server.1, true);
             if why == THROTTLED {
                 if let Some(New { head, .. }) = new {
                     self.intake.note_throttled(server.0, did, since(message), head.rev);

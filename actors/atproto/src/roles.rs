@@ -1,8 +1,8 @@
 //! The roles that scenario files can name.
 
-use crate::audit::Audit;
+use crate::audit::Auditor;
 use crate::crawler::Crawler;
-use crate::mesh::Mesh;
+use crate::mesh::MeshV2;
 use crate::metrics::METRICS;
 use crate::relay::RelayV2;
 use crate::stream::worker::Worker;
@@ -26,11 +26,11 @@ component::roles! {
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
     system "mesh": "follows all servers itself, which it finds through the directory" only 1 node, ready METRICS, {
-        "mesh" => Mesh,
+        "mesh" => MeshV2,
         "crawler" => Crawler,
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
-    system "audit": "finds out what the relay hides" only 1 node, { "audit" => Audit }
+    system "audit": "finds out what the relay hides" only 1 node, { "audit" => Auditor }
     client "author": "users who write records, change their accounts, and move to other servers" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
     client "mishaps": "large commits, bursts, a slow directory, servers that roll back" { "mishaps" => Mishaps }

@@ -1,45 +1,108 @@
-//! When to ask the relay about each missing commit. Servers take turns, so one that the relay ignores delays no other.
+//! What the audit has to ask the relay, and when. None of it is durable: it follows from the open events.
+//!
+//! An overdue event *waits* until the relay's progress with its server has passed it, and is then *ready* for an inquiry.
 
-use crate::wire::Cid;
-use contract::Duration;
+use contract::{Duration, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Agenda {
-    /// Each server's commits, by the time at which they are due.
-    servers: BTreeMap<String, BTreeSet<(Duration, Cid)>>,
-    /// The server that had the last turn.
-    last: String,
+    /// The open events that are not overdue yet, each with the time for which the stream had been alive at its sighting.
+    pub fresh: BTreeMap<u64, Duration>,
+    pub overdue: BTreeMap<u64, Overdue>,
+    pub servers: BTreeMap<String, Watch>,
+    /// The servers about which the relay is to be asked, by the time at which that is due.
+    polls: BTreeSet<(Time, String)>,
+    /// The ready events of each server that has any.
+    ready: BTreeMap<String, BTreeSet<u64>>,
+    /// The server that had the last inquiry.
+    last_turn: String,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Overdue {
+    /// How long the stream had been alive at the sighting.
+    pub since: Duration,
+    /// Whether the relay has said that it has not got this far.
+    pub is_late: bool,
+    pub is_unread: bool,
+    /// How often the event's last step went unanswered: the lookup of a `did:web`, or the question about its refusal.
+    pub unanswered: u32,
+}
+
+/// The questions about one server.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Watch {
+    pub waiting: BTreeSet<u64>,
+    /// No poll of the server is sent before this time.
+    pub quiet_until: Time,
+    pub wants_base: bool,
+    pub is_asked: bool,
+    due: Option<Time>,
 }
 
 impl Agenda {
-    pub(super) fn add(&mut self, server: &str, due: Duration, commit: Cid) {
-        self.servers.entry(server.to_owned()).or_default().insert((due, commit));
+    pub(super) fn watch(&mut self, server: &str) -> &mut Watch {
+        self.servers.entry(server.to_owned()).or_default()
     }
 
-    pub(super) fn remove(&mut self, server: &str, due: Duration, commit: Cid) {
-        if self.servers.get_mut(server).is_some_and(|commits| commits.remove(&(due, commit)) && commits.is_empty()) {
-            self.servers.remove(server);
+    /// Schedules a poll, unless one is under way or due sooner.
+    pub(super) fn poll_at(&mut self, server: &str, at: Time) {
+        let watch = self.watch(server);
+        let at = at.max(watch.quiet_until);
+        if watch.is_asked || watch.due.is_some_and(|due| due <= at) {
+            return;
+        }
+        if let Some(later) = watch.due.replace(at) {
+            self.polls.remove(&(later, server.to_owned()));
+        }
+        self.polls.insert((at, server.to_owned()));
+    }
+
+    pub(super) fn take_poll(&mut self, now: Time) -> Option<String> {
+        self.polls.first().filter(|(due, _)| *due <= now)?;
+        let (_, server) = self.polls.pop_first()?;
+        self.watch(&server).due = None;
+        Some(server)
+    }
+
+    pub(super) fn make_ready(&mut self, server: &str, id: u64) {
+        self.ready.entry(server.to_owned()).or_default().insert(id);
+    }
+
+    /// Takes the ready events of one server that `select` picks. Servers take turns, so none delays another.
+    pub(super) fn take_ready(&mut self, select: impl FnOnce(&BTreeSet<u64>) -> Vec<u64>) -> Option<Vec<u64>> {
+        let later = self.ready.range::<str, _>((Excluded(&*self.last_turn), Unbounded));
+        let (server, ids) = later.chain(self.ready.range::<str, _>((Unbounded, Included(&*self.last_turn)))).next()?;
+        let (server, ids) = (server.clone(), select(ids));
+        for id in &ids {
+            self.remove_ready(&server, *id);
+        }
+        self.last_turn = server;
+        Some(ids)
+    }
+
+    fn remove_ready(&mut self, server: &str, id: u64) {
+        if self.ready.get_mut(server).is_some_and(|ids| ids.remove(&id) && ids.is_empty()) {
+            self.ready.remove(server);
         }
     }
 
-    /// Takes a commit that was due before `now`.
-    pub(super) fn take(&mut self, now: Duration) -> Option<Cid> {
-        let later = self.servers.range::<str, _>((Excluded(&*self.last), Unbounded));
-        let mut all = later.chain(self.servers.range::<str, _>((Unbounded, Included(&*self.last))));
-        let (server, (due, commit)) = all.find_map(|(server, commits)| {
-            commits.first().filter(|(due, _)| *due < now).map(|first| (server.clone(), *first))
-        })?;
-        self.remove(&server, due, commit);
-        self.last = server;
-        Some(commit)
+    /// Forgets an event that has its verdict.
+    pub(super) fn remove(&mut self, server: &str, id: u64) {
+        self.fresh.remove(&id);
+        if self.overdue.remove(&id).is_some() {
+            self.watch(server).waiting.remove(&id);
+            self.remove_ready(server, id);
+        }
     }
 
-    /// Up to `count` commits of the server that has the most.
-    pub(super) fn surplus(&self, count: usize) -> Vec<Cid> {
-        let most = self.servers.values().max_by_key(|commits| commits.len());
-        most.into_iter().flatten().take(count).map(|(_, commit)| *commit).collect()
+    /// Forgets all that the relay has said, and keeps the ages of the events.
+    pub(super) fn start_over(&mut self) {
+        let Agenda { mut fresh, overdue, .. } = std::mem::take(self);
+        fresh.extend(overdue.into_iter().map(|(id, event)| (id, event.since)));
+        self.fresh = fresh;
     }
 }
 
@@ -49,13 +112,12 @@ mod tests {
 
     #[test]
     fn a_server_with_many_missing_commits_delays_no_other() {
-        let (mut agenda, commit, at) = (Agenda::default(), |n: u8| Cid::of_raw(&[n]), Duration::from_secs);
-        for n in 0..100 {
-            agenda.add("ignored", at(n.into()), commit(n));
+        let mut agenda = Agenda::default();
+        for id in 0..100 {
+            agenda.make_ready("ignored", id);
         }
-        agenda.add("other", at(200), commit(200));
-        agenda.add("other", at(400), commit(201));
-        assert_eq!([(); 4].map(|()| agenda.take(at(300)).unwrap()), [0, 200, 1, 2].map(commit));
-        assert_eq!(agenda.surplus(1), [commit(3)]);
+        agenda.make_ready("other", 200);
+        let first = |ids: &BTreeSet<u64>| Vec::from_iter(ids.first().copied());
+        assert_eq!([(); 4].map(|()| agenda.take_ready(first).unwrap()[0]), [0, 200, 1, 2]);
     }
 }

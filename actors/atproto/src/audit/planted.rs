@@ -1,20 +1,24 @@
 //! The audit's planted defects. Nothing here is correct.
 
-use super::{Audit, Cid, OpenCommit};
+use super::internal::{Kind, Name};
+use super::report::Verdict;
+use super::state::Open;
+use super::{Auditor, wall_us};
+use crate::fact::id;
+use crate::wire::Cid;
 use component::Ctx;
 
-/// Names a commit by its text, which never equals the binary form that the relay sends.
-pub(super) fn name_by_text(commit: Cid) -> Cid {
-    Cid::of_raw(commit.to_string().as_bytes())
+/// Names a commit of the relay by a text, which never equals the binary form that the mesh sends.
+pub(super) fn name_by_text(name: Name) -> Name {
+    Name { commit: id(&Cid::of_raw(name.commit.to_string().as_bytes())), ..name }
 }
 
 /// Calls every commit hidden whose date is older than the window, without asking anyone.
-pub(super) fn hide_by_date(audit: &mut Audit, ctx: &mut Ctx<'_, Audit>) {
-    let now = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
-    let window = audit.config.window.as_micros() as u64;
-    let is_old = |event: &OpenCommit| event.sighting.rev.microseconds() + window < now;
-    let old: Vec<Cid> = audit.open.iter().filter(|(_, event)| is_old(event)).map(|(name, _)| *name).collect();
-    for name in old {
-        audit.end(name, "hidden", ctx);
+pub(super) fn hide_by_date(audit: &mut Auditor, ctx: &mut Ctx<'_, Auditor>) {
+    let limit = wall_us(ctx).saturating_sub(audit.config.window.as_micros() as u64);
+    let is_old = |open: &Open| matches!(open.event.kind, Kind::Commit { rev, .. } if rev.microseconds() < limit);
+    let old: Vec<u64> = audit.state.open.iter().filter(|(_, open)| is_old(open)).map(|(id, _)| *id).collect();
+    for id in old {
+        audit.judge(id, Verdict::Hidden, ctx);
     }
 }

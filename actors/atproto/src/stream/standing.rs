@@ -21,6 +21,12 @@ pub(crate) struct CommitRequest<'a> {
 }
 
 impl<'a> CommitRequest<'a> {
+    /// A request about an event that is no commit, or with an empty `did` about the server alone.
+    pub(crate) fn without_commit(did: &'a str, server: &'a str, seq: u64) -> Self {
+        let rev = Tid::new(0, 0).unwrap_or_else(|| unreachable!("0 is a valid revision"));
+        CommitRequest { did, server, seq, rev }
+    }
+
     /// `None` if `request` is about an account.
     pub(crate) fn of(request: &'a Ask) -> Option<Self> {
         let (did, fragment) = request.did.split_once('#')?;

@@ -44,7 +44,7 @@ impl Network {
     }
 }
 
-async fn listen<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> String
+pub async fn listen<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> String
 where
     F: Future<Output = Option<()>> + Send + 'static,
 {

@@ -10,6 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 pub const RELAY: &str = "relay-0";
 pub const ARCHIVE: &str = "archive-0";
+pub const AUDIT: &str = "audit-0";
 pub const GATEWAY: &str = "pds-0";
 pub const FRONT: &str = "front";
 pub const ALL: [&str; 5] = ["directory-0", GATEWAY, RELAY, ARCHIVE, FRONT];
@@ -26,21 +27,34 @@ pub struct Nodes {
 
 impl Nodes {
     pub fn new(program: &Path, directory: &str, workers: usize) -> Nodes {
+        let tables = format!(
+            "[engines]\ndirectory = \"{directory}\"\npds = \"sockets://everywhere\"\n\
+            [settings.relay]\nworkers = {workers}\nserver_accounts = 100000000\n\
+            per_second = 1000000\nper_hour = 1000000000\nper_day = 1000000000\n"
+        );
+        Nodes::with(program, &ALL, &tables)
+    }
+
+    /// A cluster that audits the relay at this address.
+    pub fn for_audit(program: &Path, relay: &str) -> Nodes {
+        Nodes::with(
+            program,
+            &["directory-0", GATEWAY, RELAY, "mesh-0", AUDIT],
+            &format!("[engines]\nrelay = {relay:?}\n"),
+        )
+    }
+
+    fn with(program: &Path, names: &[&str], tables: &str) -> Nodes {
         let folder = tempfile::tempdir().expect(SURPRISE);
         // Below the ephemeral ports, so that no connection takes one while its node is down.
         let addresses = (7_830..8_000).map(|port| format!("127.0.0.1:{port}"));
         let mut free = addresses.filter(|address| TcpListener::bind(address).is_ok());
-        let lines = ALL
+        let lines = names
             .iter()
             .filter(|name| **name != FRONT)
             .map(|name| format!("{name} = {:?}", free.next().expect(SURPRISE)));
         let nodes = lines.collect::<Vec<_>>().join("\n");
-        let text = format!(
-            "name = \"scale\"\ndata = \"data\"\n[nodes]\n{nodes}\n\
-            [engines]\ndirectory = \"{directory}\"\npds = \"sockets://everywhere\"\n\
-            [settings.relay]\nworkers = {workers}\nserver_accounts = 100000000\n\
-            per_second = 1000000\nper_hour = 1000000000\nper_day = 1000000000\n"
-        );
+        let text = format!("name = \"scale\"\ndata = \"data\"\n[nodes]\n{nodes}\n{tables}");
         fs::write(folder.path().join("cluster.toml"), text).expect(SURPRISE);
         let front = free.next().expect(SURPRISE);
         Nodes { program: program.to_owned(), folder, front, running: BTreeMap::new(), heap: BTreeMap::new() }
@@ -92,7 +106,7 @@ impl Nodes {
 
 impl Drop for Nodes {
     fn drop(&mut self) {
-        for name in ALL {
+        for name in ALL.into_iter().chain([AUDIT]) {
             self.kill(name);
             if std::thread::panicking() {
                 let log = fs::read_to_string(self.folder.path().join(name)).unwrap_or_default();

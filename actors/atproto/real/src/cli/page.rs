@@ -1,8 +1,10 @@
 //! `stormproof atproto audit`: a page for people who know nothing of relays.
 
 use super::{RETRY, failure, role, unreachable};
+use atproto::audit::internal::{AccountFinding, AccountFindings};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
+use client::Client;
 use client::cli::{Common, Failure, USAGE};
 use output::escape_html as escape;
 use serde_json::json;
@@ -26,7 +28,7 @@ const REASONS: [Reason; 5] = [
         verdict: "hidden",
         title: "Left out without a reason",
         text: "The relay says that it has dealt with these changes and that it passes these accounts on. Its stream was read without a \
-            gap, and they are not on it. The author's signature was checked.",
+            gap, and they are not on it. The author's signature was checked, or for an account's status, that its own server sent it.",
     },
     Reason {
         verdict: "unread",
@@ -48,7 +50,8 @@ const REASONS: [Reason; 5] = [
         verdict: "unverifiable",
         title: "Cannot be judged",
         text: "These changes are missing, but there may be a harmless reason: the account has moved or has a new key since, its \
-            server removed them before the relay came to them, or the relay dealt with them before this audit began to read it.",
+            server removed them before the relay came to them, the relay dealt with them while this audit was not reading it, \
+            or they only hint at a new name or key.",
     },
 ];
 
@@ -79,9 +82,12 @@ pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failu
             })
         })
         .collect();
-    let json = json!({ "counts": found.counts, "open": found.open, "missing": missing });
+    let events = account_findings(&audit, &found).await;
+    let missing_events: Vec<_> = events.iter().map(event_json).collect();
+    let json =
+        json!({ "counts": found.counts, "open": found.open, "missing": missing, "missing_events": missing_events });
     if !common.is_json() {
-        output::replace(out, page(cluster.name(), &found).as_bytes())
+        output::replace(out, page(cluster.name(), &found, &events).as_bytes())
             .map_err(|error| failure(USAGE, format!("{}: {error}", out.display()), "name another file: --out FILE"))?;
     }
     let mut text = format!("{}: {hidden} changes were left out without a reason\n", out.display());
@@ -94,6 +100,34 @@ pub(super) async fn write(common: &Common, out: &Path) -> Result<ExitCode, Failu
     Ok(ExitCode::from(u8::from(hidden + unread > 0)))
 }
 
+/// The missing events that are no commits. An audit of an earlier release has none, and does not reply.
+async fn account_findings(audit: &Client, found: &Found) -> Vec<AccountFinding> {
+    let missing = count(found, |verdict| !verdict.starts_with("arrived") && verdict != "unread");
+    let mut events = Vec::<AccountFinding>::new();
+    // Findings are numbered from 1, and those that came after the counts were taken must not stand in for others.
+    if found.missing.iter().filter(|commit| commit.number <= missing).count() as u64 == missing {
+        return events;
+    }
+    loop {
+        match audit.ask(AccountFindings { after: events.last().map_or(0, |last| last.number) }, RETRY).await {
+            Ok(more) if more.is_empty() => return events,
+            Ok(more) => events.extend(more),
+            Err(error) => {
+                eprintln!("warning: missing account events are counted, but not listed: {error}");
+                return events;
+            }
+        }
+    }
+}
+
+fn event_json(event: &AccountFinding) -> serde_json::Value {
+    let kind = if event.status.is_some() { "account" } else { "identity" };
+    json!({
+        "server": event.server, "seq": event.seq, "did": event.did, "kind": kind, "status": event.status,
+        "verdict": event.verdict, "seen": date(event.seen_ms), "after_ms": event.after_ms,
+    })
+}
+
 fn date(ms: u64) -> String {
     let micros = i64::try_from(ms).unwrap_or(0).saturating_mul(1_000);
     Datetime::new(micros).map_or_else(String::new, |date| date.to_string())
@@ -103,7 +137,7 @@ fn count(found: &Found, is_counted: impl Fn(&str) -> bool) -> u64 {
     found.counts.iter().filter(|(_, verdict, _)| is_counted(verdict)).map(|(.., count)| count).sum()
 }
 
-fn page(cluster: &str, found: &Found) -> String {
+fn page(cluster: &str, found: &Found, events: &[AccountFinding]) -> String {
     let arrived = count(found, |verdict| verdict.starts_with("arrived"));
     let all = count(found, |_| true);
     let hidden = count(found, |verdict| verdict == "hidden");
@@ -128,7 +162,7 @@ relay passed on: {arrived} have arrived, {} have not, and {} are still being wai
         found.open.saturating_sub(unread)
     );
     if !found.is_whole {
-        page += "<p class=\"note\">The audit began when the relay had been running already. It does not judge what was before.</p>";
+        page += "<p class=\"note\">The audit has not read all that the relay ever sent. It does not judge what it has missed.</p>";
     }
     let reasons: Vec<&Reason> = REASONS.iter().filter(|reason| count(found, |it| it == reason.verdict) > 0).collect();
     for Reason { verdict, title, text } in reasons {
@@ -136,6 +170,7 @@ relay passed on: {arrived} have arrived, {} have not, and {} are still being wai
         let _ = write!(page, "<section class=\"{verdict}\"><h2>{title} <span>{number}</span></h2><p>{text}</p>");
         page += &servers(found, verdict);
         page += &changes(found.missing.iter().rev().filter(|it| it.verdict == *verdict));
+        page += &account_changes(events.iter().rev().filter(|it| it.verdict == *verdict));
         page += "</section>";
     }
     page + METHOD + "</main></html>\n"
@@ -177,6 +212,20 @@ fn changes<'a>(missing: impl Iterator<Item = &'a Finding>) -> String {
     text + "</table></details>"
 }
 
+fn account_changes<'a>(missing: impl Iterator<Item = &'a AccountFinding>) -> String {
+    let mut rows = String::new();
+    for event in missing.take(LISTED) {
+        let change = escape(event.status.as_deref().unwrap_or("new name or key"));
+        let seen = date(event.seen_ms).get(..19).unwrap_or_default().replace('T', " ");
+        let _ = write!(rows, "<tr><td>{}<td>{change}<td>{seen}<td>{}", escape(&event.did), event.seq);
+    }
+    if rows.is_empty() {
+        return rows;
+    }
+    let head = "<tr><th>account<th>change<th>seen<th>number on its server";
+    format!("<details open><summary>The last changes of accounts</summary><table>{head}{rows}</table></details>")
+}
+
 const STYLE: &str = "
 body{font:17px/1.55 system-ui,sans-serif;color:#1c2430;background:#f6f7f9;margin:0}main{max-width:52rem;margin:auto;padding:2.5rem 1.2rem}
 h1{font-size:1.9rem;line-height:1.2;margin:0 0 .6rem}h2{font-size:1.2rem;margin:0}h2 span{float:right}
@@ -201,7 +250,7 @@ mod tests {
     #[test]
     fn names_of_strangers_are_only_text() {
         let counts = vec![("https://<script>.test".to_owned(), "throttled".to_owned(), 3)];
-        let page = page("a & b", &Found { counts, ..Found::default() });
+        let page = page("a & b", &Found { counts, ..Found::default() }, &[]);
         assert!(
             page.contains("a &amp; b") && page.contains("https://&lt;script&gt;.test: 3") && !page.contains("<script")
         );

@@ -4,6 +4,7 @@
 //! account's events from its stream, so a relay that lags passes their numbers without ever getting them.
 
 use super::Intake;
+use super::refusals::Refusals;
 use crate::identity::syntax::Tid;
 use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
 use crate::stream::store::records::{OnceThrottled, Record, Skipped, Throttled, Upgrade};
@@ -14,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Omissions {
+    pub(super) refusals: Refusals,
     upgrade: Upgrade,
     is_upgrade_new: bool,
     /// By the server's address.
@@ -40,6 +42,7 @@ impl Omissions {
     pub(super) fn rows(&mut self, store: &Store, disk: &mut Disk<'_>) -> Result<Vec<Row>, Halt> {
         let mut rows = Vec::from_iter(std::mem::take(&mut self.is_upgrade_new).then(|| self.upgrade.row("")));
         rows.extend(std::mem::take(&mut self.changed).iter().map(|server| self.skipped[server].row(server)));
+        rows.extend(self.refusals.take_rows());
         for (key, links) in std::mem::take(&mut self.throttled) {
             let Throttled(mut revs) = Throttled::get(&key, store, disk)?.unwrap_or_default();
             for Link { since, rev } in links {
@@ -84,7 +87,9 @@ impl Intake {
         for (server, row) in store.with_prefix(&Skipped::key(""), &mut ctx.disk())? {
             skipped.insert(String::from_utf8_lossy(&server).into_owned(), Skipped::decode(&row)?);
         }
-        self.accounts.omissions = Some(Omissions { upgrade, is_upgrade_new, skipped, ..Omissions::default() });
+        let refusals = Refusals::read(store, &mut ctx.disk())?;
+        self.accounts.omissions =
+            Some(Omissions { refusals, upgrade, is_upgrade_new, skipped, ..Omissions::default() });
         Ok(())
     }
 

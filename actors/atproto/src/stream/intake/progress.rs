@@ -39,9 +39,11 @@ impl Intake {
     }
 
     /// The same for one account. It is 0 while the account is held, or the server is silent and so may have gone back.
+    /// Without an account it is also 0 during a replay, when events beyond the cursor were processed before.
     pub fn dealt(&self, server: u32, did: &str) -> u64 {
         let source = &self.sources[server as usize];
-        if source.has_replied && !source.held.has(did) { source.seq } else { 0 }
+        let is_too_low = did.is_empty() && source.is_replaying;
+        if source.has_replied && !is_too_low && !source.held.has(did) { source.seq } else { 0 }
     }
 
     /// Lets accounts overtake one whose lookup is slow. The owner must then store [`Self::advance`] with each arrival.

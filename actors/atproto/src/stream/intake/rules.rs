@@ -36,6 +36,19 @@ enum Home {
 
 impl Intake {
     pub(super) fn decide<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Next {
+        let next = self.apply_rules(server, event, ctx);
+        if matches!(next, Next::Pass(_) | Next::Drop) && !matches!(event.kind, Kind::Other) {
+            self.note_decision(server as u32, event.seq, matches!(next, Next::Drop));
+        }
+        next
+    }
+
+    /// Whether the `#account` that has just arrived is one that the intake has inserted, and so is on no server's stream.
+    pub(crate) fn has_inserted(&mut self, server: u32, did: &str) -> bool {
+        self.sources[server as usize].events(did).any(|event| event.has_activated)
+    }
+
+    fn apply_rules<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Next {
         match event.kind.clone() {
             Kind::Other => Next::Drop,
             _ if !self.load(&event.did, ctx) => Next::Check,

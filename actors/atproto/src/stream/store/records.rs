@@ -144,6 +144,14 @@ impl Record for Upgrade {
     const TAG: u8 = b'u';
 }
 
+/// The sequence numbers of a server's events that the relay has refused.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Refused(pub Spans);
+
+impl Record for Refused {
+    const TAG: u8 = b'r';
+}
+
 /// The sequence numbers for which a server has sent no readable event.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Skipped(pub Spans);

@@ -15,7 +15,7 @@ mod tests;
 pub fn oracles() -> Vec<OracleKind> {
     vec![
         oracle::<streams::Streams>(),
-        oracle::<audits::AuditsWithSkips>(),
+        oracle::<audits::StrictAudits>(),
         oracle::<replays::Replays>(),
         oracle::<accounts::Accounts>(),
         oracle::<repositories::Repositories>(),

@@ -1,24 +1,26 @@
 //! Compares the audit's verdicts with what the relay has really done (M3).
 //!
 //! - What is called hidden, the relay had hidden by then.
-//! - What was hidden is called hidden, unless the audit could not know it: because it was restarted, because the relay no longer
-//!   had everything, because the server has removed the commit, or because the account has a new key or server since.
+//! - What was hidden is called hidden, unless the audit could not know it: because the commit fell into a gap in the relay's
+//!   stream, because the server has removed it, or because the relay may have refused it after a change of key or server.
 //!   Nor can it know that the relay will hide a commit whose number the server had skipped.
 //! - What the relay does not pass on by its policy is called that.
+//! - A restart excuses nothing, and takes no finding back.
 //! - Every commit that the mesh has seen gets a verdict.
 
-mod skips;
+mod gaps;
+mod strict;
 
-pub(super) use skips::AuditsWithSkips;
+pub(super) use strict::StrictAudits;
 
 use crate::fact::{BY_SERVER, Fact};
 use crate::stream::standing::THROTTLED;
 use component::Oracle;
 use component::oracle::{Promises, Violation};
-use contract::{Observed, ProcessId};
+use contract::Observed;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The oracle.
+/// The oracle, as far as a [`Fact`] can tell. Scenarios run a stricter one, which also knows where each gap ends.
 #[derive(Clone, Debug, Default)]
 pub struct Audits {
     /// The commits that the mesh has seen, each with its account.
@@ -37,12 +39,17 @@ pub struct Audits {
     /// Accounts whose identity has changed.
     changed: BTreeSet<String>,
     known: BTreeSet<String>,
-    auditor: Option<ProcessId>,
+    /// The commits that the audit could not judge when they got their verdict.
+    excused: BTreeSet<u64>,
     /// Whether the audit has missed something.
     has_gap: bool,
 }
 
 impl Audits {
+    fn has_changed(&self, commit: u64) -> bool {
+        self.seen.get(&commit).is_some_and(|did| self.changed.contains(did))
+    }
+
     fn check(&self, commit: u64) -> Result<(), Violation> {
         let Some((verdict, event)) = self.verdicts.get(&commit) else { return Ok(()) };
         let wrong = match &**verdict {
@@ -87,7 +94,9 @@ impl Oracle for Audits {
             }
             Fact::Gap {} => self.has_gap = true,
             Fact::Verdict { commit, verdict, .. } => {
-                self.auditor = Some(seen.process);
+                if self.has_gap || self.has_changed(commit) {
+                    self.excused.insert(commit);
+                }
                 self.verdicts.insert(commit, (verdict, seen.event));
                 return self.check(commit);
             }
@@ -103,14 +112,10 @@ impl Oracle for Audits {
         matches!(fact, Fact::Verdict { .. })
     }
 
-    fn ended(&mut self, process: ProcessId) {
-        self.has_gap |= self.auditor == Some(process);
-    }
-
     fn at_rest(&mut self) -> Result<(), Violation> {
         for commit in &self.hidden {
             let Some((verdict, event)) = self.verdicts.get(commit) else { continue };
-            let may_be_unknown = self.has_gap || self.seen.get(commit).is_some_and(|did| self.changed.contains(did));
+            let may_be_unknown = self.excused.contains(commit) && verdict == "unverifiable";
             let has_arrived = self.relayed.contains(commit) && verdict.starts_with("arrived");
             // After a restart, the relay reads again what it has hidden, and may then find it gone.
             let is_lost = (self.purged.contains(commit) || self.unread.contains(commit)) && verdict == "unverifiable";

@@ -1,6 +1,6 @@
 //! Histories of audits.
 
-use crate::testing::oracles::audits::{Audits, AuditsWithSkips};
+use crate::testing::oracles::audits::{Audits, StrictAudits};
 use component::oracle;
 use component::trial::check;
 
@@ -9,7 +9,7 @@ fn after_a_sighting(story: &str) {
         directory directory.key did=anna key=k1 server=https://pds-0.test seq=1
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
     ";
-    check(oracle::<AuditsWithSkips>(), &format!("{start}{story}"));
+    check(oracle::<StrictAudits>(), &format!("{start}{story}"));
 }
 
 #[test]
@@ -82,6 +82,7 @@ fn what_was_hidden_is_found() {
         "
         relay relay.hidden did=anna commit=11
         directory directory.key did=anna key=k2 server=https://pds-0.test seq=2
+        audit audit.excuse commit=11 why=identity server=s seq=5 gap=0
         audit audit.verdict commit=11 verdict=unverifiable after_us=5
         finish",
     );
@@ -111,4 +112,60 @@ fn an_oracle_that_hears_of_no_skips_excuses_none() {
         relay relay.hidden did=anna commit=11
         finish      <- M3";
     check(oracle::<Audits>(), story);
+}
+
+/// After `story`, the relay hides event 5 of its server, and the audit gives an excuse.
+fn excuse(story: &str, base: u64, why: &str, outcome: &str) {
+    after_a_sighting(&format!(
+        "pds server.sent server=0 seq=4 did=anna rev=r0 commit=10 key=k1
+        pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
+        relay relay.sent seq=1 did=anna rev=r0 commit=10
+        {story}
+        relay relay.hidden did=anna commit=11
+        audit audit.base server=https://pds-0.test seq={base} gap=1
+        audit audit.excuse commit=11 why={why} server=https://pds-0.test seq=5 gap=1
+        audit audit.verdict commit=11 verdict=unverifiable after_us=5
+        finish {outcome}"
+    ));
+}
+
+#[test]
+fn a_gap_excuses_only_what_fell_into_it() {
+    excuse("audit audit.gap", 5, "gap", "");
+    excuse("audit audit.gap", 4, "gap", "<- M3");
+    excuse("", 5, "gap", "<- M3");
+    excuse("audit audit.gap\naudit audit.base server=https://pds-0.test seq=4 gap=1", 5, "gap", "<- M3");
+}
+
+#[test]
+fn an_audit_cannot_widen_a_gap_by_asking_late() {
+    let wanted = "audit audit.base_wanted server=https://pds-0.test";
+    let arrived = "audit audit.verdict commit=10 verdict=arrived after_us=5";
+    excuse(&format!("audit audit.gap\n{wanted}\n{arrived}"), 5, "gap", "");
+    excuse(&format!("audit audit.gap\n{arrived}\n{wanted}"), 5, "gap", "<- M3");
+}
+
+#[test]
+fn a_refusal_needs_a_changed_account_and_the_word_of_the_relay() {
+    let changed = "directory directory.key did=anna key=k2 server=https://pds-0.test seq=2";
+    let admitted = "relay relay.refusal_admitted server=https://pds-0.test seq=5";
+    excuse(&format!("{changed}\n{admitted}"), 1, "refused", "");
+    excuse(changed, 1, "refused", "<- M3");
+    excuse(admitted, 1, "refused", "<- M3");
+    excuse("", 1, "identity", "<- M3");
+}
+
+#[test]
+fn a_finding_is_never_taken_back() {
+    after_a_sighting(
+        "relay relay.hidden did=anna commit=11
+        audit audit.verdict commit=11 verdict=hidden after_us=5
+        audit audit.gap
+        audit audit.verdict commit=11 verdict=unverifiable after_us=5   <- M3",
+    );
+}
+
+#[test]
+fn a_relay_that_hides_only_commits_is_not_accused_of_more() {
+    after_a_sighting("audit audit.account_verdict did=anna seq=3 verdict=hidden   <- M3");
 }

@@ -1,0 +1,232 @@
+//! Finds out why events that the relay has processed are missing.
+//!
+//! An inquiry has up to four steps, and each may end it: ask the relay for its reason, read its stream up to that reply, look up
+//! the account's history, and ask the relay whether it refused the event. After a timeout, it starts again with a poll.
+
+use super::internal::{Event, Kind, WasRefused};
+use super::report::Verdict;
+use super::state::{Change, Evidence, Open, State};
+use super::{Auditor, Question};
+use crate::identity::document::address;
+use crate::message::{Ask, Operations, Resolve, Standing};
+use crate::stream::standing::{CommitRequest, NotUnderstood, THROTTLED, UNKNOWN};
+use component::Ctx;
+use contract::plan::Directory;
+use contract::{Blob, limit, mark};
+use std::collections::BTreeSet;
+
+/// The number of inquiries at a time.
+const INQUIRIES_MAX: usize = 64;
+/// An inquiry looks for events that can share it among this many ready ones.
+const SHARED_MAX: usize = 1_000;
+/// The audit gives up after this many timeouts of a `did:web`'s site, which may be gone, or of the question about a refusal,
+/// which earlier releases ignore.
+const UNANSWERED_MAX: u32 = 4;
+
+/// The events that share their requests. They belong to one server, and to one account unless `is_in_gap`.
+#[derive(Clone, Debug)]
+pub(super) struct Inquiry {
+    ids: Vec<u64>,
+    /// Whether the events may have passed unseen. They then only get the time to arrive.
+    is_in_gap: bool,
+    is_by_account: bool,
+    /// The reason that the relay has given.
+    reason: Option<String>,
+}
+
+/// Picks the first ready event and, for a relay that can only be asked about accounts, those that get the same reply.
+fn select(state: &State, ready: &BTreeSet<u64>, is_by_account: bool) -> Vec<u64> {
+    let account = |id: &u64| Some(&state.open[id]).filter(|it| it.evidence > Evidence::None).map(|it| &it.event.did);
+    let first = ready.first().and_then(account);
+    let candidates = ready.iter().take(if is_by_account { SHARED_MAX } else { 1 });
+    candidates.filter(|id| account(id) == first).copied().collect()
+}
+
+impl Auditor {
+    pub(super) fn start_inquiries(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let asked = self.asked.values().filter(|it| !matches!(it, Question::Head | Question::Poll { .. })).count();
+        let is_by_account = self.asks_by_account;
+        for _ in asked + self.unconfirmed.len()..limit!(ctx, INQUIRIES_MAX, 2) {
+            let Some(ids) = self.agenda.take_ready(|ready| select(&self.state, ready, is_by_account)) else { return };
+            let Open { event: Event { did, server, seq, kind, .. }, evidence, .. } = &self.state.open[&ids[0]];
+            let request = match kind {
+                _ if is_by_account => Ask { did: did.clone(), server: server.clone() },
+                Kind::Commit { rev, .. } => CommitRequest { did, server, seq: *seq, rev: *rev }.request(),
+                _ => CommitRequest::without_commit(did, server, *seq).request(),
+            };
+            let inquiry = Inquiry { ids, is_in_gap: *evidence == Evidence::None, is_by_account, reason: None };
+            self.ask(request, Question::Reason(inquiry), ctx);
+        }
+    }
+
+    fn repeat(&mut self, inquiry: Inquiry, ctx: &mut Ctx<'_, Self>) {
+        for id in inquiry.ids {
+            self.postpone(id, ctx);
+        }
+    }
+
+    pub(super) fn on_reason(&mut self, mut inquiry: Inquiry, reply: Option<Standing>, ctx: &mut Ctx<'_, Self>) {
+        let Some(standing) = reply else { return self.repeat(inquiry, ctx) };
+        inquiry.reason = match CommitRequest::read(standing.status.as_deref()) {
+            _ if inquiry.is_by_account => standing.status.clone(),
+            Ok(reason) => reason,
+            Err(NotUnderstood) => return self.repeat(inquiry, ctx),
+        };
+        for id in std::mem::take(&mut inquiry.ids) {
+            // The relay may hold this account back, or have restarted since the poll.
+            if self.state.open.get(&id).is_some_and(|open| open.event.seq > standing.server_seq) {
+                self.note_late(id, &standing, ctx);
+            } else if let Some(event) = self.agenda.overdue.get_mut(&id) {
+                event.is_unread = false;
+                inquiry.ids.push(id);
+            }
+        }
+        if let Some(first) = inquiry.ids.first() {
+            self.unconfirmed.insert((standing.seq, *first), inquiry);
+        }
+    }
+
+    /// Continues the inquiries for which the stream was read up to where the relay had processed their events.
+    pub(super) fn confirm(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let cursor = self.state.cursors.relay;
+        while let Some(first) = self.unconfirmed.first_entry().filter(|first| first.key().0 <= cursor) {
+            let mut inquiry = first.remove();
+            let mut ids = std::mem::take(&mut inquiry.ids);
+            ids.retain(|id| !self.explain(*id, &inquiry, ctx));
+            let Some(did) = ids.first().map(|id| self.state.open[id].event.did.clone()) else { continue };
+            let request = if self.hears_all && did.starts_with("did:web:") {
+                ctx.request(Directory::known(self.config.directory.process()), Resolve { did }, self.retry(ctx))
+            } else {
+                ctx.request(self.config.directory, Operations { did }, self.retry(ctx))
+            };
+            self.asked.insert(request, Question::History(Inquiry { ids, ..inquiry }));
+        }
+    }
+
+    /// Settles an event if that needs no lookup, and returns whether the inquiry is done with it.
+    fn explain(&mut self, id: u64, inquiry: &Inquiry, ctx: &mut Ctx<'_, Self>) -> bool {
+        let Some(Open { event, evidence, .. }) = self.state.open.get(&id) else { return true };
+        let name = event.name();
+        // Another relay may put its own date on an event that has no signature.
+        let may_be_redated = inquiry.is_by_account && event.commit().is_none();
+        if *evidence == Evidence::None {
+            self.give_up(id, "gap", ctx);
+        } else if inquiry.is_in_gap {
+            // Evidence has come in since the request, which may have named another account.
+            self.postpone(id, ctx);
+        } else if may_be_redated && let Some(position) = self.state.recent.find(name.first(), name.last()) {
+            self.apply(Change::Redated { id, position });
+        } else if let Some(verdict) = verdict_by_reason(&event.kind, inquiry.reason.as_deref()) {
+            self.judge(id, verdict, ctx);
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// A `did:web` has no history, so its current document stands in for its operations.
+    pub(super) fn on_document(
+        &mut self,
+        request: u64,
+        account: Resolve,
+        reply: Option<Option<Blob>>,
+        ctx: &mut Ctx<'_, Self>,
+    ) {
+        if reply.is_none()
+            && let Some(Question::History(inquiry)) = self.asked.get(&request)
+        {
+            for id in inquiry.ids.clone() {
+                self.note_unanswered(id, ctx);
+            }
+        }
+        self.on_history(request, account.did, reply.map(Vec::from_iter), ctx);
+    }
+
+    fn note_unanswered(&mut self, id: u64, ctx: &mut Ctx<'_, Self>) {
+        let Some(event) = self.agenda.overdue.get_mut(&id) else { return };
+        event.unanswered += 1;
+        if event.unanswered >= UNANSWERED_MAX {
+            self.give_up(id, "identity", ctx);
+        }
+    }
+
+    pub(super) fn on_history(&mut self, request: u64, did: String, reply: Option<Vec<Blob>>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Question::History(inquiry)) = self.asked.remove(&request) else { return };
+        let Some(operations) = reply else { return self.repeat(inquiry, ctx) };
+        let account = Resolve { did };
+        let homes: Vec<_> = operations.iter().map(|operation| account.home(operation)).collect();
+        let may_ask = self.hears_all && !inquiry.is_by_account;
+        for id in inquiry.ids {
+            let Some(Open { event, .. }) = self.state.open.get(&id) else { continue };
+            // Our own relay's reason covers only commits. Its record of refusals covers the other events too.
+            let is_reason_complete = inquiry.is_by_account || event.commit().is_some();
+            if is_reason_complete && had_to_accept(event, &homes, self.state.cursors.horizon == 0) {
+                self.judge(id, Verdict::Hidden, ctx);
+            } else if may_ask {
+                let question = WasRefused { server: event.server.clone(), seq: event.seq };
+                let request = ctx.request(Directory::known(self.config.desk.process()), question, self.retry(ctx));
+                self.asked.insert(request, Question::Refusal(id));
+            } else {
+                self.give_up(id, "identity", ctx);
+            }
+        }
+    }
+
+    pub(super) fn on_refusal(&mut self, request: u64, was_refused: Option<bool>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Question::Refusal(id)) = self.asked.remove(&request) else { return };
+        match was_refused {
+            Some(true) => self.give_up(id, "refused", ctx),
+            Some(false) => self.judge(id, Verdict::Hidden, ctx),
+            None => {
+                self.note_unanswered(id, ctx);
+                self.postpone(id, ctx);
+            }
+        }
+    }
+
+    /// Calls an event unverifiable, and states why, so that the oracle can check the excuse.
+    fn give_up(&mut self, id: u64, why: &'static str, ctx: &mut Ctx<'_, Self>) {
+        if let Some(Open { event, .. }) = self.state.open.get(&id)
+            && let Some(commit) = event.commit()
+        {
+            let (server, seq, gap) = (event.server.clone(), event.seq, self.state.cursors.gaps);
+            ctx.mark(mark!("audit.excuse", commit = commit, why = why, server = server, seq = seq, gap = gap));
+        }
+        self.judge(id, Verdict::Unverifiable, ctx);
+    }
+}
+
+/// The verdict that follows from the relay's reason; `None` if that does not explain why the event is missing.
+fn verdict_by_reason(kind: &Kind, reason: Option<&str>) -> Option<Verdict> {
+    match (kind, reason) {
+        (_, Some(THROTTLED)) => Some(Verdict::Throttled),
+        // An `#identity` is a hint that any server may send, and no relay promises to pass on every one.
+        (_, Some(UNKNOWN)) | (Kind::Identity { .. }, None) => Some(Verdict::Unverifiable),
+        // A status that the relay has from the server is no reason to keep a change of that status from consumers.
+        (Kind::Account { .. }, Some("deleted" | "deactivated")) | (_, None) => None,
+        (Kind::Account { status, .. }, _) if status.as_deref() == reason => None,
+        (_, Some(_)) => Some(Verdict::Policy),
+    }
+}
+
+/// Whether the account's keys and servers, oldest first, gave the relay no cause to refuse the event.
+fn had_to_accept(event: &Event, mut homes: &[Option<(String, String)>], is_stream_whole: bool) -> bool {
+    let server = address(&event.server);
+    let (key, may_follow_move) = match &event.kind {
+        // The relay may have passed on the commit of a `#sync` from an earlier server, before the horizon.
+        Kind::Commit { key, may_be_sync, .. } => (Some(key), *may_be_sync && !is_stream_whole),
+        // The relay may have looked up an arriving account before the directory showed its move.
+        Kind::Account { status: None, .. } | Kind::Identity { .. } => (None, true),
+        Kind::Account { status: Some(_), .. } => {
+            // A deleted account may have left the directory, and its last server still speaks for it.
+            homes = homes.strip_suffix(&[None]).unwrap_or(homes);
+            (None, false)
+        }
+    };
+    let is_here = |home: &Option<(String, String)>| home.as_ref().is_some_and(|(_, at)| *at == server);
+    let fits =
+        |home: &Option<(String, String)>| is_here(home) && (key.is_none() || home.as_ref().map(|it| &it.0) == key);
+    let Some(first) = homes.iter().position(fits) else { return false };
+    let has_never_moved = event.did.starts_with("did:plc:") && homes[..first].iter().all(is_here);
+    homes[first..].iter().all(fits) && (has_never_moved || !may_follow_move)
+}

@@ -1,0 +1,75 @@
+//! What the audit remembers of the relay's stream, in bounded memory.
+//!
+//! A *position* counts the events and gaps that the audit has met. Unlike the relay's numbers, it never goes back.
+
+use super::internal::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The audit remembers this many of the relay's events that the mesh has not seen, which is how far the mesh may lag.
+pub(super) const UNMATCHED_MAX: usize = if cfg!(test) { 100 } else { 100_000 };
+/// The number of accounts whose [`Span`] is remembered.
+pub(super) const SPANS_MAX: usize = if cfg!(test) { 50 } else { 10_000 };
+
+/// An event of the relay that the mesh has not seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Unmatched {
+    pub name: Name,
+    /// When it arrived, in microseconds since 1970.
+    pub at_us: u64,
+}
+
+/// The revisions of the first and last commit of one account on an unbroken part of the stream. A relay keeps each account's
+/// commits in order, so a later commit cannot have passed before this part, and one in between cannot pass after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Span {
+    /// The position of the first commit.
+    pub position: u64,
+    pub first: u64,
+    pub last: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Recent {
+    /// The unmatched events, by position.
+    pub unmatched: BTreeMap<u64, Unmatched>,
+    positions: BTreeSet<(Name, u64)>,
+    /// The spans, by [`Name::subject`].
+    pub spans: BTreeMap<u64, Span>,
+    /// The subjects of the spans, by position.
+    subjects: BTreeMap<u64, u64>,
+}
+
+impl Recent {
+    /// Returns the position of the event that was forgotten to make room, if any.
+    pub(super) fn add(&mut self, position: u64, event: Unmatched) -> Option<u64> {
+        self.unmatched.insert(position, event);
+        self.positions.insert((event.name, position));
+        let oldest = *self.unmatched.keys().next().filter(|_| self.unmatched.len() > UNMATCHED_MAX)?;
+        self.remove(oldest);
+        Some(oldest)
+    }
+
+    /// The position of an unmatched event with a name from `first` to `last`.
+    pub(super) fn find(&self, first: Name, last: Name) -> Option<u64> {
+        self.positions.range((first, 0)..=(last, u64::MAX)).next().map(|(_, position)| *position)
+    }
+
+    pub(super) fn remove(&mut self, position: u64) -> Option<Unmatched> {
+        let event = self.unmatched.remove(&position)?;
+        self.positions.remove(&(event.name, position));
+        Some(event)
+    }
+
+    pub(super) fn set_span(&mut self, subject: u64, span: Span) {
+        if let Some(before) = self.spans.insert(subject, span) {
+            self.subjects.remove(&before.position);
+        }
+        self.subjects.insert(span.position, subject);
+        if self.spans.len() > SPANS_MAX
+            && let Some((_, oldest)) = self.subjects.pop_first()
+        {
+            self.spans.remove(&oldest);
+        }
+    }
+}

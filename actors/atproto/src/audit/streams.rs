@@ -1,0 +1,214 @@
+//! Reads the mesh's sightings and the relay's stream.
+
+use super::internal::{Event, FollowEvents, Followed, Name};
+use super::report::Verdict;
+use super::state::Change;
+use super::{Auditor, Question, planted, wall_us};
+use crate::fact::Fact;
+use crate::message::{Ask, Batch, Follow, Sighting, Standing, Subscribe};
+use crate::planted::Defect;
+use crate::stream::parts::Joiner;
+use crate::wire::Frame;
+use component::{Ctx, Reply, once};
+use contract::plan::Directory;
+use contract::{Blob, Duration, Halt, Time, mark};
+
+/// With more open events, the server that has the most loses its oldest ones.
+const OPEN_MAX: usize = 200_000;
+/// After a gap, the audit reads at most this many old events. The public relay's window has over a hundred million.
+const BACKLOG_MAX: u64 = 50_000;
+/// A mesh counts as one of an earlier release once it has ignored [`FollowEvents`] this often, but answered [`Follow`].
+const OLD_MESH_REPLIES: u32 = 3;
+
+/// The connection to the relay.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RelayStream {
+    connection: u64,
+    joiner: Joiner,
+    /// The last sign of life.
+    heard: Option<Time>,
+    /// How long the stream has been alive in all. Events become overdue by this clock.
+    pub alive: Duration,
+    /// Whether the audit has yet to learn, after a gap, how far ahead the relay is.
+    needs_head: bool,
+}
+
+/// Which requests the mesh answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MeshVersion {
+    Unknown { old_replies: u32 },
+    Old,
+    Current,
+}
+
+/// The mesh.
+impl Auditor {
+    pub(super) fn follow(&self, ctx: &mut Ctx<'_, Self>) {
+        if self.hears_all && ctx.open::<FollowEvents>() == 0 {
+            ctx.request(Directory::known(self.config.mesh.process()), self.state.cursors.mesh, self.retry(ctx));
+        }
+        if self.mesh == MeshVersion::Old {
+            self.follow_commits(ctx);
+        }
+    }
+
+    fn follow_commits(&self, ctx: &mut Ctx<'_, Self>) {
+        if ctx.open::<Follow>() == 0 {
+            ctx.request(self.config.mesh, Follow { after: self.state.cursors.mesh.after }, self.retry(ctx));
+        }
+    }
+
+    pub(super) fn on_events(&mut self, reply: Option<Followed>, ctx: &mut Ctx<'_, Self>) {
+        match reply {
+            None if self.mesh == MeshVersion::Current => return,
+            None => return self.follow_commits(ctx),
+            Some(Followed::Events(events)) => self.add_sightings(events, ctx),
+            Some(Followed::Diverged { last }) => {
+                // The mesh will see events again whose arrival the audit has already matched and forgotten.
+                self.note_gap(self.state.cursors.relay, ctx);
+                self.apply(Change::MeshRewound { after: last });
+            }
+        }
+        self.mesh = MeshVersion::Current;
+        self.follow(ctx);
+    }
+
+    pub(super) fn on_commits(&mut self, sightings: Vec<Sighting>, ctx: &mut Ctx<'_, Self>) {
+        match &mut self.mesh {
+            _ if sightings.is_empty() => {}
+            MeshVersion::Current => {}
+            MeshVersion::Unknown { old_replies } if *old_replies + 1 < OLD_MESH_REPLIES => *old_replies += 1,
+            MeshVersion::Unknown { .. } | MeshVersion::Old => {
+                self.mesh = MeshVersion::Old;
+                self.add_sightings(sightings.into_iter().map(Event::from).collect(), ctx);
+                self.follow(ctx);
+            }
+        }
+    }
+
+    fn add_sightings(&mut self, events: Vec<Event>, ctx: &mut Ctx<'_, Self>) {
+        for event in events {
+            if event.number <= self.state.cursors.mesh.after {
+                continue;
+            }
+            let server = event.server.clone();
+            self.apply(Change::Sighted { event, at_us: wall_us(ctx) });
+            let id = self.state.cursors.sightings;
+            if self.state.open.contains_key(&id) {
+                self.agenda.fresh.insert(id, self.stream.alive);
+            }
+            self.check_base(&server, ctx);
+        }
+        if self.state.open.len() > OPEN_MAX {
+            ctx.mark(mark!("audit.open_full", limit = OPEN_MAX));
+            for id in self.state.surplus(OPEN_MAX / 100) {
+                self.judge(id, Verdict::Unverifiable, ctx);
+            }
+        }
+    }
+}
+
+/// The relay.
+impl Auditor {
+    pub(super) fn subscribe(&mut self, is_new: bool, ctx: &mut Ctx<'_, Self>) {
+        if is_new {
+            self.stream.connection = ctx.random();
+        }
+        let cursor = Some(self.stream.joiner.cursor(self.state.cursors.relay));
+        let request = Subscribe { server: String::new(), connection: self.stream.connection, cursor };
+        ctx.request(self.config.relay, request, once(self.config.patience));
+    }
+
+    pub(super) fn on_batch(&mut self, reply: Reply<Subscribe>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if reply.question.connection != self.stream.connection {
+            return Ok(());
+        }
+        let is_broken = reply.answer.is_none_or(|batch| self.read_batch(batch, ctx));
+        // The next request lets the relay discard these events, so a restart must not need them again.
+        self.store.write(&self.state, ctx)?;
+        self.subscribe(is_broken, ctx);
+        Ok(())
+    }
+
+    /// Returns whether the batch ends the connection.
+    fn read_batch(&mut self, batch: Batch, ctx: &mut Ctx<'_, Self>) -> bool {
+        self.stream.needs_head &= !batch.messages.is_empty();
+        let Batch { messages, cursor } = self.stream.joiner.join(batch);
+        let now = ctx.now();
+        let since = self.stream.heard.replace(now).map_or(Duration::MAX, |heard| now.since(heard));
+        if since <= self.config.patience {
+            self.stream.alive += since;
+        }
+        let is_refused = messages.iter().any(|message| self.read_message(message, ctx));
+        if !is_refused && cursor > self.state.cursors.relay {
+            self.check_start(cursor, ctx);
+            self.apply(Change::Advanced { cursor });
+        }
+        is_refused
+    }
+
+    /// Returns whether the message ends the connection.
+    fn read_message(&mut self, message: &Blob, ctx: &mut Ctx<'_, Self>) -> bool {
+        let cursor = self.state.cursors.relay;
+        match Frame::decode(message) {
+            Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor" => self.note_gap(cursor, ctx),
+            Ok(Frame::Error(error)) => {
+                if error.error == "FutureCursor" {
+                    // The relay has lost its numbers, so its stream begins anew.
+                    self.note_gap(0, ctx);
+                }
+                return true;
+            }
+            Ok(frame) => {
+                let Some((seq, mut name)) = frame.seq().filter(|seq| *seq > cursor).zip(Name::of(&frame)) else {
+                    return false;
+                };
+                if self.config.planted.has(Defect::ComparesEncodings) {
+                    name = planted::name_by_text(name);
+                }
+                self.check_start(seq - 1, ctx);
+                let is_commit = matches!(frame, Frame::Commit(_));
+                self.apply(Change::Relayed { seq, name, is_commit, at_us: wall_us(ctx) });
+            }
+            // A frame that consumers cannot read does not count as passed on.
+            Err(_) => {}
+        }
+        false
+    }
+
+    /// Notes a gap if the stream starts after `cursor`. A relay need not tell a new consumer that its first events are gone.
+    fn check_start(&mut self, cursor: u64, ctx: &mut Ctx<'_, Self>) {
+        if self.state.cursors.relay == 0 && cursor > 0 {
+            self.note_gap(cursor, ctx);
+        }
+    }
+
+    /// Events may have passed unseen, so every server needs a new base, and earlier replies of the relay prove nothing.
+    fn note_gap(&mut self, cursor: u64, ctx: &mut Ctx<'_, Self>) {
+        self.apply(Change::Gap { cursor });
+        ctx.emit(Fact::Gap {});
+        self.stream.needs_head = true;
+        for id in std::mem::take(&mut self.asked).into_keys() {
+            ctx.forget::<Ask>(id);
+        }
+        self.unconfirmed.clear();
+        self.agenda.start_over();
+        self.check_bases(ctx);
+    }
+
+    pub(super) fn ask_for_head(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if std::mem::take(&mut self.stream.needs_head) {
+            self.ask(Ask { did: String::new(), server: String::new() }, Question::Head, ctx);
+        }
+    }
+
+    /// Skips most of a long backlog. The bases cover only new events, and those would have to wait behind it.
+    pub(super) fn on_head(&mut self, reply: Option<Standing>, ctx: &mut Ctx<'_, Self>) {
+        let start = reply.as_ref().map_or(0, |standing| standing.seq.saturating_sub(BACKLOG_MAX));
+        if start > self.state.cursors.relay {
+            self.note_gap(start, ctx);
+            self.subscribe(true, ctx);
+        }
+        self.stream.needs_head = reply.is_none();
+    }
+}

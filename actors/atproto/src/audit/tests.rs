@@ -1,0 +1,368 @@
+//! The audit beside somebody else's old relay, which scenarios do not simulate.
+
+use super::internal::{AccountFindings, Event, FollowEvents, Followed, Kind, microseconds};
+use super::recent::{SPANS_MAX, UNMATCHED_MAX};
+use super::report::Verdict;
+use super::state::{Base, Change, State};
+use super::{Audit, Auditor, Config};
+use crate::identity::syntax::Tid;
+use crate::message::{Ask, Batch, Findings, Follow, Host, Hosts, Operations, Resolve, Standing, Subscribe};
+use crate::stream::outlet::outdated;
+use crate::testing::server::account::signer;
+use crate::wire::frame::{AccountEvent, CommitEvent, NoBlobs};
+use crate::wire::{Cid, Frame};
+use component::config::defaults;
+use component::{Question, ReplyMessage, RequestMessage, Service, Serving};
+use contract::cell::{Cell, blueprint};
+use contract::plan::Directory;
+use contract::{Blob, Duration, ProcessId, codec};
+use kit::FakeHost;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use serde_json::json;
+use std::any::Any;
+use std::sync::{Arc, LazyLock};
+
+const PEER: ProcessId = ProcessId(1);
+const SERVER: &str = "https://pds.test";
+const ELSEWHERE: &str = "https://elsewhere.test";
+const ANNA: &str = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa";
+const WEB: &str = "did:web:bert.example.com";
+const TIME: &str = "2026-01-01T00:00:00Z";
+static KEY: LazyLock<String> = LazyLock::new(|| signer(&[1; 32]).public().to_did_key());
+
+/// The audit, and stand-ins for the mesh, the relay and the directory.
+#[derive(Default)]
+struct World {
+    host: FakeHost,
+    audit: Option<Box<dyn Cell>>,
+    sightings: Vec<Event>,
+    is_mesh_old: bool,
+    /// The relay's window, the last number that has left it, and the last one that was used.
+    window: Vec<(u64, Blob)>,
+    expired: u64,
+    head: u64,
+    /// The server's last event, and how many the relay has yet to process.
+    sent: u64,
+    lag: u64,
+    status: Option<&'static str>,
+    /// The servers that every account has had.
+    homes: Vec<&'static str>,
+    questions: usize,
+}
+
+impl World {
+    fn new() -> World {
+        let mut world = World { head: 5_000, sent: 700, homes: vec![SERVER], ..World::default() };
+        world.restart::<Auditor>();
+        world.run(2);
+        world
+    }
+
+    fn restart<S: Service<Config = Config>>(&mut self) {
+        let config = Config {
+            mesh: Directory::known(PEER),
+            relay: Directory::known(PEER),
+            desk: Directory::known(PEER),
+            directory: Directory::known(PEER),
+            patience: Duration::from_secs(5),
+            window: Duration::from_secs(5),
+            look_every: Duration::from_millis(250),
+            again: defaults().unwrap(),
+            planted: crate::planted::Planted::default(),
+        };
+        self.host.disk.power_loss();
+        self.host.alarms.clear();
+        self.host.sent.clear();
+        self.audit = Some(blueprint::<Serving<S>>(Arc::new(config)).boot(&mut self.host).unwrap());
+    }
+
+    fn sight(&mut self, did: &str, kind: Kind) {
+        self.sent += 1;
+        let number = self.sightings.len() as u64 + 1;
+        self.sightings.push(Event { number, server: SERVER.to_owned(), seq: self.sent, did: did.to_owned(), kind });
+    }
+
+    fn drop_commit(&mut self, did: &str) -> (Tid, Cid) {
+        let (rev, commit) = (Tid::new(self.sent, 0).unwrap(), Cid::of_raw(&self.sent.to_le_bytes()));
+        self.sight(did, Kind::Commit { rev, commit, key: KEY.clone(), may_be_sync: false });
+        (rev, commit)
+    }
+
+    fn pass_commit(&mut self, repo: &str) {
+        let (rev, commit) = self.drop_commit(repo);
+        self.head += 1;
+        let event = CommitEvent {
+            seq: self.head,
+            repo,
+            rev: &rev.to_string(),
+            since: None,
+            commit,
+            blocks: &[],
+            ops: Vec::new(),
+            prev_data: None,
+            time: TIME,
+            too_big: false,
+            rebase: false,
+            blobs: NoBlobs,
+        };
+        self.window.push((self.head, Frame::Commit(event).encode().into()));
+    }
+
+    fn sight_status(&mut self, status: Option<&str>) {
+        self.sight(ANNA, Kind::Account { status: status.map(str::to_owned), time: microseconds(TIME) });
+    }
+
+    fn relay_status(&mut self, did: &str, status: Option<&str>, time: &str) {
+        self.head += 1;
+        let event = AccountEvent { seq: self.head, did, time, active: status.is_none(), status };
+        self.window.push((self.head, Frame::Account(event).encode().into()));
+    }
+
+    fn expire(&mut self) {
+        self.window.clear();
+        self.expired = self.head;
+    }
+
+    fn serve<Q: Question>(&mut self, message: &dyn Any, reply: impl FnOnce(&mut World, &Q) -> Option<Q::Answer>) {
+        let Some(RequestMessage { id, question, .. }) = message.downcast_ref::<RequestMessage<Q>>() else { return };
+        if let Some(answer) = reply(self, question) {
+            let reply = Box::new(ReplyMessage::<Q> { id: *id, answer });
+            self.audit.as_mut().unwrap().deliver(PEER, reply, &mut self.host).unwrap();
+        }
+    }
+
+    fn documents(&self, did: &str) -> Vec<Blob> {
+        let key = json!({ "id": "#atproto", "type": "Multikey", "controller": did, "publicKeyMultibase": KEY[8..] });
+        let document = |home| {
+            let server = json!({ "id": "#atproto_pds", "type": "AtprotoPersonalDataServer", "serviceEndpoint": home });
+            json!({ "id": did, "verificationMethod": [key], "service": [server] }).to_string().into_bytes().into()
+        };
+        self.homes.iter().map(document).collect()
+    }
+
+    fn answer(&mut self, message: &dyn Any) {
+        self.serve(message, |world, FollowEvents { after, .. }| match world.sightings.get(*after as usize..) {
+            _ if world.is_mesh_old => None,
+            Some(events) => Some(Followed::Events(events.to_vec())),
+            None => Some(Followed::Diverged { last: world.sightings.len() as u64 }),
+        });
+        self.serve(message, |world, Follow { after }| {
+            Some(world.sightings[*after as usize..].iter().filter_map(Event::sighting).collect())
+        });
+        self.serve(message, |_, Hosts { from, .. }| {
+            let host = Host {
+                address: SERVER.to_owned(),
+                seq: 0,
+                accounts: 0,
+                refused: 0,
+                is_connected: true,
+                is_slowed: false,
+            };
+            Some(Vec::from_iter(from.is_empty().then_some(host)))
+        });
+        self.serve(message, |world, Subscribe { cursor, .. }| {
+            let after = (*cursor)?;
+            let cursor = world.head.min(after + 10_000);
+            let events = world.window.iter().filter(|(seq, _)| (after + 1..=cursor).contains(seq));
+            let notice = (after < world.expired).then(|| outdated(""));
+            Some(Batch { messages: notice.into_iter().chain(events.map(|(_, it)| it.clone())).collect(), cursor })
+        });
+        self.serve(message, |world, _: &Ask| {
+            world.questions += 1;
+            let status = world.status.map(str::to_owned);
+            Some(Standing { server_seq: world.sent - world.lag, is_slowed: false, seq: world.head, status })
+        });
+        self.serve(message, |world, Operations { did }| {
+            Some(if did == WEB { Vec::new() } else { world.documents(did) })
+        });
+        self.serve(message, |world, Resolve { did }| world.documents(did).pop().map(Some));
+    }
+
+    fn run(&mut self, seconds: u32) {
+        for _ in 0..10 * seconds {
+            for (_, request) in std::mem::take(&mut self.host.sent) {
+                self.answer(&*request.into_any());
+            }
+            let end = self.host.now + Duration::from_millis(100);
+            while let Some(alarm) = self.host.next_alarm(end) {
+                self.audit.as_mut().unwrap().fire(alarm, &mut self.host).unwrap();
+            }
+        }
+    }
+
+    fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
+        let requests = std::mem::take(&mut self.host.sent);
+        let request = Box::new(RequestMessage { id: 1, reply_to: Directory::known(PEER), question });
+        self.audit.as_mut().unwrap().deliver(PEER, request, &mut self.host).unwrap();
+        let (_, reply) = self.host.take::<ReplyMessage<Q>>().remove(0);
+        self.host.sent = requests;
+        reply.answer
+    }
+
+    /// Counts the missing events by verdict, after the audit has had time to judge them.
+    fn missing(&mut self) -> String {
+        self.run(40);
+        let counts = self.ask(Findings { after: 0 }).counts.into_iter().filter(|(_, it, _)| !it.starts_with("arrived"));
+        counts.map(|(_, verdict, count)| format!("{count} {verdict}")).collect::<Vec<_>>().join(", ")
+    }
+}
+
+#[test]
+fn the_first_event_of_a_quiet_server_is_judged_by_the_current_home_of_its_account() {
+    let stories = [
+        (vec![ELSEWHERE, SERVER], "2 hidden"),
+        (vec![SERVER, ELSEWHERE], "2 unverifiable"),
+        (vec![], "2 unverifiable"),
+    ];
+    for (homes, expected) in stories {
+        let mut world = World { homes, ..World::new() };
+        world.drop_commit(ANNA);
+        world.drop_commit(WEB);
+        assert_eq!(world.missing(), expected);
+    }
+}
+
+#[test]
+fn a_gap_spoils_only_what_may_have_passed_in_it() {
+    let mut world = World::new();
+    world.drop_commit(ANNA);
+    world.pass_commit(ANNA);
+    world.run(1);
+    world.pass_commit(ANNA);
+    world.expire();
+    world.pass_commit(ANNA);
+    world.drop_commit(ANNA);
+    world.run(1);
+    world.drop_commit(WEB);
+    assert_eq!(world.missing(), "3 hidden, 1 unverifiable");
+}
+
+#[test]
+fn findings_cursors_and_bases_survive_a_power_loss() {
+    let mut world = World::new();
+    world.drop_commit(ANNA);
+    for _ in 0..30 {
+        world.pass_commit(ANNA);
+    }
+    assert_eq!(world.missing(), "1 hidden");
+    assert!(world.host.count("audit.log_cut") > 0);
+    let before = world.ask(Findings { after: 0 });
+    world.expire();
+    world.drop_commit(WEB);
+    world.restart::<Auditor>();
+    assert_eq!(world.ask(Findings { after: 0 }), before);
+    assert_eq!(world.missing(), "2 hidden");
+}
+
+#[test]
+fn a_dropped_status_is_found_even_if_the_relay_knows_it_or_changes_dates() {
+    for time in [TIME, "2026-02-02T00:00:00Z"] {
+        let mut world = World { status: Some("deactivated"), ..World::new() };
+        for status in [Some("deactivated"), None] {
+            world.sight_status(status);
+            world.relay_status(ANNA, status, time);
+        }
+        assert_eq!(world.missing(), "");
+        world.sight_status(Some("deactivated"));
+        assert_eq!(world.missing(), "1 hidden");
+        assert_eq!(world.ask(AccountFindings { after: 0 })[0].seq, world.sent);
+    }
+}
+
+#[test]
+fn many_missing_commits_cost_few_questions() {
+    let mut world = World { lag: 200, ..World::new() };
+    for _ in 0..200 {
+        world.drop_commit(ANNA);
+    }
+    assert_eq!(world.missing(), "");
+    world.lag = 0;
+    assert_eq!(world.missing(), "200 hidden");
+    assert!(world.questions < 25, "{}", world.questions);
+}
+
+#[test]
+fn a_long_backlog_is_skipped() {
+    let mut world = World { sent: 700, homes: vec![SERVER], ..World::default() };
+    for _ in 0..1_000 {
+        world.head += 9_999;
+        world.relay_status(WEB, None, TIME);
+    }
+    world.restart::<Auditor>();
+    world.run(2);
+    world.drop_commit(ANNA);
+    assert_eq!(world.missing(), "1 hidden");
+}
+
+#[test]
+fn forgetting_old_arrivals_causes_neither_an_accusation_nor_a_miss() {
+    let mut world = World::new();
+    world.pass_commit(ANNA);
+    let delayed = world.sightings.pop().unwrap();
+    for stranger in 0..3 * UNMATCHED_MAX {
+        world.relay_status(&format!("did:web:{stranger}.test"), None, TIME);
+        world.run(u32::from(stranger % 5 == 0));
+    }
+    world.sightings.push(delayed);
+    world.drop_commit(WEB);
+    assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
+}
+
+#[test]
+fn a_restored_mesh_causes_no_accusation() {
+    let mut world = World::new();
+    world.pass_commit(ANNA);
+    world.run(1);
+    let lost = std::mem::take(&mut world.sightings);
+    world.run(1);
+    world.sightings = lost;
+    world.drop_commit(ANNA);
+    assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
+}
+
+#[test]
+fn the_released_messages_suffice_for_commits() {
+    for restart in [World::restart::<Auditor>, World::restart::<Audit>] {
+        let mut world = World { is_mesh_old: true, ..World::new() };
+        restart(&mut world);
+        world.drop_commit(ANNA);
+        assert_eq!(world.missing(), "1 hidden");
+    }
+}
+
+fn change((choice, account, number): (u8, u8, u64)) -> Change {
+    let (server, did) = (format!("https://{}.test", account % 3), account.to_string());
+    let kind = Kind::Commit {
+        rev: Tid::new(number, 0).unwrap(),
+        commit: Cid::of_raw(b""),
+        key: String::new(),
+        may_be_sync: false,
+    };
+    let event = Event { number, server: server.clone(), seq: number, did, kind };
+    let name = event.name();
+    match choice {
+        0 => Change::Gap { cursor: number },
+        1 => Change::Based { server, base: Base { seq: number, position: u64::from(account) * 4 } },
+        2 => Change::Judged { id: account.into(), verdict: Verdict::Hidden, at_us: number },
+        3..7 => Change::Sighted { event, at_us: number },
+        _ => Change::Relayed { seq: number, name, is_commit: true, at_us: number },
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn a_snapshot_restores_any_state_and_its_memory_is_bounded(draws in prop::collection::vec((0..14_u8, 0..90_u8, 0..4_u64), 0..500)) {
+        let (mut state, mut restored) = (State::default(), State::default());
+        for draw in draws {
+            state.apply(change(draw));
+        }
+        for row in state.rows() {
+            restored.restore(codec::decode(&codec::encode(&row).unwrap()).unwrap());
+        }
+        prop_assert!(state.recent.unmatched.len() <= UNMATCHED_MAX && state.recent.spans.len() <= SPANS_MAX);
+        prop_assert_eq!(restored, state);
+    }
+}

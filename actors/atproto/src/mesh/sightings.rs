@@ -1,0 +1,108 @@
+//! The mesh's latest sightings, and the readers that wait for more.
+
+use crate::audit::internal::{Event, FollowEvents, Followed};
+use crate::message::Follow;
+use crate::stream::parts::fitting;
+use component::{Call, Ctx, Request, Service};
+use contract::limit;
+use std::collections::{BTreeMap, VecDeque};
+
+/// Sightings in one reply.
+const PAGE: usize = 100;
+/// At least this many events other than commits are kept, however few commits the settings ask for.
+const OTHERS_MIN: usize = 10_000;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sightings {
+    events: VecDeque<Event>,
+    /// How many of the events are commits.
+    commits: usize,
+    /// The readers that wait, each with its last sighting. The key is the id of the request, so a repeat replaces it.
+    waiting: BTreeMap<u64, (Reader, u64)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Reader {
+    Commits(Call<Follow>),
+    Events(Call<FollowEvents>),
+}
+
+impl Sightings {
+    /// The number of the oldest sighting that is kept.
+    pub(super) fn oldest(&self) -> Option<u64> {
+        self.events.front().map(|event| event.number)
+    }
+
+    pub(super) fn add(&mut self, event: Event, commits_max: usize) {
+        self.commits += usize::from(event.commit().is_some());
+        self.events.push_back(event);
+        while self.commits > commits_max || self.events.len() - self.commits > commits_max.max(OTHERS_MIN) {
+            self.commits -= usize::from(self.events.pop_front().is_some_and(|event| event.commit().is_some()));
+        }
+    }
+
+    /// Serves a reader of all events, unless it has one that the log, which ends at entry `last`, has lost.
+    pub(super) fn follow<S: Service>(&mut self, request: &Request<FollowEvents>, last: u64, ctx: &mut Ctx<'_, S>) {
+        if self.has_lost(request.question, last) {
+            return request.call.reply(Followed::Diverged { last }, ctx);
+        }
+        self.serve(Reader::Events(request.call), request.question.after, ctx);
+    }
+
+    fn has_lost(&self, FollowEvents { after, name }: FollowEvents, last: u64) -> bool {
+        let previous = self.events.range(..self.index_after(after)).next_back();
+        after > last || previous.zip(name).is_some_and(|(event, name)| event.name() != name)
+    }
+
+    fn index_after(&self, number: u64) -> usize {
+        self.events.partition_point(|event| event.number <= number)
+    }
+
+    /// Replies as soon as there is a sighting after the reader's last one.
+    pub(super) fn serve<S: Service>(&mut self, reader: Reader, after: u64, ctx: &mut Ctx<'_, S>) {
+        let id = match reader {
+            Reader::Commits(call) => call.id,
+            Reader::Events(call) => call.id,
+        };
+        self.waiting.remove(&id);
+        let new = self.events.range(self.index_after(after)..);
+        let (count, bytes_max) = (limit!(ctx, PAGE, 8), ctx.message_bytes_max());
+        match reader {
+            Reader::Commits(call) if new.clone().any(|event| event.commit().is_some()) => {
+                call.reply(fitting(new.filter_map(Event::sighting).take(count), bytes_max), ctx);
+            }
+            Reader::Events(call) if new.len() > 0 => {
+                call.reply(Followed::Events(fitting(new.take(count).cloned(), bytes_max)), ctx);
+            }
+            _ => _ = self.waiting.insert(id, (reader, after)),
+        }
+    }
+
+    /// Replies to the readers for whom there is something new.
+    pub(super) fn reply_to_waiting<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
+        for (reader, after) in std::mem::take(&mut self.waiting).into_values() {
+            self.serve(reader, after, ctx);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::audit::internal::Kind;
+
+    #[test]
+    fn a_reader_learns_that_the_mesh_has_gone_back() {
+        let event = |time| Event {
+            number: 5,
+            server: String::new(),
+            seq: 1,
+            did: String::new(),
+            kind: Kind::Identity { time },
+        };
+        let mut sightings = Sightings::default();
+        sightings.add(event(1), 10);
+        let has_lost = |(after, time)| sightings.has_lost(FollowEvents { after, name: Some(event(time).name()) }, 5);
+        assert_eq!([(5, 1), (4, 2), (5, 2), (6, 1)].map(has_lost), [false, false, true, true]);
+    }
+}

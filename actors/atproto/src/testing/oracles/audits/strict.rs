@@ -1,0 +1,180 @@
+//! Checks the excuse for each commit that the audit calls unverifiable, with marks that are no [`Fact`].
+
+use super::Audits;
+use super::gaps::Gaps;
+use crate::fact::Fact;
+use crate::testing::server::address;
+use component::oracle::{Promises, Violation};
+use component::{Facts, Oracle, Unreadable};
+use contract::{Mark, Observed, ProcessId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+/// [`Audits`] as scenarios run it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StrictAudits {
+    audits: Audits,
+    /// By the server's address.
+    skipped: BTreeMap<String, Vec<RangeInclusive<u64>>>,
+    /// Commits that a server sent with a skipped number, after it had gone back.
+    late: BTreeSet<u64>,
+    /// The address of the server that sent each commit.
+    senders: BTreeMap<u64, String>,
+    gaps: Gaps,
+    /// The servers and numbers of the events that the relay says it may have refused.
+    refusals: BTreeSet<(String, u64)>,
+    /// The commits for which the audit has given a true excuse.
+    excused: BTreeSet<u64>,
+    /// The commits that were called hidden since the operator last took a disk back.
+    findings: BTreeSet<u64>,
+    auditor: Option<ProcessId>,
+}
+
+impl StrictAudits {
+    fn was_skipped(&self, server: u32, seq: u64) -> bool {
+        self.skipped.get(&address(server)).is_some_and(|all| all.iter().any(|numbers| numbers.contains(&seq)))
+    }
+
+    fn see_detail(&mut self, detail: Detail, seen: &Observed) -> Result<(), Violation> {
+        match detail {
+            Detail::Numbers { server, first, last } => self.skipped.entry(server).or_default().push(first..=last),
+            Detail::BaseWanted { server } => self.gaps.want_base(server),
+            Detail::Base { server, seq, gap } => {
+                self.auditor = Some(seen.process);
+                self.gaps.take_base((server, gap), seq);
+            }
+            Detail::Refusal { server, seq } => _ = self.refusals.insert((server, seq)),
+            Detail::Excuse { commit, why, server, seq, gap } => {
+                let is_true = match &*why {
+                    "gap" => self.audits.has_gap && self.gaps.contains(&(server, gap), seq, commit),
+                    "refused" => self.audits.has_changed(commit) && self.refusals.contains(&(server, seq)),
+                    "identity" => self.audits.has_changed(commit),
+                    _ => false,
+                };
+                if is_true {
+                    self.excused.insert(commit);
+                }
+            }
+            Detail::AccountVerdict { did, seq, verdict } if verdict == "hidden" => {
+                let facts = format!("event {seq} of {did} is called hidden, and the relay hides only commits");
+                return Err(Self::broken("M3", "a wrong verdict", facts));
+            }
+            Detail::AccountVerdict { .. } => {}
+            Detail::Restored {} | Detail::Replaced {} => self.findings.clear(),
+        }
+        Ok(())
+    }
+
+    fn see_verdict(&mut self, commit: u64, verdict: &str) -> Result<(), Violation> {
+        if self.late.contains(&commit) && !self.audits.hidden.contains(&commit) {
+            self.audits.unread.insert(commit);
+        }
+        // After a move, the mesh may have seen the commit on another server than its sender.
+        let is_new_arrival = verdict.starts_with("arrived") && !self.audits.verdicts.contains_key(&commit);
+        if is_new_arrival
+            && !self.audits.has_changed(commit)
+            && let Some(server) = self.senders.get(&commit)
+        {
+            self.gaps.see_arrival(server);
+        }
+        if verdict == "hidden" {
+            self.findings.insert(commit);
+        } else if self.findings.contains(&commit) {
+            let facts = format!("commit {commit} was called hidden, and now the audit says: {verdict}");
+            return Err(Self::broken("M3", "a finding is lost", facts));
+        }
+        Ok(())
+    }
+}
+
+component::facts! {
+    pub(crate) enum Detail {
+        Numbers { server: String, first: u64, last: u64 } = "intake.numbers_skipped",
+        BaseWanted { server: String } = "audit.base_wanted",
+        Base { server: String, seq: u64, gap: u64 } = "audit.base",
+        Refusal { server: String, seq: u64 } = "relay.refusal_admitted",
+        Excuse { commit: u64, why: String, server: String, seq: u64, gap: u64 } = "audit.excuse",
+        AccountVerdict { did: String, seq: u64, verdict: String } = "audit.account_verdict",
+        Restored {} = "operator.restored",
+        Replaced {} = "operator.disk_replaced",
+    }
+}
+
+pub(crate) enum AnyFact {
+    Fact(Fact),
+    Detail(Detail),
+}
+
+impl Facts for AnyFact {
+    fn into_mark(self) -> Mark {
+        match self {
+            AnyFact::Fact(fact) => fact.into_mark(),
+            AnyFact::Detail(detail) => detail.into_mark(),
+        }
+    }
+
+    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+        match Fact::read(mark) {
+            Some(fact) => Some(fact.map(AnyFact::Fact)),
+            None => Some(Detail::read(mark)?.map(AnyFact::Detail)),
+        }
+    }
+
+    fn may_have_kind(kind: &str) -> bool {
+        Fact::may_have_kind(kind) || Detail::may_have_kind(kind)
+    }
+}
+
+impl Oracle for StrictAudits {
+    type Fact = AnyFact;
+    const NAME: &'static str = Audits::NAME;
+    const ABOUT: &'static str = Audits::ABOUT;
+    const INVARIANTS: &'static [&'static str] = Audits::INVARIANTS;
+
+    fn see(&mut self, fact: AnyFact, seen: &Observed) -> Result<(), Violation> {
+        let fact = match fact {
+            AnyFact::Fact(fact) => fact,
+            AnyFact::Detail(detail) => return self.see_detail(detail, seen),
+        };
+        match &fact {
+            Fact::Sent { server, seq, commit, .. } => {
+                self.senders.insert(*commit, address(*server));
+                if self.was_skipped(*server, *seq) {
+                    self.late.insert(*commit);
+                }
+            }
+            Fact::Gap {} => self.gaps.begin(),
+            Fact::Hidden { commit, .. } if !self.audits.hidden.contains(commit) => {
+                if let Some(server) = self.senders.get(commit) {
+                    self.gaps.see_hidden(server, *commit);
+                }
+            }
+            Fact::Verdict { commit, verdict, .. } => self.see_verdict(*commit, verdict)?,
+            _ => {}
+        }
+        self.audits.see(fact, seen)
+    }
+
+    fn counts(&self, fact: &AnyFact) -> bool {
+        matches!(fact, AnyFact::Fact(fact) if self.audits.counts(fact))
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        if self.auditor == Some(process) {
+            self.gaps.restart();
+        }
+    }
+
+    fn at_rest(&mut self) -> Result<(), Violation> {
+        self.audits.excused.clone_from(&self.excused);
+        self.audits.at_rest()
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        self.audits.waits_for()
+    }
+
+    fn promises(&self) -> Option<Promises> {
+        self.audits.promises()
+    }
+}
