@@ -46,6 +46,8 @@ pub enum Chunk {
     Body { status: u16, date: String, bytes: Blob, is_last: bool },
     /// The request has failed for this reason.
     Failed(String),
+    /// The server wants no request for this long. An earlier release cannot decode this, and takes it for a timeout.
+    RateLimited(Duration),
 }
 
 impl From<Chunk> for Batch {
@@ -67,6 +69,9 @@ pub enum FetchError {
     /// Try again with a higher limit.
     #[error("the response has more than {0} bytes")]
     TooLarge(usize),
+    /// Send this server no request for this long. The request itself was not wrong.
+    #[error("the server limits the rate of requests, and asks for a pause of {0:.0?}")]
+    RateLimited(Duration),
 }
 
 /// A download in progress.
@@ -77,6 +82,8 @@ pub struct Download {
     connection: u64,
     began: Time,
     bytes_max: usize,
+    /// The length of the response so far, including what [`Self::take_body`] has handed over.
+    received: usize,
     body: Vec<u8>,
     /// When the response came.
     pub(crate) date: String,
@@ -90,14 +97,15 @@ impl Download {
     {
         let connection = ctx.random();
         let began = ctx.now();
-        let download = Download { gateway, url, connection, began, bytes_max, body: Vec::new(), date: String::new() };
+        let download =
+            Download { gateway, url, connection, began, bytes_max, received: 0, body: Vec::new(), date: String::new() };
         download.request(ctx);
         download
     }
 
     fn request<S: Service<Heard: From<Reply<Subscribe>>>>(&self, ctx: &mut Ctx<'_, S>) {
         let server = format!("{PREFIX}{} {}", ctx.message_bytes_max().saturating_sub(OVERHEAD).max(1), self.url);
-        let request = Subscribe { server, connection: self.connection, cursor: Some(self.body.len() as u64) };
+        let request = Subscribe { server, connection: self.connection, cursor: Some(self.received as u64) };
         ctx.request(self.gateway, request, RETRY);
     }
 
@@ -106,7 +114,12 @@ impl Download {
         request.connection == self.connection
     }
 
-    /// Takes in a reply. Returns the whole body, or `None` after requesting the next chunk.
+    /// Hands over the bytes that have arrived since the last call, so that a large response need not fit into memory.
+    pub fn take_body(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.body)
+    }
+
+    /// Takes in a reply. Returns the body, less what was [taken](Self::take_body), or `None` after requesting the next chunk.
     pub fn advance<S>(&mut self, reply: Option<Batch>, ctx: &mut Ctx<'_, S>) -> Result<Option<Vec<u8>>, FetchError>
     where
         S: Service<Heard: From<Reply<Subscribe>>>,
@@ -114,7 +127,9 @@ impl Download {
         let (status, is_last) = match reply.and_then(|batch| codec::decode(batch.messages.first()?).ok()) {
             None => return Err(FetchError::Transient("the server does not reply".to_owned())),
             Some(Chunk::Failed(why)) => return Err(FetchError::Transient(why)),
+            Some(Chunk::RateLimited(pause)) => return Err(FetchError::RateLimited(pause)),
             Some(Chunk::Body { status, date, bytes, is_last }) => {
+                self.received += bytes.len();
                 self.body.extend_from_slice(&bytes);
                 self.date = date;
                 (status, is_last)
@@ -123,13 +138,13 @@ impl Download {
         if status != 200 {
             return Err(failure(status, &self.body));
         }
-        if self.body.len() > self.bytes_max {
+        if self.received > self.bytes_max {
             return Err(FetchError::TooLarge(self.bytes_max));
         }
         if is_last {
-            return Ok(Some(std::mem::take(&mut self.body)));
+            return Ok(Some(self.take_body()));
         }
-        if ctx.now().since(self.began) > GRACE + Duration::from_secs((self.body.len() / BYTES_PER_SECOND) as u64) {
+        if ctx.now().since(self.began) > GRACE + Duration::from_secs((self.received / BYTES_PER_SECOND) as u64) {
             return Err(FetchError::Transient("the server sends too slowly".to_owned()));
         }
         self.request(ctx);
