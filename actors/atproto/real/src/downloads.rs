@@ -1,29 +1,30 @@
 //! Streams HTTP responses to the relay and the archive. Each download keeps one chunk, and reads on when the next is requested.
 
 use crate::admission::wall;
-use crate::http::Http;
+use crate::body::Body;
+use crate::http::{Http, Opened};
 use crate::servers::Done;
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::{Chunk, ChunkRequest};
 use component::{ReplyMessage, RequestMessage};
 use host::ProcessHandle;
-use http_body_util::BodyExt;
 use hyper::Response;
-use hyper::body::Incoming;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// Downloads at a time. Further requests are dropped, and come again.
-const DOWNLOADS_MAX: usize = 256;
+const DOWNLOADS_MAX: usize = 1_024;
 /// How long a chunk may take to fill.
 const FILL: Duration = Duration::from_secs(2);
 /// Requests are repeated after about twice this time.
 const SLOW: Duration = Duration::from_millis(500);
 /// How long a download waits for the next request.
 const IDLE: Duration = Duration::from_secs(15);
+/// How long a download that has ended waits for a copy of its last request.
+const LINGER: Duration = Duration::from_secs(4);
 
 /// The running downloads, by connection.
 #[derive(Default)]
@@ -47,7 +48,8 @@ impl Downloads {
 async fn run(mut requests: Receiver<RequestMessage<Subscribe>>, http: Http, mailbox: ProcessHandle) {
     let mut download = Download::default();
     let mut last: Option<ReplyMessage<Subscribe>> = None;
-    while let Ok(Some(asked)) = timeout(IDLE, requests.recv()).await {
+    let mut idle = IDLE;
+    while let Ok(Some(asked)) = timeout(idle, requests.recv()).await {
         // A late copy of an earlier request has had its reply.
         let Some(request) = ChunkRequest::of(&asked.question).filter(|it| it.offset >= download.offset) else {
             continue;
@@ -66,12 +68,13 @@ async fn run(mut requests: Receiver<RequestMessage<Subscribe>>, http: Http, mail
         if !has_more && began.elapsed() < SLOW {
             return;
         }
+        idle = if has_more { IDLE } else { LINGER };
     }
 }
 
 #[derive(Default)]
 struct Download {
-    response: Option<Response<Incoming>>,
+    response: Option<Response<Body>>,
     /// The body from `offset` on, as far as it was read.
     buffer: Vec<u8>,
     offset: usize,
@@ -84,15 +87,18 @@ impl Download {
         self.offset = request.offset;
         let response = match &mut self.response {
             Some(response) => response,
-            None => self.response.insert(http.download(request.url).await?),
+            None => match http.download(request.url).await? {
+                Opened::Response(response) => self.response.insert(*response),
+                Opened::Paused(pause) => return Ok(Chunk::RateLimited(pause)),
+            },
         };
         let deadline = Instant::now() + FILL;
         let mut is_last = false;
         while !is_last && self.buffer.len() < request.bytes_max {
-            match timeout_at(deadline, response.frame()).await {
-                Ok(Some(frame)) => self.buffer.extend_from_slice(&frame?.into_data().unwrap_or_default()),
-                Ok(None) => is_last = true,
-                Err(_) => break,
+            let Ok(next) = timeout_at(deadline, response.body_mut().next()).await else { break };
+            match next? {
+                Some(bytes) => self.buffer.extend_from_slice(&bytes),
+                None => is_last = true,
             }
         }
         let date = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();

@@ -23,6 +23,7 @@
 pub mod accounts;
 mod admission;
 mod batches;
+mod body;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod dial;

@@ -3,10 +3,12 @@
 //! A connection that fails is made again, after a pause that gets longer. It goes on after the last event that has come.
 
 use crate::dial::{Dialer, Stream, Target};
+use crate::http::AGENT;
 use atproto::wire::Frame;
 use atproto::wire::frame::FRAME_BYTES_MAX;
 use futures_util::{SinkExt, StreamExt};
 use hyper::Uri;
+use hyper::header::{HeaderValue, USER_AGENT};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
@@ -172,6 +174,7 @@ pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore)
     let stream = dialer.dial(&target).await.map_err(UpstreamError::Dial)?;
     let limits = Limits::default().max_payload_len(Some(READ_BYTES_MAX));
     let client = ClientBuilder::from_uri(uri).limits(limits);
+    let client = client.add_header(USER_AGENT, HeaderValue::from_static(AGENT)).map_err(UpstreamError::Socket)?;
     let handshake =
         timeout(HANDSHAKE_TIMEOUT, client.connect_on(stream)).await.map_err(|_| UpstreamError::HandshakeTimeout)?;
     let (socket, response) = handshake.map_err(UpstreamError::Socket)?;
