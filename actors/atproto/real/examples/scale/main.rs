@@ -2,7 +2,8 @@
 //! `make bench-relay`.
 //!
 //! The first half of the commits comes at once and gives the rate. The second half comes in bursts, with a kill in the middle of
-//! each, and with repeats of old commits. The run fails if a commit is missing or doubled, or the directory is asked.
+//! each, and with repeats of old commits. The run fails if a commit is missing or doubled, or the directory is asked. It also
+//! fails if ten times the accounts cost more than 1.5 times the processor time for a commit, or the memory of any process.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a measurement")]
 
 mod network;
@@ -33,6 +34,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY: Retry =
     Retry { first: Duration::from_millis(100), longest: Duration::from_millis(100), deadline: Some(TIMEOUT) };
 const KILLS: [&str; 5] = [RELAY, ARCHIVE, FRONT, GATEWAY, RELAY];
+/// The factor by which costs may grow with ten times the accounts.
+const GROWTH_MAX: f64 = 1.5;
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -48,17 +51,43 @@ fn main() -> ExitCode {
     let traffic = Traffic::new(commits / 2);
     let bytes: usize = traffic.commits.iter().map(|commit| commit.len()).sum();
     println!("{commits} commits of {} bytes on average, {SERVERS} servers, {} cores", bytes / commits, cores());
+    let mut costs = Vec::new();
     for &accounts in sizes {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect(SURPRISE);
         runtime.block_on(async {
             let mut run = Run::start(Path::new(&args[0]), &traffic, accounts).await;
-            run.measure_rate().await;
+            let microseconds = run.measure_rate().await;
             run.kill_during_bursts().await;
+            costs.push(Cost { accounts, microseconds, heap: run.nodes.heap.clone() });
             run.check();
         });
     }
-    ExitCode::SUCCESS
+    let excesses: usize = costs.windows(2).map(|pair| report_growth(&pair[0], &pair[1])).sum();
+    if excesses == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The processor time for a commit and the peak heap, by process.
+struct Cost {
+    accounts: usize,
+    microseconds: BTreeMap<&'static str, f64>,
+    heap: BTreeMap<&'static str, f64>,
+}
+
+/// Prints how the costs have grown, and returns how many have grown too much.
+fn report_growth(small: &Cost, large: &Cost) -> usize {
+    let allowed = GROWTH_MAX.powf((large.accounts as f64 / small.accounts as f64).log10().max(1.0));
+    println!("\ngrowth from {} to {} accounts, of at most {allowed:.2}:", small.accounts, large.accounts);
+    let total = |cost: &Cost| cost.microseconds.values().sum::<f64>();
+    let mut factors = vec![
+        ("time per commit".to_owned(), total(large) / total(small)),
+        (format!("time per commit in {RELAY}"), large.microseconds[RELAY] / small.microseconds[RELAY]),
+    ];
+    factors.extend(ALL.map(|name| (format!("peak heap of {name}"), large.heap[name] / small.heap[name])));
+    for (what, factor) in &factors {
+        println!("  {what}: {factor:.2}{}", if *factor > allowed { ", which is too much" } else { "" });
+    }
+    factors.iter().filter(|(_, factor)| *factor > allowed).count()
 }
 
 fn cores() -> usize {
@@ -157,8 +186,8 @@ impl<'t> Run<'t> {
         }
     }
 
-    /// From the servers' sockets until both the consumer and the archive have everything.
-    async fn measure_rate(&mut self) {
+    /// From the servers' sockets until both the consumer and the archive have everything. Returns the processor time per commit.
+    async fn measure_rate(&mut self) -> BTreeMap<&'static str, f64> {
         let (numbers, bare) = (SERVERS..self.traffic.commits.len() / 2, bare_checks());
         let (count, began, before) = (numbers.len() as f64, Instant::now(), self.nodes.processor_seconds());
         self.network.publish(&self.traffic.commits, numbers.clone());
@@ -173,6 +202,7 @@ impl<'t> Run<'t> {
         show("second", per_second, bare.per_second);
         show("processor second", 1e6 / micros.values().sum::<f64>(), bare.per_processor_second);
         println!("  processor microseconds per commit: {}", by_process(&micros));
+        micros
     }
 
     async fn kill_during_bursts(&mut self) {

@@ -6,7 +6,8 @@
 //! row     key length (4 bytes) | key | value length (4) | value
 //! ```
 //!
-//! The index has a row for each data block: its last key, and the offset of its end.
+//! The index has a row for each data block: its last key, and the offset of its end. Of a large run, memory holds only an entry
+//! for each index block, and a lookup reads that block first.
 
 use contract::codec::{self, RecordAt};
 use contract::disk::File;
@@ -22,6 +23,10 @@ pub(super) const PREFIX: &str = "accounts.run-";
 pub(super) const REMEDY: &str = "restore all nodes from a backup with `cluster restore`";
 const BLOCK_BYTES: usize = if cfg!(test) { 64 } else { 4_096 };
 const WRITE_BYTES: usize = 64 * BLOCK_BYTES;
+/// The largest index that stays in memory. It covers about 40 MB of rows.
+const RESIDENT_BYTES: u64 = if cfg!(test) { 128 } else { 512 << 10 };
+/// Index rows that a writer collects before it moves them to a scratch file.
+const COLLECTED_MAX: usize = if cfg!(test) { 6 } else { 10_000 };
 /// A misdirected read looks like damage, but does not repeat.
 const READS: usize = 3;
 
@@ -47,6 +52,10 @@ impl Extent {
         format!("{PREFIX}{:016x}", self.id)
     }
 
+    fn has_resident_index(&self) -> bool {
+        self.len.saturating_sub(self.index_at) <= RESIDENT_BYTES
+    }
+
     fn place(&self, offset: u64) -> u64 {
         self.id.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(offset)
     }
@@ -58,11 +67,25 @@ struct Block {
     end: u64,
 }
 
+/// An index block of a large run.
+#[derive(Debug)]
+struct Page {
+    /// The last data block that it names.
+    block: Block,
+    span: Range<u64>,
+}
+
+#[derive(Debug)]
+enum Index {
+    Resident(Vec<Block>),
+    Paged(Vec<Page>),
+}
+
 #[derive(Clone)]
 pub(super) struct Run {
     pub extent: Extent,
     pub file: File,
-    index: Arc<Vec<Block>>,
+    index: Arc<Index>,
 }
 
 impl fmt::Debug for Run {
@@ -83,6 +106,10 @@ pub fn rows(mut block: &[u8], mut each: impl FnMut(&[u8], &[u8])) -> Option<()> 
     Some(())
 }
 
+fn offset(value: &[u8]) -> Option<u64> {
+    value.try_into().ok().map(u64::from_le_bytes)
+}
+
 fn unreadable(path: &str, error: DiskError) -> Halt {
     match error {
         DiskError::NotFound | DiskError::Io => Halt::new(format!("{path}: {error}; if this persists, {REMEDY}")),
@@ -94,25 +121,66 @@ impl Run {
     pub fn open(extent: Extent, disk: &mut Disk<'_>) -> Result<Run, Halt> {
         let path = extent.path();
         let file = disk.open(&path, Open::Read).map_err(|error| unreadable(&path, error))?;
-        let run = Run { extent, file, index: Arc::default() };
-        let index = run.read(extent.index_at..extent.len, disk, |last, end| {
-            Some(Block { last: last.into(), end: u64::from_le_bytes(end.try_into().ok()?) })
-        })?;
-        Ok(Run { index: Arc::new(index), ..run })
+        Run::load(extent, file, disk)
+    }
+
+    fn load(extent: Extent, file: File, disk: &mut Disk<'_>) -> Result<Run, Halt> {
+        let run = Run { extent, file, index: Arc::new(Index::Resident(Vec::new())) };
+        let block = |last: &[u8], end: &[u8]| Some(Block { last: last.into(), end: offset(end)? });
+        if extent.has_resident_index() {
+            let blocks = run.read(extent.index_at..extent.len, disk, block)?;
+            return Ok(Run { index: Arc::new(Index::Resident(blocks)), ..run });
+        }
+        let mut pages = Vec::new();
+        let mut at = extent.index_at;
+        while at < extent.len {
+            let span = run.block_at(at, disk)?;
+            at = span.end;
+            pages.extend(run.read(span.clone(), disk, block)?.pop().map(|block| Page { block, span }));
+        }
+        Ok(Run { index: Arc::new(Index::Paged(pages)), ..run })
     }
 
     pub fn get(&self, key: &[u8], disk: &mut Disk<'_>) -> Result<Option<Vec<u8>>, Halt> {
-        let Some(span) = self.span(self.block_of(key)) else { return Ok(None) };
+        let Some(span) = self.seek(key, 0, disk)? else { return Ok(None) };
         Ok(self.read(span, disk, |found, value| (found == key).then(|| value.to_vec()))?.pop())
     }
 
-    fn block_of(&self, key: &[u8]) -> usize {
-        self.index.partition_point(|block| *block.last < *key)
+    /// The span of the first data block from `position` on that has `key` or a later key.
+    fn seek(&self, key: &[u8], position: u64, disk: &mut Disk<'_>) -> Result<Option<Range<u64>>, Halt> {
+        let is_before = |last: &[u8], end: u64| end <= position || last < key;
+        match &*self.index {
+            Index::Resident(blocks) => {
+                let (before, rest) = blocks.split_at(blocks.partition_point(|it| is_before(&it.last, it.end)));
+                Ok(rest.first().map(|block| before.last().map_or(0, |it| it.end)..block.end))
+            }
+            Index::Paged(pages) => {
+                let (before, rest) =
+                    pages.split_at(pages.partition_point(|it| is_before(&it.block.last, it.block.end)));
+                let Some(page) = rest.first() else { return Ok(None) };
+                let mut start = before.last().map_or(0, |it| it.block.end);
+                let pick = |last: &[u8], end: &[u8]| offset(end).map(|end| (end, is_before(last, end)));
+                for (end, is_before) in self.read(page.span.clone(), disk, pick)? {
+                    if !is_before {
+                        return Ok(Some(start..end));
+                    }
+                    start = end;
+                }
+                Err(self.damaged(page.span.start))
+            }
+        }
     }
 
-    fn span(&self, block: usize) -> Option<Range<u64>> {
-        let end = self.index.get(block)?.end;
-        Some(self.index[..block].last().map_or(0, |before| before.end)..end)
+    /// The span of the block that begins at `start`, according to its header.
+    fn block_at(&self, start: u64, disk: &mut Disk<'_>) -> Result<Range<u64>, Halt> {
+        for _ in 0..READS {
+            let header = disk.read_range(self.file, start, codec::RECORD_HEADER);
+            let header = header.map_err(|error| unreadable(&self.extent.path(), error))?;
+            if let Some(size) = codec::record_size_at(self.extent.place(start), &header) {
+                return Ok(start..start + size);
+            }
+        }
+        Err(self.damaged(start))
     }
 
     /// The values that `pick` selects from the rows of whole blocks.
@@ -138,7 +206,11 @@ impl Run {
             }
         }
         // Skipping the block would expose the rows of older runs, such as a key that was revoked since.
-        Err(Halt::new(format!("{} is damaged at byte {}: {REMEDY}", self.extent.path(), span.start)))
+        Err(self.damaged(span.start))
+    }
+
+    fn damaged(&self, offset: u64) -> Halt {
+        Halt::new(format!("{} is damaged at byte {offset}: {REMEDY}", self.extent.path()))
     }
 }
 
@@ -152,13 +224,14 @@ pub(super) struct Scan {
 #[derive(Clone, Debug)]
 struct Cursor {
     run: Run,
-    next_block: usize,
+    /// The end of the last block that was read.
+    position: u64,
     rows: VecDeque<Row>,
 }
 
 impl Scan {
     pub fn new(runs: &[Run], from: &[u8]) -> Scan {
-        let cursor = |run: &Run| Cursor { run: run.clone(), next_block: run.block_of(from), rows: VecDeque::new() };
+        let cursor = |run: &Run| Cursor { run: run.clone(), position: 0, rows: VecDeque::new() };
         Scan { from: from.to_vec(), cursors: runs.iter().map(cursor).collect() }
     }
 
@@ -168,12 +241,12 @@ impl Scan {
 
     pub fn next(&mut self, disk: &mut Disk<'_>) -> Result<Option<Row>, Halt> {
         for cursor in self.cursors.iter_mut().filter(|cursor| cursor.rows.is_empty()) {
-            let Some(span) = cursor.run.span(cursor.next_block) else { continue };
+            let Some(span) = cursor.run.seek(&self.from, cursor.position, disk)? else { continue };
+            cursor.position = span.end;
             let pick = |key: &[u8], value: &[u8]| {
                 (*key >= *self.from).then(|| Row { key: key.to_vec(), value: value.to_vec() })
             };
             cursor.rows = cursor.run.read(span, disk, pick)?.into();
-            cursor.next_block += 1;
         }
         let newest_first = self.cursors.iter_mut().rev().map(|cursor| &mut cursor.rows);
         let least = newest_first.filter(|rows| !rows.is_empty()).min_by(|a, b| a[0].key.cmp(&b[0].key));
@@ -191,6 +264,8 @@ pub(super) struct Writer {
     extent: Extent,
     pub file: File,
     index: Vec<Block>,
+    /// The index rows before those in `index`, as a run that no manifest names. After a crash, the next start removes it.
+    scratch: Option<Box<Writer>>,
     last: Vec<u8>,
     block: Vec<u8>,
     unwritten: Vec<u8>,
@@ -200,7 +275,15 @@ impl Writer {
     pub fn create(id: u64, disk: &mut Disk<'_>) -> Result<Writer, Halt> {
         let extent = Extent { id, index_at: 0, len: 0 };
         let file = disk.open(&extent.path(), Open::CreateNew)?;
-        Ok(Writer { extent, file, index: Vec::new(), last: Vec::new(), block: Vec::new(), unwritten: Vec::new() })
+        Ok(Writer {
+            extent,
+            file,
+            index: Vec::new(),
+            scratch: None,
+            last: Vec::new(),
+            block: Vec::new(),
+            unwritten: Vec::new(),
+        })
     }
 
     pub fn len(&self) -> u64 {
@@ -208,6 +291,20 @@ impl Writer {
     }
 
     pub fn add(&mut self, key: &[u8], value: &[u8], disk: &mut Disk<'_>) -> Result<(), Halt> {
+        self.append(key, value, disk)?;
+        if self.index.len() >= COLLECTED_MAX {
+            let scratch = match &mut self.scratch {
+                Some(scratch) => scratch,
+                None => self.scratch.insert(Box::new(Writer::create(self.extent.id ^ (1 << 63), disk)?)),
+            };
+            for block in self.index.drain(..) {
+                scratch.append(&block.last, &block.end.to_le_bytes(), disk)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, key: &[u8], value: &[u8], disk: &mut Disk<'_>) -> Result<(), Halt> {
         assert!(*key > *self.last, "the keys of a run ascend");
         key.clone_into(&mut self.last);
         for field in [key, value] {
@@ -241,12 +338,39 @@ impl Writer {
         self.extent.index_at = self.extent.len;
         self.last.clear();
         let index = std::mem::take(&mut self.index);
-        for block in &index {
-            self.add(&block.last, &block.end.to_le_bytes(), disk)?;
+        let scratch = self.scratch.take();
+        let has_whole_index = scratch.is_none();
+        if let Some(scratch) = scratch {
+            self.append_scratch(*scratch, disk)?;
         }
-        self.end_block()?;
-        disk.append_all(self.file, &self.unwritten)?;
+        for block in &index {
+            self.append(&block.last, &block.end.to_le_bytes(), disk)?;
+        }
+        self.flush(disk)?;
         disk.sync(self.file)?;
-        Ok(Run { extent: self.extent, file: self.file, index: Arc::new(index) })
+        if has_whole_index && self.extent.has_resident_index() {
+            return Ok(Run { extent: self.extent, file: self.file, index: Arc::new(Index::Resident(index)) });
+        }
+        Run::load(self.extent, self.file, disk)
+    }
+
+    fn flush(&mut self, disk: &mut Disk<'_>) -> Result<(), Halt> {
+        self.end_block()?;
+        disk.append_all(self.file, &std::mem::take(&mut self.unwritten))?;
+        Ok(())
+    }
+
+    /// Appends the rows of the scratch file, and removes it.
+    fn append_scratch(&mut self, mut scratch: Writer, disk: &mut Disk<'_>) -> Result<(), Halt> {
+        scratch.flush(disk)?;
+        let Writer { extent, file, index, .. } = scratch;
+        let mut scan = Scan::new(&[Run { extent, file, index: Arc::new(Index::Resident(index)) }], &[]);
+        while let Some(row) = scan.next(disk)? {
+            self.append(&row.key, &row.value, disk)?;
+        }
+        disk.close(file);
+        // If the removal fails, the next start repeats it.
+        let _ = disk.unlink(&extent.path());
+        Ok(())
     }
 }
