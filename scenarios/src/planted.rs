@@ -17,6 +17,7 @@ pub fn defects() -> Vec<DefectInfo> {
         archive::planted::leaks::Defect::ALL,
         archive::planted::repairs::Defect::ALL,
         atproto::planted::Defect::ALL,
+        atproto::planted::joining::Defect::ALL,
         atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
         edge::planted::storage::Defect::ALL,

@@ -16,6 +16,13 @@ mod commits {
     }
 }
 
+/// Defects of a relay that joins an old network.
+pub mod joining {
+    component::defects! {
+        P207 FirstContactIsGap = "the relay takes the events from before its first contact with a server for lost",
+    }
+}
+
 /// Defects that trust a server or the directory too far. They have a list of their own, because programs may match all of [`Defect`].
 pub mod trust {
     component::defects! {
@@ -30,6 +37,7 @@ pub mod trust {
 /// The defects that are switched on in one process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
+    pub(crate) joining: joining::Planted,
     commits: commits::Planted,
     pub(crate) trust: trust::Planted,
 }
@@ -40,7 +48,11 @@ impl Planted {
     /// # Errors
     /// If one is wanted and this build has none.
     pub fn among(wanted: &BTreeSet<String>) -> Result<Self, PlanError> {
-        Ok(Planted { commits: commits::Planted::among(wanted)?, trust: trust::Planted::among(wanted)? })
+        Ok(Planted {
+            joining: joining::Planted::among(wanted)?,
+            commits: commits::Planted::among(wanted)?,
+            trust: trust::Planted::among(wanted)?,
+        })
     }
 
     /// Whether `defect` is switched on.

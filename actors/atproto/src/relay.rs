@@ -125,6 +125,7 @@ impl Service for Relay {
         for server in &servers {
             relay.intake.open(server, ctx);
         }
+        relay.intake.reconsider_left_out();
         ctx.set_timer(Timer::KeepAlive, config.outlet.keep_alive);
         Ok(relay)
     }
@@ -177,6 +178,7 @@ impl Service for Relay {
                 }
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
+                self.intake.mark_left_out(self.config.server_accounts, ctx)?;
                 self.pace(ctx);
                 self.window.reply_to_waiting(ctx);
                 self.watchdog.check(&self.intake, ctx);
@@ -249,7 +251,8 @@ impl Relay {
             return;
         }
         let server = arrival.server.0;
-        let sync = self.sync_after(&arrival);
+        let was_left_out = self.intake.readmit(&arrival, ctx);
+        let sync = self.sync_after(&arrival, was_left_out);
         for arrival in [arrival].into_iter().chain(sync) {
             self.intake.note(server, &arrival.did, &arrival.what);
             let event = self.event(arrival, self.window.next() + self.unwritten.len() as u64);
@@ -259,9 +262,13 @@ impl Relay {
     }
 
     /// The `#sync` that tells consumers to fetch a repository, if this commit does not follow from the last one.
-    fn sync_after(&self, arrival: &Arrival) -> Option<Arrival> {
+    fn sync_after(&self, arrival: &Arrival, was_left_out: bool) -> Option<Arrival> {
         let Ok(Frame::Commit(event)) = Frame::decode(&arrival.message) else { return None };
-        if event.prev_data? == self.intake.head(&arrival.did)?.data {
+        let is_broken = match self.intake.head(&arrival.did) {
+            Some(head) => event.prev_data? != head.data,
+            None => was_left_out && event.since.is_some(),
+        };
+        if !is_broken {
             return None;
         }
         let block = Blocks::read(event.blocks).ok()?.get(&event.commit)?;
@@ -346,6 +353,10 @@ impl Relay {
             if why == THROTTLED {
                 if let Some(New { head, .. }) = new {
                     self.intake.note_throttled(server.0, did, since(message), head.rev);
+                }
+                // Any server may send an `#identity`, so that does not show that the account is there.
+                if !matches!(what, What::Identity) {
+                    self.intake.note_left_out(server.0, did);
                 }
                 let server = self.intake.address(server.0).to_owned();
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));

@@ -7,7 +7,7 @@ use crate::metrics::METRICS;
 use crate::relay::RelayV2;
 use crate::stream::worker::Worker;
 use crate::testing::directory::DirectoryV2;
-use crate::testing::server::ServerV2;
+use crate::testing::server::ServerWithPast;
 use crate::testing::workload::Author;
 use crate::testing::workload::comparison::Comparison;
 use crate::testing::workload::consumer::Consumer;
@@ -19,7 +19,7 @@ use component::client::Driver;
 component::roles! {
     system "directory": "a directory of accounts, as plc.directory" only 1 node, { "directory" => DirectoryV2 }
     system "pds": "a personal data server: accounts with repositories, and a stream of what happens to them" {
-        "server" => ServerV2,
+        "server" => ServerWithPast,
     }
     system "relay": "passes on the events of all servers, except those that it bars or hides" only 1 node, ready METRICS, {
         "relay" => RelayV2,

@@ -16,6 +16,10 @@ fuzz_target!(|bytes: &[u8]| {
     }
     let _ = Commit::read(bytes);
     let _ = atproto::repair::Export::read(bytes, "did:web:example.com");
+    let mut search = atproto::repair::internal::BlockSearch::new(None);
+    if let Some(Ok((cid, block))) = bytes.chunks(7).find_map(|chunk| search.feed(chunk).transpose()) {
+        assert!(cid.matches(&block));
+    }
     let mut len = 0;
     let rows = atproto::stream::store::rows(bytes, |key, value| len += 8 + key.len() + value.len());
     assert_eq!(rows.is_some(), len == bytes.len());

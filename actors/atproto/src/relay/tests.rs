@@ -1,6 +1,7 @@
 //! The relay and its window on a test disk.
 
 mod accounts;
+mod joining;
 
 use super::entry::{Entry, Event, Unwritten};
 use super::window::{Recovered, Window};
@@ -270,6 +271,10 @@ const SERVER: &str = "https://a.test";
 
 impl Rig {
     fn boot_relay(&mut self) {
+        self.boot_relay_with(1);
+    }
+
+    fn boot_relay_with(&mut self, server_accounts: u64) {
         let intake = Arc::new(intake::Config {
             servers: vec![Directory::known(PEER)],
             directory: Directory::known(PEER),
@@ -279,7 +284,7 @@ impl Rig {
             planted: Planted::default(),
         });
         let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
-        let config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
+        let config = Config { intake, outlet, limits, server_accounts, taken_down: 0, hidden: 0 };
         self.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut self.host).unwrap();
     }
 

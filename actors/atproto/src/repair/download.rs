@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 const PREFIX: &str = "#get/1 ";
 /// Reserved in each reply for its envelope.
 const OVERHEAD: usize = 512;
+/// The deadline exceeds the 30 s for which the gateway waits for a response.
 const RETRY: Retry =
-    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(3), deadline: Some(Duration::from_secs(30)) };
+    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(3), deadline: Some(Duration::from_secs(35)) };
 /// After this time, a server must keep up [`BYTES_PER_SECOND`]. Otherwise a few slow ones could block all repairs.
 const GRACE: Duration = Duration::from_secs(30);
 const BYTES_PER_SECOND: usize = 64 << 10;
@@ -87,6 +88,8 @@ pub struct Download {
     body: Vec<u8>,
     /// When the response came.
     pub(crate) date: String,
+    /// The response's HTTP status, or 0 before it has come.
+    pub(crate) status: u16,
 }
 
 impl Download {
@@ -97,8 +100,17 @@ impl Download {
     {
         let connection = ctx.random();
         let began = ctx.now();
-        let download =
-            Download { gateway, url, connection, began, bytes_max, received: 0, body: Vec::new(), date: String::new() };
+        let download = Download {
+            gateway,
+            url,
+            connection,
+            began,
+            bytes_max,
+            received: 0,
+            body: Vec::new(),
+            date: String::new(),
+            status: 0,
+        };
         download.request(ctx);
         download
     }
@@ -132,6 +144,7 @@ impl Download {
                 self.received += bytes.len();
                 self.body.extend_from_slice(&bytes);
                 self.date = date;
+                self.status = status;
                 (status, is_last)
             }
         };

@@ -24,17 +24,23 @@ pub struct Export<'a> {
 impl<'a> Export<'a> {
     /// Reads the repository of an account. Every error is transient, because a download may have been cut off.
     pub fn read(car: &'a [u8], did: &str) -> Result<Export<'a>, FetchError> {
+        let export = Export::read_commit(car, did)?;
+        for (_, record) in entries(&export.blocks, &export.commit.data).map_err(invalid)? {
+            block(&export.blocks, &record)?;
+        }
+        Ok(export)
+    }
+
+    /// Reads only the commit, for callers that do not need the tree.
+    pub(crate) fn read_commit(car: &'a [u8], did: &str) -> Result<Export<'a>, FetchError> {
         let blocks = Blocks::read(car).map_err(invalid)?;
-        let block = |cid: &Cid| blocks.get(cid).ok_or_else(|| invalid(format!("the block {cid} is missing")));
-        let commit = Commit::read(block(&blocks.root())?).map_err(invalid)?;
-        if block(&blocks.root())?.len() > SYNC_BLOCKS_BYTES_MAX / 2 {
+        let root = block(&blocks, &blocks.root())?;
+        let commit = Commit::read(root).map_err(invalid)?;
+        if root.len() > SYNC_BLOCKS_BYTES_MAX / 2 {
             return Err(invalid("its commit is too long"));
         }
         if commit.did != did {
             return Err(invalid("it belongs to another account"));
-        }
-        for (_, record) in entries(&blocks, &commit.data).map_err(invalid)? {
-            block(&record)?;
         }
         Ok(Export { rev: Tid::parse(commit.rev).map_err(invalid)?, blocks, commit })
     }
@@ -48,6 +54,10 @@ impl<'a> Export<'a> {
     }
 }
 
-fn invalid(why: impl std::fmt::Display) -> FetchError {
+fn block<'a>(blocks: &Blocks<'a>, cid: &Cid) -> Result<&'a [u8], FetchError> {
+    blocks.get(cid).ok_or_else(|| invalid(format!("the block {cid} is missing")))
+}
+
+pub(crate) fn invalid(why: impl std::fmt::Display) -> FetchError {
     FetchError::Transient(format!("the repository is invalid: {why}"))
 }

@@ -4,8 +4,8 @@ use super::*;
 use crate::identity::key::SigningKey;
 use crate::identity::syntax::Tid;
 use crate::testing::server::repository::{Envelope, Repository};
-use crate::wire::car::write_car;
-use crate::wire::{Blocks, Frame};
+use crate::wire::car::{write_car, write_rootless_car};
+use crate::wire::{Blocks, Cid, Frame};
 use contract::{Duration, Time, Wall};
 use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::test_runner::RngSeed;
@@ -51,6 +51,23 @@ proptest! {
         let at = at % car.len();
         car[at] ^= bits;
         assert!(Export::read(&car, DID).is_err() && Export::read(&car[..at], DID).is_err());
+    }
+
+    #[test]
+    fn a_block_is_found_in_chunks_of_any_size_and_never_damaged(size in 1..200_usize, at: usize, bits: u8) {
+        let search = |car: &[u8], wanted| {
+            let mut search = internal::BlockSearch::new(wanted);
+            car.chunks(size).find_map(|chunk| search.feed(chunk).transpose())?.ok()
+        };
+        let blocks: Vec<_> = (0..9).map(|nth| vec![nth; 150]).map(|block| (Cid::of_cbor(&block), block)).collect();
+        let sections = || blocks.iter().map(|(cid, block)| (cid, &block[..]));
+        let wanted = &blocks[at % 9];
+        let mut car = write_car(&wanted.0, sections());
+        assert_eq!(search(&car, None).as_ref(), Some(wanted));
+        assert_eq!(search(&write_rootless_car(sections()), Some(wanted.0)).as_ref(), Some(wanted));
+        let at = at % car.len();
+        car[at] ^= bits;
+        assert!(search(&car, None).is_none_or(|found| found == *wanted));
     }
 }
 

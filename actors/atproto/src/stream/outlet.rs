@@ -109,6 +109,12 @@ impl Outlet {
         self.gone = seq;
     }
 
+    /// Continues the numbers of a stream whose events up to `seq` have expired.
+    pub(crate) fn begin_after(&mut self, seq: u64) {
+        self.seq = seq;
+        self.gone = seq;
+    }
+
     /// Adds an event. It must be durable, because consumers rely on its number.
     pub fn add(&mut self, seq: u64, message: Blob, config: &Config) {
         assert!(seq > self.seq, "numbers only grow");

@@ -64,7 +64,7 @@ impl<'a> Blocks<'a> {
 
     fn read_with(archive: &'a [u8], is_valid: impl Fn(&Cid, &[u8]) -> bool) -> Result<Blocks<'a>, CarError> {
         let mut rest = archive;
-        let root = read_header(take(&mut rest).ok_or(CarError::Header)?)?;
+        let root = read_header(take(&mut rest).ok_or(CarError::Header)?)?.ok_or(CarError::Root)?;
         let mut blocks = Vec::new();
         while !rest.is_empty() {
             let section = take(&mut rest).ok_or(CarError::Length)?;
@@ -104,9 +104,20 @@ impl Store for Blocks<'_> {
 
 /// Writes an archive. The caller vouches that the identifiers fit the blocks.
 pub fn write_car<'b>(root: &Cid, blocks: impl IntoIterator<Item = (&'b Cid, &'b [u8])>) -> Vec<u8> {
+    write_with(Some(root), blocks)
+}
+
+/// Writes an archive without a root, as `getBlocks` returns it.
+pub(crate) fn write_rootless_car<'b>(blocks: impl IntoIterator<Item = (&'b Cid, &'b [u8])>) -> Vec<u8> {
+    write_with(None, blocks)
+}
+
+fn write_with<'b>(root: Option<&Cid>, blocks: impl IntoIterator<Item = (&'b Cid, &'b [u8])>) -> Vec<u8> {
     let mut header = ROOTS.to_vec();
-    put_array(1, &mut header);
-    put_link(root, &mut header);
+    put_array(root.is_some().into(), &mut header);
+    if let Some(root) = root {
+        put_link(root, &mut header);
+    }
     header.extend_from_slice(VERSION);
     put_unsigned(1, &mut header);
     let mut out = Vec::new();
@@ -121,7 +132,7 @@ pub fn write_car<'b>(root: &Cid, blocks: impl IntoIterator<Item = (&'b Cid, &'b 
 }
 
 /// The first root. An archive may name more of them; they have no meaning here.
-fn read_header(header: &[u8]) -> Result<Cid, CarError> {
+pub(crate) fn read_header(header: &[u8]) -> Result<Option<Cid>, CarError> {
     let mut reader = Reader::new(header);
     let mut read = || {
         reader.expect(ROOTS)?;
@@ -134,11 +145,11 @@ fn read_header(header: &[u8]) -> Result<Cid, CarError> {
         reader.expect(VERSION)?;
         (reader.unsigned()? == 1 && reader.rest().is_empty()).then_some(root)
     };
-    read().ok_or(CarError::Header)?.ok_or(CarError::Root)
+    read().ok_or(CarError::Header)
 }
 
 /// Takes what follows a length (LEB128) from the front.
-fn take<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub(crate) fn take<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let mut len = 0;
     // Five bytes state up to 32 GiB, more than any archive in memory.
     for (at, byte) in rest.iter().enumerate().take(5) {

@@ -52,7 +52,7 @@ pub(super) struct Accounts {
     /// The value of [`CACHED_MAX`] in this run. It is set together with `store`.
     cached_max: usize,
     /// A failed read, for which the owner halts before it writes again.
-    failure: Option<Halt>,
+    pub(super) failure: Option<Halt>,
 }
 
 #[derive(Clone, Debug, Default)]

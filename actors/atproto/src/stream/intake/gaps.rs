@@ -64,7 +64,7 @@ impl Intake {
         if has_gap {
             self.resync.mark_server(server);
         }
-        // A first connection usually finds old events expired. Counting that would void the keys imported for a new node.
+        // Counting a gap before the first event would void the keys imported for a new node.
         if has_gap && was_read {
             self.accounts.gaps.add(&source.address);
         }

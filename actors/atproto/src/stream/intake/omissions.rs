@@ -96,6 +96,28 @@ impl Intake {
         }
     }
 
+    /// Remembers that an account has found no room, even if none of its commits was barred.
+    pub(crate) fn note_left_out(&mut self, server: u32, did: &str) {
+        let key = Throttled::key(did, self.address(server));
+        if let Some(omissions) = &mut self.accounts.omissions {
+            omissions.throttled.entry(key).or_default();
+        }
+        self.resync.readmissions.request(server as usize);
+    }
+
+    /// Whether the account has ever found no room on this server. After a failed read, the owner halts before it writes.
+    pub(super) fn was_left_out(&mut self, server: u32, did: &str, disk: &mut Disk<'_>) -> bool {
+        let (Some(store), Some(omissions)) = (&self.accounts.store, &self.accounts.omissions) else { return false };
+        let key = Throttled::key(did, self.address(server));
+        match Throttled::get(&key, store, disk) {
+            Ok(stored) => stored.is_some() || omissions.throttled.contains_key(&key),
+            Err(failure) => {
+                self.accounts.failure = Some(failure);
+                false
+            }
+        }
+    }
+
     /// Why a commit was omitted, as of the last write. `is_full` says whether its account is throttled now.
     pub(crate) fn omission(
         &self,
@@ -119,6 +141,6 @@ impl Intake {
 }
 
 /// Keeps the order of revisions.
-fn number(rev: Tid) -> u64 {
+pub(super) fn number(rev: Tid) -> u64 {
     rev.microseconds() << 10 | u64::from(rev.clock())
 }

@@ -9,6 +9,7 @@ use crate::planted::trust;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
 use crate::stream::store::progress::{Rewound, Stamp};
+use crate::stream::store::records::Contact;
 use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
@@ -33,6 +34,7 @@ const INACTIVE_MAX: usize = 1 << 16;
 pub(super) struct Source {
     pub(super) address: String,
     pub(super) connection: Option<u64>,
+    pub(super) contact: Option<Contact>,
     /// Events that were invalid.
     pub(super) refused: u64,
     /// Whether the last request timed out.
@@ -150,10 +152,13 @@ impl Intake {
             return source.end_reread();
         };
         let batch = source.joiner.join(batch);
-        let Some(Batch { messages, cursor }) = source.screen(batch, ctx) else {
+        let Some(Batch { mut messages, cursor }) = source.screen(batch, ctx) else {
             source.has_replied = false;
             return;
         };
+        let is_idle = messages.is_empty() && !source.joiner.is_joining();
+        self.note_contact(server, &mut messages, ctx);
+        let source = &mut self.sources[server];
         let mut before = std::mem::replace(source.reread.as_mut().unwrap_or(&mut source.cursor), cursor);
         let omissions = &mut self.accounts.omissions;
         if source.reread.is_none()
@@ -184,7 +189,6 @@ impl Intake {
         if let Some(omissions) = omissions {
             omissions.skip(&source.address, before, cursor, ctx);
         }
-        let is_idle = messages.is_empty() && !source.joiner.is_joining();
         source.is_at_end = is_idle && source.reread.is_none();
         source.idle_replies += u64::from(source.is_at_end);
         source.is_replaying &= !(is_idle && source.queue.is_empty());
@@ -317,6 +321,11 @@ impl Source {
         } else if self.inactive_in_replay.len() < INACTIVE_MAX {
             self.inactive_in_replay.insert(did.to_owned());
         }
+    }
+
+    /// Whether an event of the account is queued or held.
+    pub(super) fn has_waiting(&self, did: &str) -> bool {
+        self.held.has(did) || self.queue.iter().any(|event| event.did == did)
     }
 
     /// The waiting events of an account.

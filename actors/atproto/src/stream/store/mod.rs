@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 const LOG: (&str, u64) = ("accounts.log", 16 << 20);
-/// Neighbouring runs are merged unless the older one is this many times larger. A lookup reads one block of each run.
+/// Neighbouring runs are merged unless the older one is this many times larger. A lookup reads one or two blocks of each run.
 const RATIO: u64 = 4;
 /// Bytes by which each merge advances per byte of a new run. Merges thus keep up, and none blocks the owner for long.
 const PACE: u64 = if cfg!(test) { 2 } else { 8 };
@@ -119,13 +119,27 @@ impl Store {
 
     /// All rows whose keys start with `prefix`, including those since the last checkpoint. The keys lose the prefix.
     pub fn with_prefix(&self, prefix: &[u8], disk: &mut Disk<'_>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, Halt> {
+        self.page(prefix, &[], usize::MAX, disk)
+    }
+
+    /// The first `count` rows of [`Self::with_prefix`] from the key `from` on.
+    pub fn page(
+        &self,
+        prefix: &[u8],
+        from: &[u8],
+        count: usize,
+        disk: &mut Disk<'_>,
+    ) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, Halt> {
+        let from = [prefix, from].concat();
         let mut rows = BTreeMap::new();
-        let mut add = |key: &[u8], value| key.strip_prefix(prefix).map(|name| rows.insert(name.to_vec(), value));
-        self.scan(prefix, disk, |row| Ok(add(&row.key, row.value).is_some()))?;
-        for (key, value) in self.memtable.range(prefix.to_vec()..).take_while(|(key, _)| key.starts_with(prefix)) {
-            add(key, value.clone());
-        }
-        Ok(rows)
+        self.scan(&from, disk, |row| {
+            let Some(name) = row.key.strip_prefix(prefix) else { return Ok(false) };
+            rows.insert(name.to_vec(), row.value);
+            Ok(rows.len() < count)
+        })?;
+        let buffered = self.memtable.range(from..).take(count);
+        rows.extend(buffered.map_while(|(key, value)| Some((key.strip_prefix(prefix)?.to_vec(), value.clone()))));
+        Ok(rows.into_iter().take(count).collect())
     }
 
     /// Stores a row, which becomes durable with the next checkpoint and no sooner.

@@ -8,6 +8,7 @@ use crate::message::Repo;
 use contract::{Disk, Halt, Wall, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A key is trusted for one to two of these, in case its `#identity` event never arrives.
 pub const DAY_NANOS: i64 = 86_400_000_000_000;
@@ -37,6 +38,14 @@ pub trait Record: Serialize + DeserializeOwned {
 
     fn get(name: &str, store: &Store, disk: &mut Disk<'_>) -> Result<Option<Self>, Halt> {
         store.get(&Self::key(name), disk)?.map(|value| Self::decode(&value)).transpose()
+    }
+
+    /// The first `count` records from a name on, including those since the last checkpoint.
+    fn page(from: &str, count: usize, store: &Store, disk: &mut Disk<'_>) -> Result<BTreeMap<String, Self>, Halt> {
+        let rows = store.page(&[Self::TAG], from.as_bytes(), count, disk)?;
+        rows.iter()
+            .map(|(name, value)| Ok((String::from_utf8_lossy(name).into_owned(), Self::decode(value)?)))
+            .collect()
     }
 
     /// Visits the last checkpoint's records from a name on, while `each` returns true.
@@ -120,6 +129,11 @@ impl Throttled {
     pub fn key(did: &str, server: &str) -> String {
         format!("{did} {server}")
     }
+
+    /// The account and the server of a key. A DID has no space.
+    pub(crate) fn split_key(key: &str) -> Option<(&str, &str)> {
+        key.split_once(' ')
+    }
 }
 
 impl Record for Throttled {
@@ -163,6 +177,34 @@ pub(crate) enum Marked {
 
 impl Record for Marked {
     const TAG: u8 = b'm';
+}
+
+/// What a server's stream held at the first contact. A stream that was read from its first event on has no row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Contact {
+    /// The stream had neither an event nor a notice, so every event that expires unread is lost.
+    Empty,
+    /// The stream was empty, and its first events have expired unread since.
+    Missed,
+    /// The stream's first events had expired.
+    Late {
+        /// Revisions before this time, in microseconds since 1970, belong to the server's past.
+        microseconds: u64,
+        /// Whether that time was compared with a commit, and so with the server's own clock.
+        is_calibrated: bool,
+    },
+}
+
+impl Record for Contact {
+    const TAG: u8 = b'c';
+}
+
+/// The last pass over a server's accounts in which `listRepos` named this account.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct ListedIn(pub u64);
+
+impl Record for ListedIn {
+    const TAG: u8 = b'i';
 }
 
 impl Record for Account {

@@ -21,6 +21,10 @@ impl Spans {
         (!is_covered || number >= self.exact_from).then_some(is_covered)
     }
 
+    pub fn last(&self) -> Option<u64> {
+        self.ranges.last().map(|range| *range.end())
+    }
+
     pub fn add(&mut self, range: RangeInclusive<u64>) {
         let (mut first, mut last) = range.into_inner();
         let from = self.ranges.partition_point(|it| it.end().saturating_add(1) < first);

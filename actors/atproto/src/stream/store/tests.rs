@@ -111,9 +111,32 @@ fn merges_keep_the_runs_few() {
 }
 
 #[test]
-fn damage_and_lost_files_are_reported() {
+fn a_page_merges_large_runs_with_the_rows_since_the_checkpoint() {
     let mut disk = FakeDisk::default();
-    let store = write(&[(0..9).collect()], &mut Vec::new(), &mut Disk::new(&mut disk)).unwrap();
+    let disk = &mut Disk::new(&mut disk);
+    let mut models = Vec::new();
+    let mut store = write(&[(0..=255).step_by(2).collect()], &mut models, disk).unwrap();
+    assert_eq!(disk.list(".").unwrap().iter().filter(|path| path.starts_with(run::PREFIX)).count(), 1);
+    for row in (0..=255).step_by(7).map(|key| row(key, 9)) {
+        models[0].insert(row.key.clone(), row.value.clone());
+        store.put(row);
+    }
+    for from in 0..=255 {
+        assert!(store.page(&[], &[from], 5, disk).unwrap().iter().eq(models[0].range(vec![from]..).take(5)), "{from}");
+    }
+}
+
+#[test]
+fn damage_and_lost_files_are_reported() {
+    // The index of the larger run stays on disk.
+    for keys in [9, 30] {
+        check_damage(keys);
+    }
+}
+
+fn check_damage(keys: u8) {
+    let mut disk = FakeDisk::default();
+    let store = write(&[(0..keys).collect()], &mut Vec::new(), &mut Disk::new(&mut disk)).unwrap();
     let path = store.runs[0].extent.path();
     let failure = |mut disk: FakeDisk| {
         let disk = &mut Disk::new(&mut disk);

@@ -3,6 +3,7 @@
 //! - **K3** The relay passes on none more often than it was sent, and no status from a server that never had the account.
 //! - **K4** It lists an account only under a server that has had it.
 //! - **K5** It passes on no status that a server sent after the account had left it, unless the account has returned.
+//! - **K6** It announces no account that has been idle since before the run. Consumers would download its repository for nothing.
 //! - In the end, it has decided about every commit. It has also passed on every such event, unless the account has moved or
 //!   its server has gone back.
 
@@ -22,7 +23,10 @@ component::facts! {
         Watched {} = "watcher.started",
         Heard { seq: u64, did: String, what: String } = "watcher.heard",
         Listed { did: String, server: String } = "watcher.listed",
-        Sent { commit: u64 } = "server.sent",
+        Old { did: String } = "server.old_account",
+        Resynced { did: String } = "relay.resynced",
+        Forged { did: String } = "server.forged",
+        Sent { did: String, commit: u64 } = "server.sent",
         Relayed { commit: u64 } = "relay.sent",
         Hidden { commit: u64 } = "relay.hidden",
         Refused { by: String, commit: u64 } = "intake.refused",
@@ -56,6 +60,8 @@ pub(crate) struct Accounts {
     /// By account and content.
     events: BTreeMap<(String, String), Copies>,
     went_back: BTreeSet<String>,
+    /// The accounts from before the run, each with whether it has been idle since.
+    old: BTreeMap<String, bool>,
     sent: BTreeSet<u64>,
     decided: BTreeSet<u64>,
     /// Without a watcher, nobody reports what the relay passes on.
@@ -72,11 +78,19 @@ struct Copies {
     is_from_home: bool,
 }
 
+impl Accounts {
+    fn note_activity(&mut self, did: &str) {
+        if let Some(is_idle) = self.old.get_mut(did) {
+            *is_idle = false;
+        }
+    }
+}
+
 impl Oracle for Accounts {
     type Fact = Fact;
     const NAME: &'static str = "accounts";
     const ABOUT: &'static str = "a relay passes on each change of an account once, and believes only its own server";
-    const INVARIANTS: &'static [&'static str] = &["K3", "K4", "K5", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["K3", "K4", "K5", "K6", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         let was_home = |did: &str, server: &str| self.homes.get(did).is_some_and(|homes| homes.contains(server));
@@ -89,6 +103,9 @@ impl Oracle for Accounts {
                 self.homes.entry(did).or_default().insert(server);
             }
             Fact::Announced { server, seq, did, what } => {
+                if seq > 0 {
+                    self.note_activity(&did);
+                }
                 let is_home = self.current.get(&did) == Some(&server);
                 let copies = self.events.entry((did, what)).or_default();
                 copies.is_from_home |= is_home;
@@ -113,10 +130,19 @@ impl Oracle for Accounts {
                 let facts = format!("{did} was never on {server:?}");
                 return Err(Self::broken("K4", "an account is listed under a foreign server", facts));
             }
-            Fact::Sent { commit } => _ = self.sent.insert(commit),
+            Fact::Old { did } => _ = self.old.entry(did).or_insert(true),
+            Fact::Resynced { did } if self.old.get(&did) == Some(&true) => {
+                let facts = format!("{did} has had no event since before the relay's first contact");
+                return Err(Self::broken("K6", "an idle account is announced", facts));
+            }
+            Fact::Forged { did } => self.note_activity(&did),
+            Fact::Sent { did, commit } => {
+                self.note_activity(&did);
+                self.sent.insert(commit);
+            }
             Fact::Relayed { commit } | Fact::Hidden { commit } => _ = self.decided.insert(commit),
             Fact::Refused { by, commit } if by == "relay" || by == BY_SERVER => _ = self.decided.insert(commit),
-            Fact::Refused { .. } | Fact::Listed { .. } => {}
+            Fact::Refused { .. } | Fact::Listed { .. } | Fact::Resynced { .. } => {}
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Compares the archive with the servers' repositories, behind a relay that bars and hides nothing. Needs the workload `comparison`.
 //!
 //! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
+//!   An account from before the run counts once the relay has passed on a commit of it, or it has written and has never moved.
 //! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
 //! - **V4** The archive takes no tree that no server had.
 //!
@@ -20,6 +21,9 @@ component::facts! {
         Requested {} = "comparison.requested",
         Wrote { did: String, rev: String, before: u64, tree: u64, records: Vec<String> } = "server.wrote",
         Status { did: String, moves: u32, is_active: bool } = "server.status",
+        /// The events of an account up to this revision expired before the run.
+        Old { did: String, rev: String } = "server.old_account",
+        Relayed { did: String } = "relay.sent",
         Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
     }
 }
@@ -52,6 +56,16 @@ struct Hosted {
     tree: u64,
     moves: u32,
     is_active: bool,
+    /// The last revision from before the run, if the account is that old.
+    old_rev: Option<String>,
+    is_relayed: bool,
+}
+
+impl Hosted {
+    /// Whether the relay has to know the account. A move may void the only commits that an old account has made in the run.
+    fn is_due(&self) -> bool {
+        self.is_relayed || self.old_rev.as_ref().is_none_or(|old| *old < self.rev && self.moves == 0)
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -111,6 +125,12 @@ impl Oracle for Repositories {
                     account.tree = tree;
                 }
             }
+            Fact::Old { did, rev } => self.hosted.entry(did).or_default().old_rev = Some(rev),
+            Fact::Relayed { did } => {
+                if let Some(account) = self.hosted.get_mut(&did) {
+                    account.is_relayed = true;
+                }
+            }
             Fact::Status { did, moves, is_active } => {
                 let account = self.hosted.entry(did).or_default();
                 if moves >= account.moves {
@@ -135,7 +155,7 @@ impl Oracle for Repositories {
             return None;
         }
         let none = Records::new();
-        for (did, hosted) in &self.hosted {
+        for (did, hosted) in self.hosted.iter().filter(|(_, hosted)| hosted.is_due()) {
             let expected = self.trees.get(&hosted.tree).filter(|_| hosted.is_active).unwrap_or(&none);
             let archived = self.archived.get(did).and_then(|history| history.values().next_back());
             let shown = archived.filter(|account| !account.is_off).map_or(&none, |account| &account.records);
@@ -151,8 +171,9 @@ impl Oracle for Repositories {
     fn promises(&self) -> Option<Promises> {
         // Empty repositories match any archive, so a run without records is inconclusive.
         let is_tested = self.is_requested && !self.trees.values().all(Records::is_empty);
-        let compared = self.hosted.keys().filter(|did| is_tested && self.archived.contains_key(*did)).count();
-        let promises = Promises::new(self.hosted.len(), "hosted", compared, "compared with the archive");
+        let due = self.hosted.iter().filter(|(_, hosted)| hosted.is_due());
+        let compared = due.clone().filter(|(did, _)| is_tested && self.archived.contains_key(*did)).count();
+        let promises = Promises::new(due.count(), "hosted", compared, "compared with the archive");
         Some(if self.is_requested { promises.expecting_some() } else { promises })
     }
 }

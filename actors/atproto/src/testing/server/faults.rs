@@ -13,7 +13,7 @@ use crate::testing::oracles::accounts::{Fact, Notice};
 use crate::testing::workload::mishaps::{Mishap, UNRESOLVABLE};
 use crate::wire::car::write_car;
 use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, IdentityEvent};
-use crate::wire::{Blocks, Frame};
+use crate::wire::{Blocks, Cid, Frame};
 use component::{Ctx, Request};
 use contract::{Blob, Duration, Halt, Time};
 use std::collections::BTreeSet;
@@ -40,6 +40,8 @@ pub(super) struct Faults {
     /// How many of the next HTTP responses are errors, cut off or forged.
     pub(super) bad_responses: u64,
     pub(super) bad_until: Time,
+    /// The forged commit that `getLatestCommit` has last named, for `getBlocks`.
+    pub(super) forged_commit: Option<(Cid, Blob)>,
 }
 
 impl ServerV2 {
@@ -91,7 +93,9 @@ impl ServerV2 {
                 }
             }
             Mishap::Carry => self.faults.carries = true,
-            Mishap::Gap => self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?,
+            Mishap::Gap if !self.past.awaits_commit => {
+                self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?
+            }
             Mishap::BrokenChain => self.break_chain(&own, ctx)?,
             Mishap::BadResponses => {
                 self.faults.bad_responses = 1 + ctx.random_below(3);
@@ -131,6 +135,9 @@ impl ServerV2 {
         let is_omitted = std::mem::take(&mut self.faults.is_omitting);
         // An event that is not in the log must not count, or a restart would lose other events.
         if !is_omitted && self.faults.expiring == 0 || self.backup.is_some() {
+            if self.past.awaits_commit {
+                self.past.awaits_commit = !matches!(Frame::decode(&message), Ok(Frame::Commit(_)));
+            }
             return self.outlet.add(seq, message, &self.config.outlet);
         }
         let server = address(self.config.index);
@@ -185,6 +192,9 @@ impl ServerV2 {
         } else if self.faults.closed.contains(&ask.question.connection) {
             let cursor = ask.question.cursor.map_or(0, parts::plain);
             ask.call.reply(Batch { messages: vec![parts::reconnected()], cursor }, ctx);
+        } else if ask.question.cursor == Some(0) && self.past.expired > 0 {
+            // The reference server makes no exception for the cursor 0.
+            ask.call.reply(Batch { messages: vec![outlet::outdated(outlet::TOO_OLD)], cursor: self.past.expired }, ctx);
         } else {
             self.outlet.serve(ask, &self.config.outlet, ctx);
         }

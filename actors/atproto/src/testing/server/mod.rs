@@ -9,9 +9,12 @@
 
 pub mod account;
 mod faults;
+mod past;
 mod plans;
 pub mod repository;
 mod xrpc;
+
+pub(crate) use past::ServerWithPast;
 
 use crate::fact::{Fact, id};
 use crate::identity::syntax::{Datetime, Tid};
@@ -113,6 +116,10 @@ enum Entry {
     Expiring(u64),
     /// The next event is left out of the stream without a notice.
     Omitting,
+    /// The stream begins after this number, because the earlier events expired before the run.
+    Expired(u64),
+    /// An account has existed since before the run.
+    OldAccount(Box<Account>),
 }
 
 /// A server.
@@ -129,6 +136,7 @@ pub struct ServerV2 {
     /// Accounts that were reactivated without an event. They stay active, so that a consumer can find that out at any time.
     revived: BTreeSet<String>,
     faults: faults::Faults,
+    past: past::Past,
 }
 
 impl Service for ServerV2 {
@@ -138,42 +146,7 @@ impl Service for ServerV2 {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut entries = Vec::new();
-        let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
-        let mut server = ServerV2 {
-            config: Arc::clone(config),
-            log,
-            accounts: BTreeMap::new(),
-            outlet: Outlet::default(),
-            backoff: Backoff::default(),
-            parts: Vec::new(),
-            backup: None,
-            revived: BTreeSet::new(),
-            faults: faults::Faults::default(),
-        };
-        let last = entries.iter().rfind(|entry| !matches!(entry, Entry::Part { .. })).cloned();
-        for entry in entries {
-            server.apply(entry, ctx);
-        }
-        // Only the commit after a silent reactivation shows it to consumers, so a crash must not leave that commit out.
-        if let Some(Entry::Activated(did)) = last
-            && server.revived.contains(&did)
-        {
-            let text = format!("{:016x}", ctx.random());
-            server.records(&did, vec![("app.bsky.feed.post/0".to_owned(), Some(text))], ctx)?;
-        }
-        if server.accounts.is_empty() {
-            let new: Vec<_> = (0..server.config.accounts).map(|number| server.create(number, ctx)).collect();
-            for some in new.chunks(ACCOUNTS_PER_WRITE) {
-                server.write(some.to_vec(), ctx)?;
-            }
-        }
-        for did in server.accounts.keys() {
-            server.resume_plan(did, ctx);
-        }
-        server.announce_itself(ctx);
-        ctx.set_timer((), server.config.outlet.keep_alive);
-        Ok(server)
+        ServerV2::start(config, 0, 0, ctx)
     }
 
     fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -252,6 +225,56 @@ impl Input {
 }
 
 impl ServerV2 {
+    /// Recovers the server. Its first start creates the accounts, and a [past] if some of them are old.
+    fn start(
+        config: &Arc<Config>,
+        old_accounts: u32,
+        old_records: usize,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<Self, Halt> {
+        let mut entries = Vec::new();
+        let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
+        let mut server = ServerV2 {
+            config: Arc::clone(config),
+            log,
+            accounts: BTreeMap::new(),
+            outlet: Outlet::default(),
+            backoff: Backoff::default(),
+            parts: Vec::new(),
+            backup: None,
+            revived: BTreeSet::new(),
+            faults: faults::Faults::default(),
+            past: past::Past::default(),
+        };
+        let last = entries.iter().rfind(|entry| !matches!(entry, Entry::Part { .. })).cloned();
+        for entry in entries {
+            server.apply(entry, ctx);
+        }
+        // Only the commit after a silent reactivation shows it to consumers, so a crash must not leave that commit out.
+        if let Some(Entry::Activated(did)) = last
+            && server.revived.contains(&did)
+        {
+            let text = format!("{:016x}", ctx.random());
+            server.records(&did, vec![("app.bsky.feed.post/0".to_owned(), Some(text))], ctx)?;
+        }
+        if server.accounts.is_empty() {
+            let mut new = Vec::from_iter((old_accounts > 0).then_some(Entry::Expired(past::EXPIRED_EVENTS)));
+            new.extend((0..server.config.accounts).map(|number| server.create(number, ctx)));
+            for some in new.chunks(ACCOUNTS_PER_WRITE) {
+                server.write(some.to_vec(), ctx)?;
+            }
+            for number in 0..old_accounts {
+                server.write(vec![server.create_old(number, old_records, ctx)], ctx)?;
+            }
+        }
+        for did in server.accounts.keys() {
+            server.resume_plan(did, ctx);
+        }
+        server.announce_itself(ctx);
+        ctx.set_timer((), server.config.outlet.keep_alive);
+        Ok(server)
+    }
+
     fn retry(&self, ctx: &Ctx<'_, Self>) -> Retry {
         self.backoff.retry(self.config.again, ctx.now())
     }
@@ -294,6 +317,8 @@ impl ServerV2 {
     fn apply(&mut self, entry: Entry, ctx: &mut Ctx<'_, Self>) {
         match entry {
             Entry::Account(account) => _ = self.accounts.insert(account.did.clone(), *account),
+            Entry::OldAccount(account) => self.add_old(*account, ctx),
+            Entry::Expired(events) => self.expire(events),
             Entry::Planned(did, plan) => self.account(&did).plan = Some(plan),
             Entry::Settled(did) => self.account(&did).settle(),
             Entry::Activated(did) => {

@@ -46,6 +46,9 @@ impl ServerV2 {
         let time = date(ctx);
         let identity = |handle| Frame::Identity(IdentityEvent { seq, did: &did, time: &time, handle }).encode();
         match &plan.change {
+            Change::Begin if self.past.accounts.contains(&did) => {
+                self.write(vec![Entry::Settled(did.clone()), Entry::Activated(did.clone())], ctx)?;
+            }
             Change::Begin => return self.arrive(&did, Entry::Settled, ctx),
             Change::Server(_) => {
                 // The other server speaks for the account from now on. Real servers say once more that it is off here, and

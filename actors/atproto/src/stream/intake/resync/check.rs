@@ -1,9 +1,10 @@
-//! Compares one account with its server: `getRepoStatus`, and if that differs, a fresh lookup and `getRepo`.
+//! Compares one account with its server: `getRepoStatus`, and if that differs, a fresh lookup and [the latest commit](super::commit).
 
-use super::{Finding, Task};
-use crate::identity::syntax::{Did, Tid};
+use super::commit::CommitFetch;
+use super::{Finding, PAUSE, Task};
+use crate::identity::syntax::Tid;
 use crate::message::{Resolve, Subscribe};
-use crate::repair::{Download, Export, FetchError, REPOSITORY_BYTES, url};
+use crate::repair::{Download, Export, FetchError, url};
 use crate::stream::intake::event::STATUS_CHARS;
 use crate::stream::intake::rules::is_same_server;
 use crate::stream::intake::{Arrival, Head, Intake, New, Owner, What};
@@ -17,12 +18,12 @@ use serde::Deserialize;
 
 /// The longest reply in JSON.
 const JSON_BYTES: usize = 1 << 20;
-/// The longest cursor of `listRepos`.
-const CURSOR_BYTES: usize = 500;
-/// How long a server is left alone after a failure.
-const PAUSE: Duration = Duration::from_secs(1);
-/// Pages of `listRepos` that are read after a gap: about ten million accounts.
-const PAGES_MAX: u32 = 20_000;
+/// A check goes on after a rate limit of up to this length. After a longer one it starts again, with a fresh key and status.
+const RESUMED_WITHIN: Duration = Duration::from_secs(60);
+/// Failed checks of an account after which its commit may be taken from `getRepo`.
+const CHEAP_ATTEMPTS: u32 = 3;
+/// Repetitions of a page of `listRepos` for which the scan waits.
+const LIST_ATTEMPTS: u32 = 2;
 /// How often a reply is doubted that may well be final. That takes about an hour.
 const ATTEMPTS: u32 = 13;
 
@@ -33,40 +34,61 @@ pub(super) struct Check {
     step: Step,
 }
 
-#[derive(Clone, Debug)]
-enum Step {
-    Json(Download),
-    Lookup { id: u64, status: Status },
-    Repository { download: Download, status: Status, key: String },
+impl Check {
+    /// Whether the check waits for the end of a rate limit.
+    pub(super) fn is_paused(&self) -> bool {
+        matches!(&self.step, Step::Commit { fetch, .. } if fetch.download().is_none())
+    }
+
+    /// Repeats the request that met a rate limit, and returns whether there was one.
+    pub(super) fn resume<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) -> bool {
+        let is_paused = self.is_paused();
+        if is_paused && let Step::Commit { fetch, .. } = &mut self.step {
+            fetch.request(ctx);
+        }
+        is_paused
+    }
+
+    fn has_sent(&self, request: &Subscribe) -> bool {
+        match &self.step {
+            Step::Json(download) => download.has_sent(request),
+            Step::Lookup { .. } => false,
+            Step::Commit { fetch, .. } => fetch.download().is_some_and(|download| download.has_sent(request)),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
-struct Status {
+pub(super) enum Step {
+    Json(Download),
+    Lookup { id: u64, status: Status },
+    Commit { fetch: Box<CommitFetch>, status: Status, key: String, looked_up: Time },
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Status {
     /// Why the account is inactive.
     reason: Option<String>,
     rev: Option<Tid>,
     date: String,
 }
 
-#[derive(Deserialize)]
-struct StatusReply {
-    active: bool,
-    status: Option<String>,
-    rev: Option<String>,
+impl Status {
+    pub(super) fn new(reply: StatusReply, date: String) -> Status {
+        let reason = reply.status.as_deref().unwrap_or("deactivated").chars().take(STATUS_CHARS).collect();
+        let rev = reply.rev.and_then(|rev| Tid::parse(&rev).ok());
+        Status { reason: (!reply.active).then_some(reason), rev, date }
+    }
 }
 
 #[derive(Deserialize)]
-struct ListReply {
-    repos: Vec<Listed>,
-    cursor: Option<String>,
+pub(super) struct StatusReply {
+    pub(super) active: bool,
+    pub(super) status: Option<String>,
+    pub(super) rev: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct Listed {
-    did: String,
-}
-
-enum Outcome {
+pub(super) enum Outcome {
     Next(Step),
     Found(Vec<Arrival>),
     Later,
@@ -77,8 +99,8 @@ impl Intake {
     pub(super) fn start_check<S: Owner>(&mut self, server: usize, task: Task, ctx: &mut Ctx<'_, S>) {
         let address = &self.sources[server].address;
         let url = match &task {
-            Task::List(cursor) if cursor.is_empty() => url(address, "listRepos", "limit", "500"),
-            Task::List(cursor) => url(address, "listRepos", "cursor", cursor),
+            Task::List { cursor, .. } if cursor.is_empty() => url(address, "listRepos", "limit", "500"),
+            Task::List { cursor, .. } => url(address, "listRepos", "cursor", cursor),
             Task::Account(did) => url(address, "getRepoStatus", "did", did),
         };
         let step = Step::Json(Download::start(self.gateway(server), url, JSON_BYTES, ctx));
@@ -86,21 +108,31 @@ impl Intake {
     }
 
     pub(in crate::stream::intake) fn take_chunk<S: Owner>(&mut self, reply: Reply<Subscribe>, ctx: &mut Ctx<'_, S>) {
-        let is_its = |check: &mut Check| match &check.step {
-            Step::Json(download) | Step::Repository { download, .. } => download.has_sent(&reply.question),
-            Step::Lookup { .. } => false,
-        };
+        let is_its = |check: &mut Check| check.has_sent(&reply.question);
         let Some(Check { server, task, mut step }) = self.resync.checks.extract_if(.., is_its).next() else { return };
-        let (Step::Json(download) | Step::Repository { download, .. }) = &mut step else { return };
-        let Some(body) = download.advance(reply.answer, ctx).transpose() else {
+        let backlog = self.resync.backlog(server);
+        // A page that was requested before the latest gap says nothing about that gap.
+        let is_outdated = matches!(task, Task::List { pass, .. } if pass != backlog.pass);
+        let body = match &mut step {
+            Step::Json(download) => download.advance(reply.answer, ctx),
+            Step::Commit { fetch, .. } => {
+                fetch.advance(reply.answer, backlog.schedule.failures(&task) >= CHEAP_ATTEMPTS, ctx)
+            }
+            Step::Lookup { .. } => unreachable!("a lookup sends nothing to the server"),
+        };
+        let Some(body) = body.transpose() else {
             return self.resync.checks.push(Check { server, task, step });
         };
-        let date = download.date.clone();
+        if let Err(FetchError::RateLimited(pause)) = body {
+            return self.pause_checks(Check { server, task, step }, pause, ctx);
+        }
         let outcome = match (&task, step) {
-            (Task::List(cursor), _) => body.and_then(|body| self.on_list(server, cursor, &body, ctx)),
+            _ if is_outdated => Ok(Outcome::Done),
+            (Task::List { cursor, .. }, _) => body.and_then(|body| self.on_list(server, cursor, &body, ctx)),
             (Task::Account(did), _) if !self.load(did, ctx) => return,
-            (Task::Account(did), Step::Repository { status, key, .. }) => body.and_then(|body| {
-                let export = Export::read(&body, did)?;
+            (Task::Account(did), Step::Json(download)) => self.on_status(server, did, body, download.date, ctx),
+            (Task::Account(did), Step::Commit { status, key, .. }) => body.and_then(|car| {
+                let export = Export::read_commit(&car, did)?;
                 if Some(export.rev) < status.rev {
                     return Err(FetchError::Transient("the repository is older than its status".to_owned()));
                 }
@@ -110,9 +142,24 @@ impl Intake {
                 let sync = sync_event(server, &export, key, &status.date);
                 Ok(Outcome::Found(self.status_event(server, did, status).into_iter().chain([sync]).collect()))
             }),
-            (Task::Account(did), _) => self.on_status(server, did, body, date, ctx),
+            (_, Step::Lookup { .. }) => unreachable!("a lookup sends nothing to the server"),
         };
         self.conclude(server, task, outcome, ctx);
+    }
+
+    /// Pauses a server's queue for its rate limit. That is no failure of the account, so its backoff does not grow.
+    fn pause_checks<S: Owner>(&mut self, check: Check, pause: Duration, ctx: &mut Ctx<'_, S>) {
+        ctx.mark(mark!("relay.rate_limited", server = self.sources[check.server].address.clone()));
+        let backlog = self.resync.backlog(check.server);
+        backlog.paused_until = ctx.now() + pause.max(PAUSE);
+        match check.step {
+            // A check that always started again would never end on a server that allows only two requests in a row.
+            Step::Commit { looked_up, .. } if backlog.paused_until <= looked_up + RESUMED_WITHIN => {
+                self.resync.checks.push(check)
+            }
+            _ => backlog.schedule.add(check.task, ctx.now()),
+        }
+        self.start_checks(ctx);
     }
 
     /// Returns whether the lookup belongs to a check.
@@ -135,31 +182,6 @@ impl Intake {
         true
     }
 
-    fn on_list<S: Owner>(
-        &mut self,
-        server: usize,
-        cursor: &str,
-        body: &[u8],
-        ctx: &mut Ctx<'_, S>,
-    ) -> Result<Outcome, FetchError> {
-        let page: ListReply = parse(body)?;
-        if !self.resync.has_room(server) {
-            return Ok(Outcome::Later);
-        }
-        self.resync.backlog(server).pages += 1;
-        let has_more = !page.repos.is_empty() && self.resync.backlog(server).pages < PAGES_MAX;
-        let is_next = |next: &String| (1..=CURSOR_BYTES).contains(&next.len()) && next != cursor;
-        if let Some(next) = page.cursor.filter(is_next).filter(|_| has_more) {
-            self.resync.backlog(server).schedule.add(Task::List(next), ctx.now() + PAUSE);
-        }
-        for Listed { did } in page.repos {
-            if Did::check(&did).is_ok() {
-                self.resync.backlog(server).schedule.add(Task::Account(did), ctx.now());
-            }
-        }
-        Ok(Outcome::Done)
-    }
-
     fn on_status<S: Owner>(
         &mut self,
         server: usize,
@@ -169,8 +191,7 @@ impl Intake {
         ctx: &mut Ctx<'_, S>,
     ) -> Result<Outcome, FetchError> {
         // Events from before the gap may still wait, and would change what is compared here.
-        let source = &self.sources[server];
-        if source.held.has(did) || source.queue.iter().any(|event| event.did == did) {
+        if self.sources[server].has_waiting(did) {
             return Ok(Outcome::Later);
         }
         let reply = match body {
@@ -184,11 +205,8 @@ impl Intake {
             }
             body => parse(&body?)?,
         };
-        let reason = reply.status.as_deref().unwrap_or("deactivated").chars().take(STATUS_CHARS).collect();
-        let rev = reply.rev.and_then(|rev| Tid::parse(&rev).ok());
-        let status = Status { reason: (!reply.active).then_some(reason), rev, date };
-        let has_head = matches!((rev, self.head(did)), (Some(rev), Some(head)) if rev <= head.rev);
-        if self.is_announced(server, did, &status) && (has_head || !reply.active) {
+        let status = Status::new(reply, date);
+        if self.is_in_step(server, did, &status) {
             return Ok(Outcome::Done);
         }
         // No signature covers a status. Only a lookup after it shows that this server could state it.
@@ -216,9 +234,8 @@ impl Intake {
                 self.on_other_home(server, did, &home, &status, ctx.now())
             }
             Some((key, _)) if status.reason.is_none() => {
-                let url = url(address, "getRepo", "did", did);
-                let download = Download::start(self.gateway(server), url, REPOSITORY_BYTES as usize, ctx);
-                Outcome::Next(Step::Repository { download, status, key })
+                let fetch = Box::new(CommitFetch::start(self.gateway(server), address, did, ctx));
+                Outcome::Next(Step::Commit { fetch, status, key, looked_up: ctx.now() })
             }
             None if status.reason.is_none() || !self.was_home(server, did) => Outcome::Done,
             _ => Outcome::Found(Vec::from_iter(self.status_event(server, did, status))),
@@ -241,6 +258,12 @@ impl Intake {
     fn doubt(&mut self, server: usize, did: &str) -> Outcome {
         let attempts = self.resync.backlog(server).schedule.failures(&Task::Account(did.to_owned()));
         if attempts < ATTEMPTS { Outcome::Later } else { Outcome::Done }
+    }
+
+    /// Whether consumers know this status, and the latest commit of an active account.
+    pub(super) fn is_in_step(&self, server: usize, did: &str, status: &Status) -> bool {
+        let has_head = matches!((status.rev, self.head(did)), (Some(rev), Some(head)) if rev <= head.rev);
+        self.is_announced(server, did, status) && (has_head || status.reason.is_some())
     }
 
     fn is_announced(&self, server: usize, did: &str, status: &Status) -> bool {
@@ -283,8 +306,13 @@ impl Intake {
                     did = did,
                     why = error.to_string()
                 ));
-                // Some servers do not list their accounts.
-                let is_unlisted = matches!((&task, &error), (Task::List(_), FetchError::Refused(_)))
+                // Some servers do not list their accounts. The scan then goes ahead, and checks the known ones singly.
+                if matches!(task, Task::List { .. })
+                    && (backlog.schedule.failures(&task) >= LIST_ATTEMPTS || !matches!(error, FetchError::Transient(_)))
+                {
+                    backlog.is_listing = false;
+                }
+                let is_unlisted = matches!((&task, &error), (Task::List { .. }, FetchError::Refused(_)))
                     && backlog.schedule.failures(&task) >= ATTEMPTS;
                 if !is_unlisted && !matches!(error, FetchError::TooLarge(_)) {
                     backlog.paused_until = ctx.now() + PAUSE;
@@ -298,7 +326,7 @@ impl Intake {
     }
 }
 
-fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, FetchError> {
+pub(super) fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, FetchError> {
     serde_json::from_slice(body).map_err(|_| FetchError::Transient("the reply is not the expected JSON".to_owned()))
 }
 

@@ -1,9 +1,13 @@
 //! Finds out what the relay has missed, and tells consumers with `#account` and `#sync`.
 //!
 //! A broken chain shows only at an account's next commit, which may never come. So a refused commit marks its account, and a gap
-//! in a server's stream marks all accounts of that server. Each is then [compared](check) with what its server has now.
+//! in a server's stream starts a [pass] over that server's accounts. Each marked account is then [compared](check) with what its
+//! server has now. Every server has a queue of its own, which pauses after a failure and for the server's rate limits.
 
 mod check;
+mod commit;
+mod pass;
+mod readmission;
 
 use super::{Arrival, Intake, Owner, What};
 use crate::planted::trust;
@@ -11,18 +15,18 @@ use crate::repair::Schedule;
 use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::status::DESYNCHRONIZED;
 use crate::stream::store::Row;
-use crate::stream::store::records::{Marked, Record};
+use crate::stream::store::records::{Contact, Marked, Record};
 use check::Check;
 use component::{Ctx, Service};
-use contract::{Halt, Time, limit, mark};
+use contract::{Duration, Halt, Time, limit, mark};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Checks at a time. Each server gets at most one.
-const CHECKS_MAX: usize = 4;
+/// Checks at a time. Each server gets at most one, so that slow servers leave room for the others.
+const CHECKS_MAX: usize = 64;
 /// Tasks of a server at which no more of its accounts are listed.
 const TASKS_MAX: usize = 1_000;
-/// Known accounts that one step of a scan reads.
-const SCAN_PAGE: usize = 5_000;
+/// How long a server is left alone after a failure.
+const PAUSE: Duration = Duration::from_secs(1);
 /// Marked accounts are stored by name up to this length. Beyond it, a restart checks the whole server.
 const STORED_BYTES: usize = 3_000;
 /// The first empty reply after a finding may have left the server before it.
@@ -45,27 +49,37 @@ pub(super) struct Resync {
     turn: usize,
     /// Where the last step of a scan ended.
     scanned: String,
+    /// Servers whose [`Contact`] is not durable yet.
+    new_contacts: BTreeSet<usize>,
+    pub(super) readmissions: readmission::Readmissions,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Backlog {
     schedule: Schedule<Task>,
-    /// Whether a scan has to begin.
+    /// Whether a pass has to begin.
     has_gap: bool,
+    /// A random number that identifies the last pass, also across restarts.
+    pass: u64,
+    /// Whether the scan waits for the pages of `listRepos`.
+    is_listing: bool,
     /// Where the scan for the server's known accounts continues.
     scan_from: Option<String>,
     /// By account.
     findings: BTreeMap<String, Finding>,
     paused_until: Time,
-    /// Pages of `listRepos` since the scan began.
+    /// Pages of `listRepos` since the pass began.
     pages: u32,
     stored: Marked,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Task {
-    /// Reads the page of `listRepos` at this cursor, for accounts that arrived during the gap.
-    List(String),
+    /// Reads the page of `listRepos` at this cursor.
+    List {
+        pass: u64,
+        cursor: String,
+    },
     Account(String),
 }
 
@@ -111,6 +125,12 @@ impl Resync {
         self.backlog(server).has_room(tasks_max)
     }
 
+    pub(super) fn store_contact(&mut self, server: usize) {
+        if self.is_enabled {
+            self.new_contacts.insert(server);
+        }
+    }
+
     pub(super) fn mark_server(&mut self, server: usize) {
         if self.is_enabled {
             self.backlog(server).has_gap = true;
@@ -145,6 +165,7 @@ impl Intake {
         // Pages of `listRepos` are tasks too, and wait for room. They must not fill the backlog by themselves.
         self.resync.tasks_max = limit!(ctx, TASKS_MAX, 8);
         self.resync.stored_bytes_max = limit!(ctx, STORED_BYTES, 16);
+        let contacts = Contact::page("", usize::MAX, store, &mut ctx.disk())?;
         for (address, row) in store.with_prefix(&Marked::key(""), &mut ctx.disk())? {
             let server = self.number(&String::from_utf8_lossy(&address)) as usize;
             let stored = Marked::decode(&row)?;
@@ -159,12 +180,20 @@ impl Intake {
             }
             self.resync.backlog(server).stored = stored;
         }
+        for (address, contact) in contacts {
+            let server = self.number(&address) as usize;
+            self.sources[server].contact = Some(contact);
+        }
         Ok(())
     }
 
-    /// The marks that have changed. They must be durable before a cursor passes their cause.
+    /// The contacts and marks that have changed. They must be durable before a cursor passes their cause.
     pub(super) fn marked_rows(&mut self) -> Vec<Row> {
         let mut rows = Vec::new();
+        for server in std::mem::take(&mut self.resync.new_contacts) {
+            let source = &self.sources[server];
+            rows.extend(source.contact.map(|contact| contact.row(&source.address)));
+        }
         for server in std::mem::take(&mut self.resync.changed) {
             let Some(backlog) = self.resync.backlogs.get_mut(&server) else { continue };
             let marked = backlog.marked(self.resync.stored_bytes_max);
@@ -181,6 +210,7 @@ impl Intake {
 
     /// Takes the next steps, and returns events to pass on. They must be durable before the next call, which clears their marks.
     pub(crate) fn resync<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<Vec<Arrival>, Halt> {
+        self.begin_passes(ctx);
         self.scan(ctx)?;
         self.start_checks(ctx);
         let mut arrivals = Vec::new();
@@ -196,8 +226,7 @@ impl Intake {
                 // A busy stream is never idle, but its dates pass the time of the finding.
                 let is_read = source.idle_replies >= finding.idle_replies + IDLE_REPLIES
                     || source.latest.time > finding.microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS);
-                let is_waiting = source.held.has(&did) || source.queue.iter().any(|event| event.did == did);
-                if is_read && !is_waiting && accounts.insert(did.clone()) {
+                if is_read && !source.has_waiting(&did) && accounts.insert(did.clone()) {
                     arrivals.append(&mut finding.events);
                 }
                 backlog.findings.insert(did, finding);
@@ -233,64 +262,43 @@ impl Intake {
         true
     }
 
-    /// Marks the next known accounts of servers with a gap. Accounts are stored by name, so all servers share one pass.
-    fn scan<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
-        let mut starts = BTreeMap::new();
-        for (server, backlog) in
-            self.resync.backlogs.iter_mut().filter(|(_, backlog)| backlog.has_room(self.resync.tasks_max))
-        {
-            if backlog.scan_from.is_none() && std::mem::take(&mut backlog.has_gap) {
-                backlog.scan_from = Some(String::new());
-                backlog.pages = 0;
-                backlog.schedule.add(Task::List(String::new()), ctx.now());
-                // Their events from before the gap may bring them to this server after the scan has passed them.
-                let source = &self.sources[*server];
-                let waiting = source.queue.iter().map(|event| &event.did).chain(source.held.accounts());
-                for did in waiting.filter(|did| !did.is_empty()) {
-                    backlog.schedule.add(Task::Account(did.clone()), ctx.now());
-                }
-            }
-            starts.extend(backlog.scan_from.clone().map(|from| (*server, from)));
-        }
-        let ahead = starts.values().filter(|from| **from >= self.resync.scanned).min();
-        let Some(from) = ahead.or(starts.values().min()).cloned() else { return Ok(()) };
-        let page = if ctx.choose("relay.short_scan") { 2 } else { SCAN_PAGE };
-        let mut repos = self.list(&from, page + 1, &mut ctx.disk())?;
-        let next = if repos.len() > page { repos.pop().map(|repo| repo.did) } else { None };
-        starts.retain(|_, start| *start >= from && next.as_ref().is_none_or(|next| *start < *next));
-        for repo in repos {
-            if let Some(server) = self.find(&repo.server).filter(|server| starts.contains_key(&(*server as usize))) {
-                self.resync.backlog(server as usize).schedule.add(Task::Account(repo.did), ctx.now());
-            }
-        }
-        for server in starts.into_keys() {
-            self.resync.backlog(server).scan_from.clone_from(&next);
-        }
-        self.resync.scanned = next.unwrap_or_default();
-        Ok(())
-    }
-
     fn start_checks<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) {
         let Resync { backlogs, turn, .. } = &self.resync;
         let servers: Vec<usize> = backlogs.range(turn..).chain(backlogs.range(..turn)).map(|(it, _)| *it).collect();
         for server in servers {
-            if self.resync.checks.len() >= limit!(ctx, CHECKS_MAX, 1) {
+            if self.resync.checks.iter().filter(|check| !check.is_paused()).count() >= limit!(ctx, CHECKS_MAX, 1) {
                 return;
             }
-            let is_busy = self.resync.checks.iter().any(|check| check.server == server);
             if self.is_connected(server as u32)
-                && !is_busy
-                && let Some(backlog) = self.resync.backlogs.get_mut(&server)
-                && backlog.paused_until <= ctx.now()
-                && let Some(task) = backlog.schedule.start(ctx.now())
+                && self.resync.backlogs[&server].paused_until <= ctx.now()
+                && self.start_next(server, ctx)
             {
-                match &task {
-                    // The earlier finding goes first, or frequent marks could keep it from ever being passed on.
-                    Task::Account(did) if backlog.findings.contains_key(did) => backlog.schedule.add(task, ctx.now()),
-                    _ => self.start_check(server, task, ctx),
-                }
                 self.resync.turn = server + 1;
             }
         }
     }
+
+    /// Resumes a server's check or starts its next one. Returns whether the server has had its turn.
+    fn start_next<S: Owner>(&mut self, server: usize, ctx: &mut Ctx<'_, S>) -> bool {
+        if let Some(check) = self.resync.checks.iter_mut().find(|check| check.server == server) {
+            return check.resume(ctx);
+        }
+        let Some(backlog) = self.resync.backlogs.get_mut(&server) else { return false };
+        let Some(task) = backlog.schedule.start(ctx.now()) else { return false };
+        match &task {
+            // The earlier finding goes first, or frequent marks could keep it from ever being passed on.
+            Task::Account(did) if backlog.findings.contains_key(did) => backlog.schedule.add(task, ctx.now()),
+            Task::List { pass, .. } if *pass != backlog.pass => self.resync.backlog(server).schedule.finish(&task),
+            Task::List { .. } if !backlog.has_room(self.resync.tasks_max) => {
+                backlog.schedule.add(task, ctx.now() + PAUSE)
+            }
+            _ => self.start_check(server, task, ctx),
+        }
+        true
+    }
+}
+
+/// Where the next step of a shared scan begins: at the nearest cursor after the last step, or else at the lowest.
+fn next_start<'a>(cursors: impl Iterator<Item = &'a String>, scanned: &String) -> Option<String> {
+    cursors.min_by_key(|cursor| (*cursor < scanned, *cursor)).cloned()
 }

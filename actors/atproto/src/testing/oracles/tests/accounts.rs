@@ -42,3 +42,10 @@ fn a_former_server_has_no_say_until_the_account_returns() {
     after_a_deletion(&format!("{moved}\n{heard}      <- K5"));
     after_a_deletion(&format!("{moved}\ndirectory directory.key did=anna server=home\n{heard}"));
 }
+
+#[test]
+fn an_old_account_is_announced_only_after_an_event() {
+    let old = "pds server.old_account did=bert";
+    after_a_deletion(&format!("{old}\nrelay relay.resynced did=bert      <- K6"));
+    after_a_deletion(&format!("{old}\npds server.sent did=bert commit=1\n{old}\nrelay relay.resynced did=bert"));
+}

@@ -40,3 +40,19 @@ fn a_run_without_records_tests_nothing_and_is_no_stall() {
     let report = component::internal::Report::of(repositories.promises().unwrap());
     assert_eq!((report.made, report.tested, report.expects_some), (1, 0, true));
 }
+
+#[test]
+fn an_old_account_counts_whole_once_it_has_written_or_was_relayed() {
+    for wakes in ["pds server.wrote did=anna rev=b before=1 tree=2 records=[a/2:6]", "relay relay.sent did=anna"] {
+        let history = format!(
+            "client comparison.requested
+            pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5]
+            pds server.old_account did=anna rev=a
+            pds server.status did=anna moves=0 is_active=true
+            pending nothing
+            {wakes}
+            pending the archive lacks a/1"
+        );
+        check(oracle::<Repositories>(), &history);
+    }
+}

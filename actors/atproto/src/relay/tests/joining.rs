@@ -1,0 +1,258 @@
+//! A relay that joins a scripted server with a past, and the requests that its repairs cost.
+
+use super::*;
+use crate::identity::document::Document;
+use crate::identity::syntax::Did;
+use crate::message::{Resolve, Verified, Verify};
+use crate::repair::{Chunk, ChunkRequest};
+use crate::stream::parts;
+use crate::stream::store::records::Contact;
+use crate::testing::server::repository::Repository;
+use crate::wire::car::write_rootless_car;
+use crate::wire::{Blocks, Commit};
+use contract::Time;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+struct World {
+    rig: Rig,
+    repositories: BTreeMap<String, Repository>,
+    stream: Vec<Blob>,
+    /// The events up to this one have left the server's window.
+    expired: u64,
+    /// The methods that the server has answered.
+    calls: Vec<String>,
+    /// The method that the server lacks.
+    missing: &'static str,
+    /// The time that the server wants between two requests.
+    spacing: Duration,
+    ready_at: Time,
+    refusals: usize,
+}
+
+fn did(name: char) -> String {
+    format!("did:web:{name}.test")
+}
+
+impl World {
+    /// Each letter of `old` is an account whose commit has expired before the first contact.
+    fn new(old: &str, server_accounts: u64) -> World {
+        let mut rig = Rig::new();
+        rig.host.disk.in_place = true;
+        rig.boot_relay();
+        rig.ask(Crawl { servers: vec![SERVER.to_owned()] });
+        let mut world = World {
+            rig,
+            repositories: BTreeMap::new(),
+            stream: Vec::new(),
+            expired: 0,
+            calls: Vec::new(),
+            missing: "",
+            spacing: Duration::ZERO,
+            ready_at: Time::ZERO,
+            refusals: 0,
+        };
+        world.lose(old);
+        world.restart(server_accounts);
+        world.run();
+        world
+    }
+
+    fn restart(&mut self, server_accounts: u64) {
+        self.rig.host.disk.power_loss();
+        self.rig.host.alarms.clear();
+        self.rig.host.sent.clear();
+        self.rig.boot_relay_with(server_accounts);
+    }
+
+    fn post(&mut self, names: &str) {
+        let (key, _) = self.rig.account.signer();
+        for did in names.chars().map(did) {
+            let seq = self.stream.len() as u64 + 1;
+            let new = || Repository::new(&did, Tid::new(0, 0).unwrap(), &key);
+            let repository = self.repositories.entry(did.clone()).or_insert_with(new);
+            let writes = [(format!("a.b.c/{seq}"), Some(vec![1]))].into();
+            let (event, _) = repository
+                .prepare(&writes, Tid::new(seq, 0).unwrap(), &key, Envelope { seq, did: &did, time: "" })
+                .unwrap();
+            let Ok(Frame::Commit(commit)) = Frame::decode(&event) else { panic!("it is a commit") };
+            repository.take(&commit);
+            self.stream.push(event.into());
+        }
+    }
+
+    /// Makes commits that expire unread.
+    fn lose(&mut self, names: &str) {
+        self.post(names);
+        self.expired = self.stream.len() as u64;
+    }
+
+    fn set_status(&mut self, name: char, status: Option<&str>) {
+        let event = AccountEvent {
+            seq: self.stream.len() as u64 + 1,
+            did: &did(name),
+            time: "",
+            active: status.is_none(),
+            status,
+        };
+        self.stream.push(Frame::Account(event).encode().into());
+    }
+
+    fn get(&mut self, url: &str) -> Chunk {
+        if self.rig.host.now < self.ready_at {
+            self.refusals += 1;
+            return Chunk::RateLimited(self.ready_at.since(self.rig.host.now));
+        }
+        self.ready_at = self.rig.host.now + self.spacing;
+        let call: Vec<&str> = url.split_once("sync.").unwrap().1.split(['?', '=', '&']).collect();
+        self.calls.push(call[0].to_owned());
+        let state = |(did, it): (&String, &Repository)| json!({ "did": did, "active": true, "rev": it.rev().to_string(), "cid": it.commit().to_string() });
+        let all: Vec<_> = self.repositories.iter().map(state).collect();
+        let (status, body) = match (call[0], self.repositories.get_key_value(call[2])) {
+            (method, _) if method == self.missing => (501, b"{}".to_vec()),
+            ("listRepos", _) => (200, json!({ "repos": all }).to_string().into()),
+            (_, None) => (400, br#"{"error":"RepoNotFound"}"#.to_vec()),
+            ("getRepo", Some((_, it))) => (200, it.export()),
+            ("getBlocks", Some((_, it))) => (200, write_rootless_car([(&it.commit(), &it.blocks()[&it.commit()][..])])),
+            (_, Some(account)) => (200, state(account).to_string().into()),
+        };
+        Chunk::Body { status, date: String::new(), bytes: body.into(), is_last: true }
+    }
+
+    fn reply<Q: Question>(&mut self, id: u64, answer: Q::Answer) {
+        self.rig.cell.deliver(PEER, Box::new(ReplyMessage::<Q> { id, answer }), &mut self.rig.host).unwrap();
+    }
+
+    fn answer(&mut self, request: &dyn std::any::Any) {
+        if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Subscribe>>() {
+            let cursor = question.cursor.unwrap();
+            let batch = match ChunkRequest::of(question) {
+                Some(request) => self.get(request.url).into(),
+                None if cursor < self.expired => Batch { messages: vec![outlet::outdated("")], cursor: self.expired },
+                None => parts::page(cursor, (1..).zip(self.stream.clone()).skip(cursor as usize), 1 << 20),
+            };
+            self.reply::<Subscribe>(*id, batch);
+        } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Resolve>>() {
+            let document = Document { did: Did::parse(&question.did).unwrap(), ..self.rig.account.document(SERVER) };
+            self.reply::<Resolve>(*id, Some(document.to_json().into_bytes().into()));
+        } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Verify>>() {
+            let Ok(Frame::Commit(event)) = Frame::decode(&question.message) else { panic!("it is a commit") };
+            let commit = Commit::read(Blocks::read(event.blocks).unwrap().get(&event.commit).unwrap()).unwrap();
+            self.reply::<Verify>(*id, Verified::Valid(commit.data));
+        }
+    }
+
+    /// Lets 30 s pass, and returns the relay's stream: a commit as its account's letter, `!` for `#sync`, `+` and `-` for a status.
+    fn run(&mut self) -> String {
+        for _ in 0..300 {
+            for (_, request) in std::mem::take(&mut self.rig.host.sent) {
+                self.answer(&*request.into_any());
+            }
+            let end = self.rig.host.now + Duration::from_millis(100);
+            while let Some(alarm) = self.rig.host.next_alarm(end) {
+                self.rig.cell.fire(alarm, &mut self.rig.host).unwrap();
+            }
+        }
+        let open = std::mem::take(&mut self.rig.host.sent);
+        let batch = self.rig.ask(Subscribe { server: FEED.to_owned(), connection: 1, cursor: Some(0) });
+        self.rig.host.sent = open;
+        let show = |message: &Blob| {
+            let (sign, did) = match Frame::decode(message).unwrap() {
+                Frame::Commit(event) => ("", event.repo),
+                Frame::Sync(event) => ("!", event.did),
+                Frame::Account(event) => (if event.active { "+" } else { "-" }, event.did),
+                other => panic!("{other:?}"),
+            };
+            format!("{sign}{}", &did[8..9])
+        };
+        batch.iter().flat_map(|batch| &batch.messages).map(show).collect::<Vec<_>>().join(" ")
+    }
+
+    fn calls(&self, method: &str) -> usize {
+        self.calls.iter().filter(|call| *call == method).count()
+    }
+}
+
+#[test]
+fn a_first_contact_costs_no_request_and_no_place_even_after_a_restart() {
+    let mut world = World::new("abc", 1);
+    world.restart(1);
+    world.run();
+    world.post("c");
+    assert_eq!((&*world.run(), world.calls.len()), ("c", 0));
+}
+
+#[test]
+fn the_first_events_of_a_server_that_was_empty_can_be_lost() {
+    let mut world = World::new("", 9);
+    world.lose("a");
+    world.post("b");
+    world.restart(9);
+    assert_eq!(world.run(), "b +a !a");
+}
+
+#[test]
+fn a_later_gap_costs_requests_only_for_the_accounts_that_changed() {
+    let mut world = World::new("abcd", 9);
+    // The test host's date is always 0, so the contact is given a later one, which the first commit then corrects.
+    let contact = Contact::Late { microseconds: 1_000, is_calibrated: false }.row(SERVER);
+    let disk = &mut Disk::new(&mut world.rig.host.disk);
+    Store::open(7, disk).unwrap().put_durably(vec![contact], disk).unwrap();
+    world.restart(9);
+    world.post("ab");
+    world.run();
+    world.lose("bc");
+    world.restart(9);
+    assert_eq!(world.run(), "a b !b +c !c");
+    assert_eq!(["listRepos", "getRepoStatus", "getBlocks", "getRepo"].map(|it| world.calls(it)), [1, 2, 2, 0]);
+    world.lose("a");
+    world.repositories.remove(&did('a'));
+    assert_eq!(world.run(), "a b !b +c !c -a", "an account that is no longer listed is checked");
+}
+
+#[test]
+fn a_gap_is_repaired_on_a_server_that_lacks_a_method() {
+    for missing in ["listRepos", "getLatestCommit", "getBlocks"] {
+        let mut world = World { missing, ..World::new("", 9) };
+        world.post("a");
+        world.run();
+        world.lose("a");
+        assert_eq!(world.run(), "a !a", "{missing}");
+    }
+}
+
+#[test]
+fn a_check_waits_out_each_rate_limit_and_repeats_no_answered_request() {
+    let mut world = World { spacing: Duration::from_secs(5), ..World::new("", 9) };
+    world.lose("a");
+    assert_eq!((&*world.run(), world.calls.len(), world.refusals), ("+a !a", 4, 3));
+}
+
+#[test]
+fn throttled_accounts_are_repaired_once_and_only_as_far_as_there_is_room() {
+    let mut world = World::new("", 1);
+    world.post("abcda");
+    assert_eq!((&*world.run(), world.calls.len()), ("a a", 0));
+    world.restart(2);
+    assert_eq!(world.run(), "a a +b !b");
+    world.set_status('a', Some("deleted"));
+    assert_eq!(world.run(), "a a +b !b -a +c !c");
+    for _ in 0..2 {
+        world.restart(9);
+        assert_eq!((&*world.run(), world.calls("getRepoStatus")), ("a a +b !b -a +c !c +d !d", 3));
+    }
+}
+
+#[test]
+fn a_throttled_account_that_takes_its_place_by_itself_gets_a_sync() {
+    let mut world = World::new("", 1);
+    world.post("abc");
+    world.set_status('c', Some("deactivated"));
+    world.post("a");
+    world.run();
+    world.post("b");
+    world.restart(9);
+    assert_eq!(world.run(), "a a b !b");
+    world.set_status('c', None);
+    assert_eq!(world.run(), "a a b !b +c !c");
+}
