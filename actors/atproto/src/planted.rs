@@ -6,14 +6,6 @@ use std::collections::BTreeSet;
 
 pub use commits::Defect;
 
-/// Defects of an audit that cannot read its relay from the first event on.
-pub mod joining {
-    component::defects! {
-        P208 LateBase = "the audit takes a server's base only when one of its events is already missing",
-        P209 ForgetsAtRestart = "the audit forgets its cursors and findings when it restarts",
-    }
-}
-
 mod commits {
     component::defects! {
         P50 HiddenByDate = "the audit takes an event for hidden five seconds after its date, whatever the relay says",
@@ -21,6 +13,15 @@ mod commits {
         P52 TrustsFilter = "the mesh takes a commit for known because the filter says that it may be",
         P53 KnownByRecords = "the mesh knows commits by their records, which may be equal",
         P60 KeepsFirstKey = "the mesh keeps the first key of an account for good",
+    }
+}
+
+/// Defects of a relay or an audit that joins an old network.
+pub mod joining {
+    component::defects! {
+        P207 FirstContactIsGap = "the relay takes the events from before its first contact with a server for lost",
+        P208 LateBase = "the audit takes a server's base only when one of its events is already missing",
+        P209 ForgetsAtRestart = "the audit forgets its cursors and findings when it restarts",
     }
 }
 
