@@ -38,6 +38,8 @@ pub(super) struct Watch {
     /// No poll of the server is sent before this time.
     pub quiet_until: Time,
     pub wants_base: bool,
+    /// The pause before the next attempt at a base. It grows while the relay does not read the server.
+    pub base_pause: Duration,
     pub is_asked: bool,
     due: Option<Time>,
 }

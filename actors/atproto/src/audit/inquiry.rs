@@ -44,7 +44,11 @@ fn select(state: &State, ready: &BTreeSet<u64>, is_by_account: bool) -> Vec<u64>
 
 impl Auditor {
     pub(super) fn start_inquiries(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let asked = self.asked.values().filter(|it| !matches!(it, Question::Head | Question::Poll { .. })).count();
+        let asked = self
+            .asked
+            .values()
+            .filter(|it| !matches!(it, Question::Presence | Question::Head | Question::Poll { .. }))
+            .count();
         let is_by_account = self.asks_by_account;
         for _ in asked + self.unconfirmed.len()..limit!(ctx, INQUIRIES_MAX, 2) {
             let Some(ids) = self.agenda.take_ready(|ready| select(&self.state, ready, is_by_account)) else { return };
@@ -106,15 +110,15 @@ impl Auditor {
     /// Settles an event if that needs no lookup, and returns whether the inquiry is done with it.
     fn explain(&mut self, id: u64, inquiry: &Inquiry, ctx: &mut Ctx<'_, Self>) -> bool {
         let Some(Open { event, evidence, .. }) = self.state.open.get(&id) else { return true };
-        let name = event.name();
         // Another relay may put its own date on an event that has no signature.
         let may_be_redated = inquiry.is_by_account && event.commit().is_none();
+        let redated = self.state.recent.similar(event.name()).next().filter(|_| may_be_redated);
         if *evidence == Evidence::None {
             self.give_up(id, "gap", ctx);
         } else if inquiry.is_in_gap {
             // Evidence has come in since the request, which may have named another account.
             self.postpone(id, ctx);
-        } else if may_be_redated && let Some(position) = self.state.recent.find(name.first(), name.last()) {
+        } else if let Some(position) = redated {
             self.apply(Change::Redated { id, position });
         } else if let Some(verdict) = verdict_by_reason(&event.kind, inquiry.reason.as_deref()) {
             self.judge(id, verdict, ctx);

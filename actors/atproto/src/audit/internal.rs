@@ -164,14 +164,23 @@ component::request!(WasRefused => bool = "atproto.refused/1");
 
 /// Asks the audit for the `#account` and `#identity` events that are missing on the relay.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct AccountFindings {
     /// The last finding that the reader has.
     pub after: u64,
 }
 component::request!(AccountFindings => Vec<AccountFinding> = "atproto.account-findings/1");
 
+impl AccountFindings {
+    /// Asks for the findings after this one.
+    pub fn after(after: u64) -> Self {
+        AccountFindings { after }
+    }
+}
+
 /// An `#account` or `#identity` event that is missing on the relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct AccountFinding {
     /// Its number among all findings.
     pub number: u64,

@@ -131,8 +131,10 @@ impl Auditor {
         let polls = if processed.is_empty() && self.asks_by_account { 1 } else { POLLS_PER_WINDOW };
         let watch = self.agenda.watch(server);
         watch.quiet_until = ctx.now() + self.config.window / polls;
+        let pause = std::mem::take(&mut watch.base_pause);
         if watch.wants_base {
-            self.agenda.poll_at(server, ctx.now());
+            watch.base_pause = (pause + self.config.window / polls).min(BEHIND_WINDOWS * self.config.window);
+            self.agenda.poll_at(server, ctx.now() + pause);
         }
         for id in processed {
             self.agenda.make_ready(server, id);

@@ -4,7 +4,7 @@
 
 use super::internal::Name;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The audit remembers this many of the relay's events that the mesh has not seen, which is how far the mesh may lag.
 pub(super) const UNMATCHED_MAX: usize = if cfg!(test) { 100 } else { 100_000 };
@@ -31,33 +31,49 @@ pub(super) struct Span {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Recent {
-    /// The unmatched events, by position.
-    pub unmatched: BTreeMap<u64, Unmatched>,
-    positions: BTreeSet<(Name, u64)>,
+    /// The unmatched events with their positions, oldest first. A map would take twice the memory.
+    pub unmatched: VecDeque<(u64, Unmatched)>,
+    /// Their positions, by [`key`].
+    positions: BTreeSet<(u64, u64)>,
     /// The spans, by [`Name::subject`].
     pub spans: BTreeMap<u64, Span>,
     /// The subjects of the spans, by position.
     subjects: BTreeMap<u64, u64>,
 }
 
+/// A hash of a name without its date.
+fn key(name: Name) -> u64 {
+    name.subject ^ name.commit
+}
+
 impl Recent {
     /// Returns the position of the event that was forgotten to make room, if any.
     pub(super) fn add(&mut self, position: u64, event: Unmatched) -> Option<u64> {
-        self.unmatched.insert(position, event);
-        self.positions.insert((event.name, position));
-        let oldest = *self.unmatched.keys().next().filter(|_| self.unmatched.len() > UNMATCHED_MAX)?;
+        self.unmatched.push_back((position, event));
+        self.positions.insert((key(event.name), position));
+        let (oldest, _) = *self.unmatched.front().filter(|_| self.unmatched.len() > UNMATCHED_MAX)?;
         self.remove(oldest);
         Some(oldest)
     }
 
-    /// The position of an unmatched event with a name from `first` to `last`.
-    pub(super) fn find(&self, first: Name, last: Name) -> Option<u64> {
-        self.positions.range((first, 0)..=(last, u64::MAX)).next().map(|(_, position)| *position)
+    /// The position of an unmatched event of this name.
+    pub(super) fn find(&self, name: Name) -> Option<u64> {
+        self.similar(name)
+            .find(|position| self.index(*position).is_some_and(|index| self.unmatched[index].1.name == name))
+    }
+
+    /// The positions of the unmatched events whose names differ from this one at most by their date.
+    pub(super) fn similar(&self, name: Name) -> impl Iterator<Item = u64> {
+        self.positions.range((key(name), 0)..=(key(name), u64::MAX)).map(|(_, position)| *position)
+    }
+
+    fn index(&self, position: u64) -> Option<usize> {
+        self.unmatched.binary_search_by_key(&position, |(position, _)| *position).ok()
     }
 
     pub(super) fn remove(&mut self, position: u64) -> Option<Unmatched> {
-        let event = self.unmatched.remove(&position)?;
-        self.positions.remove(&(event.name, position));
+        let (_, event) = self.unmatched.remove(self.index(position)?)?;
+        self.positions.remove(&(key(event.name), position));
         Some(event)
     }
 

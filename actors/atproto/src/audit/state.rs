@@ -67,7 +67,7 @@ pub(super) struct Base {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Server {
-    /// The bases ascend in both fields. A later one takes over when the horizon passes an earlier one.
+    /// The bases ascend by `seq`. A later one takes over when the horizon passes an earlier one.
     bases: Vec<Base>,
     /// The position at which the relay had not begun to read the server. The first event that arrives then gives the base.
     unfollowed_at: Option<u64>,
@@ -167,7 +167,7 @@ impl State {
         }
         self.servers.entry(event.server.clone()).or_default();
         self.insert(id, Open { evidence: self.evidence(&event, name), event, seen_us });
-        let position = self.recent.find(name, name)?;
+        let position = self.recent.find(name)?;
         let Unmatched { at_us, .. } = self.recent.remove(position)?;
         self.on_arrival(id, position);
         self.close(id, Verdict::ArrivedSooner, at_us)
@@ -247,8 +247,8 @@ impl State {
     /// Whether the relay should be asked for a new base of this server.
     pub(super) fn needs_base(&self, server: &str) -> bool {
         // A base is renewed while half of the memory still lies before it, so that its successor is old enough to be of use.
-        let oldest = self.recent.unmatched.keys().next().filter(|_| self.recent.unmatched.len() > UNMATCHED_MAX / 2);
-        let stale_before = oldest.map_or(0, |oldest| oldest.midpoint(self.cursors.position));
+        let oldest = self.recent.unmatched.front().filter(|_| self.recent.unmatched.len() > UNMATCHED_MAX / 2);
+        let stale_before = oldest.map_or(0, |(oldest, _)| oldest.midpoint(self.cursors.position));
         match self.bases(server).last() {
             Some(base) => base.position < stale_before || self.servers[server].is_base_doubted,
             None => self.cursors.horizon > 0 || oldest.is_some(),

@@ -98,6 +98,9 @@ impl Auditor {
                 self.agenda.fresh.insert(id, self.stream.alive);
             }
             self.check_base(&server, ctx);
+            if self.agenda.servers.get(&server).is_some_and(|watch| watch.wants_base) {
+                self.agenda.poll_at(&server, ctx.now());
+            }
         }
         if self.state.open.len() > OPEN_MAX {
             ctx.mark(mark!("audit.open_full", limit = OPEN_MAX));
@@ -140,7 +143,7 @@ impl Auditor {
             self.stream.alive += since;
         }
         let is_refused = messages.iter().any(|message| self.read_message(message, ctx));
-        if !is_refused && cursor > self.state.cursors.relay {
+        if !is_refused && cursor != self.state.cursors.relay {
             self.check_start(cursor, ctx);
             self.apply(Change::Advanced { cursor });
         }
@@ -160,13 +163,13 @@ impl Auditor {
                 return true;
             }
             Ok(frame) => {
-                let Some((seq, mut name)) = frame.seq().filter(|seq| *seq > cursor).zip(Name::of(&frame)) else {
+                let Some((seq, mut name)) = frame.seq().filter(|seq| *seq != cursor).zip(Name::of(&frame)) else {
                     return false;
                 };
                 if self.config.planted.has(Defect::ComparesEncodings) {
                     name = planted::name_by_text(name);
                 }
-                self.check_start(seq - 1, ctx);
+                self.check_start(seq.saturating_sub(1), ctx);
                 let is_commit = matches!(frame, Frame::Commit(_));
                 self.apply(Change::Relayed { seq, name, is_commit, at_us: wall_us(ctx) });
             }
@@ -194,6 +197,19 @@ impl Auditor {
         self.unconfirmed.clear();
         self.agenda.start_over();
         self.check_bases(ctx);
+    }
+
+    /// Subscribes for the first time. That request is lost if the relay starts later, and a subscription cannot be repeated
+    /// before its timeout. A question can, so its reply shows when the relay is up.
+    pub(super) fn connect(&mut self, ctx: &mut Ctx<'_, Self>) {
+        self.subscribe(true, ctx);
+        self.ask(Ask { did: String::new(), server: String::new() }, Question::Presence, ctx);
+    }
+
+    pub(super) fn on_presence(&mut self, is_up: bool, ctx: &mut Ctx<'_, Self>) {
+        if is_up && self.stream.heard.is_none() {
+            self.subscribe(true, ctx);
+        }
     }
 
     pub(super) fn ask_for_head(&mut self, ctx: &mut Ctx<'_, Self>) {

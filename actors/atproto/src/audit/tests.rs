@@ -8,7 +8,6 @@ use super::{Audit, Auditor, Config};
 use crate::identity::syntax::Tid;
 use crate::message::{Ask, Batch, Findings, Follow, Host, Hosts, Operations, Resolve, Standing, Subscribe};
 use crate::stream::outlet::outdated;
-use crate::testing::server::account::signer;
 use crate::wire::frame::{AccountEvent, CommitEvent, NoBlobs};
 use crate::wire::{Cid, Frame};
 use component::config::defaults;
@@ -21,7 +20,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::json;
 use std::any::Any;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 const PEER: ProcessId = ProcessId(1);
 const SERVER: &str = "https://pds.test";
@@ -29,7 +28,8 @@ const ELSEWHERE: &str = "https://elsewhere.test";
 const ANNA: &str = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa";
 const WEB: &str = "did:web:bert.example.com";
 const TIME: &str = "2026-01-01T00:00:00Z";
-static KEY: LazyLock<String> = LazyLock::new(|| signer(&[1; 32]).public().to_did_key());
+/// The generator of the curve secp256k1, as a public key.
+const KEY: &str = "did:key:zQ3shVc2UkAfJCdc1TR8E66J85h48P43r93q8jGPkPpjF9Ef9";
 
 /// The audit, and stand-ins for the mesh, the relay and the directory.
 #[derive(Default)]
@@ -85,7 +85,7 @@ impl World {
 
     fn drop_commit(&mut self, did: &str) -> (Tid, Cid) {
         let (rev, commit) = (Tid::new(self.sent, 0).unwrap(), Cid::of_raw(&self.sent.to_le_bytes()));
-        self.sight(did, Kind::Commit { rev, commit, key: KEY.clone(), may_be_sync: false });
+        self.sight(did, Kind::Commit { rev, commit, key: KEY.to_owned(), may_be_sync: false });
         (rev, commit)
     }
 
@@ -280,6 +280,15 @@ fn many_missing_commits_cost_few_questions() {
     world.lag = 0;
     assert_eq!(world.missing(), "200 hidden");
     assert!(world.questions < 25, "{}", world.questions);
+}
+
+#[test]
+fn a_relay_that_starts_later_is_read_without_waiting_for_a_timeout() {
+    let mut world = World { head: 7, ..World::default() };
+    world.restart::<Auditor>();
+    world.host.sent.clear();
+    world.run(1);
+    assert_eq!(world.ask(Findings { after: 0 }).relayed, 7);
 }
 
 #[test]

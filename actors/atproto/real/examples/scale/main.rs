@@ -6,6 +6,7 @@
 //! fails if ten times the accounts cost more than 1.5 times the processor time for a commit, or the memory of any process.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a measurement")]
 
+mod audit;
 mod network;
 mod nodes;
 mod traffic;
@@ -18,7 +19,7 @@ use atproto::identity::key::SigningKey;
 use atproto::message::{Crawl, Hosts};
 use contract::calls::Retry;
 use network::{Network, Tally};
-use nodes::{ALL, ARCHIVE, FRONT, GATEWAY, Nodes, RELAY};
+use nodes::{ALL, ARCHIVE, AUDIT, FRONT, GATEWAY, Nodes, RELAY};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
@@ -59,8 +60,10 @@ fn main() -> ExitCode {
             let mut run = Run::start(Path::new(&args[0]), &traffic, accounts).await;
             let microseconds = run.measure_rate().await;
             run.kill_during_bursts().await;
-            costs.push(Cost { accounts, microseconds, heap: run.nodes.heap.clone() });
+            let mut heap = run.nodes.heap.clone();
             run.check();
+            heap.insert(AUDIT, audit::peak_heap(Path::new(&args[0]), accounts as u64).await);
+            costs.push(Cost { accounts, microseconds, heap });
         });
     }
     let excesses: usize = costs.windows(2).map(|pair| report_growth(&pair[0], &pair[1])).sum();
@@ -83,7 +86,7 @@ fn report_growth(small: &Cost, large: &Cost) -> usize {
         ("time per commit".to_owned(), total(large) / total(small)),
         (format!("time per commit in {RELAY}"), large.microseconds[RELAY] / small.microseconds[RELAY]),
     ];
-    factors.extend(ALL.map(|name| (format!("peak heap of {name}"), large.heap[name] / small.heap[name])));
+    factors.extend(small.heap.keys().map(|name| (format!("peak heap of {name}"), large.heap[name] / small.heap[name])));
     for (what, factor) in &factors {
         println!("  {what}: {factor:.2}{}", if *factor > allowed { ", which is too much" } else { "" });
     }

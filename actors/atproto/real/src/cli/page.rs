@@ -109,7 +109,7 @@ async fn account_findings(audit: &Client, found: &Found) -> Vec<AccountFinding> 
         return events;
     }
     loop {
-        match audit.ask(AccountFindings { after: events.last().map_or(0, |last| last.number) }, RETRY).await {
+        match audit.ask(AccountFindings::after(events.last().map_or(0, |last| last.number)), RETRY).await {
             Ok(more) if more.is_empty() => return events,
             Ok(more) => events.extend(more),
             Err(error) => {

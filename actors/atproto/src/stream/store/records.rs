@@ -160,7 +160,7 @@ impl Record for Upgrade {
 
 /// The sequence numbers of a server's events that the relay has refused.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Refused(pub Spans);
+pub(crate) struct Refused(pub Spans);
 
 impl Record for Refused {
     const TAG: u8 = b'r';
