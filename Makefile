@@ -389,9 +389,10 @@ bench-outbound: ## Measures what the gateway adds to a request, beside nginx as 
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
 
-bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
+bench-archive: ## Compares archive layouts for size and read cost, and checks how commits, memory and repairs scale.
 	cargo build --release --locked -p stormproof-archive --example reduction
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
+	cargo run --release --locked -p stormproof-archives --example growth
 
 bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
 	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)

@@ -14,6 +14,7 @@ const MODELLED: [&str; 2] = ["P57", "P59"];
 pub fn defects() -> Vec<DefectInfo> {
     let mut titles: Vec<Title> = [
         archive::planted::Defect::ALL,
+        archive::planted::backfill::Defect::ALL,
         archive::planted::leaks::Defect::ALL,
         archive::planted::repairs::Defect::ALL,
         atproto::planted::Defect::ALL,

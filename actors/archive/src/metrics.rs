@@ -1,6 +1,6 @@
 //! The metrics of a running archive.
 
-use component::metrics::{Role, count, switch};
+use component::metrics::{Role, count, last, switch};
 
 /// The metrics, by role.
 pub const METRICS: &[Role] = &[Role {
@@ -19,6 +19,11 @@ pub const METRICS: &[Role] = &[Role {
             &["archive.repaired"],
         ),
         count("archive_repairs_failed", "failed attempts to repair an account", &["archive.repair_failed"]),
+        last(
+            "archive_backfill_checked",
+            "accounts that the current pass of the backfill has checked",
+            &[("archive.backfill_progress", "checked")],
+        ),
         count("archive_reads_delayed", "reads that waited for the archive to catch up", &["archive.behind"]),
         count(
             "archive_events_skipped",

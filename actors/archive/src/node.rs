@@ -15,8 +15,10 @@ use std::sync::Arc;
 
 /// The pause between two steps of an erasure, which leaves most of the time to the stream.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The pause between two steps of the repairs.
+/// The pause between two rounds in which repairs start.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
+/// The pause between two steps of work on a repair, in which messages are handled.
+const WORK_PAUSE: Duration = Duration::from_millis(1);
 
 component::config! {
     /// Configuration of an archive node.
@@ -55,8 +57,10 @@ pub enum Timer {
     Reconnect,
     /// Start or continue an erasure.
     Erase,
-    /// Start or continue repairs.
+    /// Start the repairs that are due.
     Repair,
+    /// Do the next step of a running repair.
+    Work,
 }
 
 /// An archive node without repairs.
@@ -109,7 +113,7 @@ impl Service for Node {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Reconnect => self.keeper.reconnect(ctx),
-            Timer::Repair => {}
+            Timer::Repair | Timer::Work => {}
             Timer::Erase => {
                 if !self.keeper.store.is_behind() {
                     self.erase(ctx)?;
@@ -167,24 +171,41 @@ impl Service for RepairingNode {
         let ctx = &mut ctx.lend();
         match heard {
             Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
-                self.repairs.on_chunk(reply, keeper, ctx)?;
+                self.repairs.on_chunk(reply, &mut keeper.store, ctx)?;
             }
             Heard::Repos(reply) => self.repairs.on_page(reply, keeper, ctx)?,
-            Heard::Resolved(reply) => self.repairs.on_home(reply, keeper, ctx)?,
+            Heard::Resolved(reply) => self.repairs.on_home(reply, &mut keeper.store, ctx)?,
             heard => self.node.hear(heard, ctx)?,
         }
-        // The relay replies at least once in each `keep_alive`, so the timer is set again and again.
-        let keeper = &self.node.keeper;
-        if self.repairs.has_work(keeper) && !keeper.store.is_behind() && !ctx.timer_is_set(Timer::Repair) {
-            ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
-        }
+        self.continue_repairs(ctx);
         Ok(())
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let ctx = &mut ctx.lend();
         match timer {
-            Timer::Repair => self.repairs.step(&mut self.node.keeper, &mut ctx.lend()),
-            timer => self.node.wake(timer, &mut ctx.lend()),
+            Timer::Repair => self.repairs.step(&mut self.node.keeper, ctx)?,
+            Timer::Work => self.repairs.work(&mut self.node.keeper, ctx)?,
+            timer => return self.node.wake(timer, ctx),
+        }
+        self.continue_repairs(ctx);
+        Ok(())
+    }
+}
+
+impl RepairingNode {
+    /// Fills the places for fetches, and sets the timers that the repairs need.
+    fn continue_repairs(&mut self, ctx: &mut Ctx<'_, Node>) {
+        let store = &self.node.keeper.store;
+        if store.is_behind() {
+            return;
+        }
+        self.repairs.start_fetches(store, ctx);
+        if self.repairs.has_work(store) && !ctx.timer_is_set(Timer::Repair) {
+            ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
+        }
+        if self.repairs.is_busy(store) && !ctx.timer_is_set(Timer::Work) {
+            ctx.set_timer(Timer::Work, WORK_PAUSE);
         }
     }
 }

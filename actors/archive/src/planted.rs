@@ -31,3 +31,10 @@ pub mod repairs {
         P206 NoSurvey = "the archive does not look for the accounts that changed while it was away",
     }
 }
+
+/// Defects of the backfill.
+pub mod backfill {
+    component::defects! {
+        P213 EvictsUrgentMarks = "when the backfill is crowded, a failed fetch costs even an urgent repair its mark",
+    }
+}

@@ -34,7 +34,11 @@ pub(crate) fn page(
         return Ok(Replayed::End);
     }
     let mut read = store.page(after, count, bytes_max, disk)?;
-    read.messages.retain(|message| !may_be_deleted(message, store));
+    for message in std::mem::take(&mut read.messages) {
+        if !may_be_deleted(&message, store, disk)? {
+            read.messages.push(message);
+        }
+    }
     let new: Vec<_> = read.messages.iter().map(|it| (relay_seq(it), it)).filter(|(seq, _)| *seq > cursor).collect();
     let batch = parts::page(request.cursor, new.iter().map(|(seq, it)| (*seq, it.bytes[..].into())), bytes_max);
     let (sent, unsent) = new.split_at(new.partition_point(|(seq, _)| *seq <= parts::plain(batch.cursor)));
@@ -46,10 +50,11 @@ pub(crate) fn page(
 }
 
 /// Whether events that the archive has missed may have deleted what this one wrote.
-fn may_be_deleted(message: &Message, store: &Store) -> bool {
-    let Ok(frame) = Frame::decode(&message.bytes) else { return false };
-    let Some(mark) = store.marks.accounts.get(Subject::in_frame(&frame).did) else { return false };
-    message.seq <= store.last_gap() || mark.is_urgent && matches!(frame, Frame::Commit(event) if *event.rev < *mark.rev)
+fn may_be_deleted(message: &Message, store: &mut Store, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
+    let Ok(frame) = Frame::decode(&message.bytes) else { return Ok(false) };
+    let Some(mark) = store.mark_of(Subject::in_frame(&frame).did, disk)? else { return Ok(false) };
+    Ok(message.seq <= store.last_gap()
+        || mark.is_urgent && matches!(frame, Frame::Commit(event) if *event.rev < *mark.rev))
 }
 
 /// A position that no event after `cursor` precedes.

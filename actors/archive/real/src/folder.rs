@@ -55,7 +55,7 @@ impl Error {
                 "Everything before this point is in the archive. Correct the input and repeat the command."
             }
             Error::Store(error) if error.is_incomplete_copy() => {
-                "Without the whole log, deleted records would be visible. Copy the folder again, with all *.log-* files."
+                "Without this file, deleted records would be visible. Copy the folder again, with all *.log-* and archive.status1-* files."
             }
             Error::Store(StoreError::Segment(SegmentError::Damaged(_) | SegmentError::Missing(_))) => {
                 "Restore the file from a copy of the archive. No other file is affected."
@@ -140,6 +140,17 @@ impl Folder {
     /// See [`Store::out_of_step`].
     pub fn out_of_step(&self) -> impl Iterator<Item = &str> {
         self.store.out_of_step()
+    }
+
+    /// Whether an account is out of step. Unlike [`Folder::out_of_step`], this includes marks that wait on disk.
+    #[cfg(feature = "cli")]
+    pub(crate) fn awaits_repair(&mut self, did: &str) -> Result<bool, Error> {
+        self.query(|store, disk| archive::internal::awaits_repair(store, did, disk))
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn backfill(&self) -> archive::internal::BackfillProgress {
+        archive::internal::backfill(&self.store)
     }
 
     /// See [`Store::is_surveyed`].

@@ -1,4 +1,4 @@
-//! Compares all accounts of the relay with the archive. It finds those whose last events fell into a gap.
+//! Compares all accounts of the relay with the archive. It finds those whose last events fell into a gap, and deferred marks.
 
 use super::{TIMEOUT, date};
 use crate::keeper::Keeper;
@@ -13,9 +13,9 @@ use contract::{Disk, Duration, Halt, Time, limit, mark};
 use std::collections::BTreeSet;
 
 /// Accounts that are compared while the stream waits.
-const PAGE: u32 = 500;
+pub(super) const PAGE: u32 = 500;
 /// The pause before another pass, for each page of the last one.
-const PAUSE_PER_PAGE: Duration = Duration::from_secs(1);
+pub(super) const PAUSE_PER_PAGE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Surveyor {
@@ -77,28 +77,24 @@ fn is_deleted(repo: &Repo) -> bool {
 }
 
 fn compare(repo: &Repo, store: &mut Store, disk: &mut Disk<'_>) -> Result<Option<Mark>, Halt> {
-    let Some((rev, _)) = repo.head.filter(|_| !is_deleted(repo)) else { return Ok(None) };
+    let status = store.status(&repo.did, disk)?;
+    let has_returned = repo.status.is_none() && status.is_inactive;
+    let is_deferred = status.deferred.is_some() && (has_returned || !status.is_inactive);
+    let rev = repo.head.filter(|_| !is_deleted(repo)).map(|(rev, _)| rev.to_string());
+    if rev.is_none() && !is_deferred {
+        return Ok(None);
+    }
+    let rev = rev.unwrap_or_default();
     let head = store.head(&repo.did, u64::MAX, disk)?;
-    let mark = Mark { did: repo.did.clone(), rev: rev.to_string(), is_urgent: head.is_some() };
-    let has_returned = repo.status.is_none() && store.is_inactive(&repo.did);
-    if has_returned || head.is_none_or(|head| head.rev < mark.rev) {
-        return Ok(Some(mark));
-    }
-    if store.marks.survey != Survey::Records {
-        return Ok(None);
-    }
-    if store.marks.is_crowded() {
-        store.marks.had_overflow = true;
-        return Ok(None);
-    }
-    Ok((!store.holdings(&repo.did, disk)?.is_in_step(&mark.rev)).then_some(Mark { is_urgent: false, ..mark }))
+    let is_urgent = is_deferred || head.is_some() || store.may_miss_heads();
+    let is_due = is_deferred || has_returned || head.is_none_or(|head| head.rev < rev);
+    Ok(is_due.then(|| Mark { did: repo.did.clone(), rev, is_urgent }))
 }
 
 fn adopt_status(repo: &Repo, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
-    let mut differs = keeper.store.is_inactive(&repo.did) != repo.status.is_some();
+    let mut differs = keeper.store.is_inactive(&repo.did, &mut ctx.disk())? != repo.status.is_some();
     if !differs && is_deleted(repo) {
-        let holdings = keeper.store.holdings(&repo.did, &mut ctx.disk())?;
-        differs = holdings.is_partial || !holdings.paths.is_empty();
+        differs = keeper.store.may_have_records(&repo.did, &mut ctx.disk())?;
     }
     if differs {
         let status = repo.status.as_deref();

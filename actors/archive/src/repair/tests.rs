@@ -1,16 +1,21 @@
 //! Repairs of a store on a test disk.
 
-use super::diff::Target;
+use super::direct::Repair;
+use super::spool::Spool;
+use super::target::Target;
 use crate::message::{Read, What};
 use crate::planted::Planted;
 use crate::store::Store;
 use atproto::identity::key::SigningKey;
 use atproto::identity::syntax::Tid;
-use atproto::repair::{Export, FetchError};
+use atproto::repair::FetchError;
 use atproto::testing::server::repository::{Envelope, Repository};
 use atproto::wire::{Blocks, Commit, Frame, mst};
-use contract::{Blob, Disk, Wall};
+use contract::{Blob, Disk};
 use kit::FakeDisk;
+use proptest::prelude::{ProptestConfig, proptest};
+use proptest::test_runner::RngSeed;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 const DID: &str = "did:web:example.com";
@@ -19,6 +24,7 @@ fn key() -> SigningKey {
     SigningKey::k256(&[7; 32]).unwrap()
 }
 
+#[derive(Clone)]
 struct Rig {
     disk: FakeDisk,
     store: Store,
@@ -57,14 +63,23 @@ impl Rig {
 
     /// Returns whether the account is in step afterwards.
     fn repair(&mut self, car: &[u8]) -> Result<bool, FetchError> {
-        let disk = &mut Disk::new(&mut self.disk);
-        let (export, holdings) = (Export::read(car, DID)?, self.store.holdings(DID, disk).unwrap());
-        for message in Target::new(&export, &holdings, &key().public().to_did_key(), Wall(0))?
-            .messages("", super::diff::MESSAGE_BYTES)?
-        {
-            self.store.add_repair(0, message, disk).unwrap();
+        self.repair_with(car, |_, _| ())
+    }
+
+    /// Like `repair`, and calls `between` before each step.
+    fn repair_with(
+        &mut self,
+        car: &[u8],
+        mut between: impl FnMut(&mut Rig, &mut Repair<'_>),
+    ) -> Result<bool, FetchError> {
+        let key = key().public().to_did_key();
+        let mut repair = Repair::new(DID, &key, car);
+        loop {
+            between(self, &mut repair);
+            if let Some(result) = repair.step(&mut self.store, &mut Disk::new(&mut self.disk)).unwrap() {
+                return result;
+            }
         }
-        Ok(self.store.holdings(DID, disk).unwrap().is_in_step(export.commit.rev))
     }
 
     /// The length of a record, after checking its proof.
@@ -129,4 +144,77 @@ fn an_oversized_record_holds_up_no_deletion_and_equal_records_share_a_message() 
     assert_eq!(rig.repair(&rig.repository.export()), Ok(false));
     assert_eq!([0, 1, 768].map(|nth| rig.get(nth)), [None, None, Some(300_000)]);
     assert_eq!(rig.store.last(), 3);
+}
+
+#[test]
+fn commits_and_seals_between_any_two_steps_of_a_repair_keep_their_effect() {
+    let mut start = Rig::new();
+    start.stream(0..3, Some(1));
+    start.commit(0..1, None);
+    let earlier = start.commit(3..8, Some(2));
+    let fetched = start.commit(3..4, None);
+    let car = start.repository.export();
+    let later = [start.commit(7..8, None), start.commit(6..7, Some(3))];
+    for (commits, last) in [(vec![earlier], [Some(2); 2]), ([&[fetched][..], &later].concat(), [Some(3), None])] {
+        for pause in 1.. {
+            let mut rig = start.clone();
+            let mut steps = 0;
+            let result = rig.repair_with(&car, |rig, repair| {
+                (repair.work, repair.message_bytes) = (6, 1);
+                steps += 1;
+                if steps == pause {
+                    rig.store.add(0, commits.clone(), &mut Disk::new(&mut rig.disk)).unwrap();
+                    rig.store.seal(&mut Disk::new(&mut rig.disk)).unwrap();
+                }
+            });
+            if steps < pause {
+                assert!(steps > 8, "the repair takes only {steps} steps");
+                break;
+            }
+            assert_eq!(result, Ok(true), "before step {pause}");
+            assert_eq!([0, 1, 3, 4, 6, 7].map(|nth| rig.get(nth)), [None, Some(1), None, Some(2), last[0], last[1]]);
+        }
+    }
+}
+
+#[test]
+fn nothing_is_stored_of_a_repository_that_lacks_a_block_or_has_a_wrong_one() {
+    let mut rig = Rig::new();
+    rig.commit(0..8, Some(1));
+    let car = rig.repository.export();
+    let blocks = Vec::from_iter(Blocks::read(&car).unwrap().iter());
+    for (bad, _) in &blocks {
+        for replacement in [None, Some(&b"wrong"[..])] {
+            let others = blocks.iter().filter(|(cid, _)| cid != bad).map(|(cid, block)| (cid, *block));
+            let car = atproto::wire::car::write_car(&rig.repository.commit(), others.chain(Some(bad).zip(replacement)));
+            assert!(rig.repair_with(&car, |_, repair| repair.message_bytes = 1).is_err());
+        }
+    }
+    assert_eq!(rig.store.last(), 0);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 16, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_spool_has_no_name_and_yields_the_usual_proofs(chunk in 1..400_usize, buffer in 0..900_usize, at: usize, bits: u8) {
+        let mut rig = Rig::new();
+        rig.commit(0..30, Some(9));
+        let mut car = rig.repository.export();
+        let mut fake = FakeDisk::default();
+        let disk = &mut Disk::new(&mut fake);
+        let mut spool = Spool::default();
+        car.chunks(chunk).try_for_each(|chunk| spool.push(chunk, buffer, disk)).unwrap();
+        assert_eq!((spool.root(), disk.list(".")), (Ok(rig.repository.commit()), Ok(Vec::new())));
+        let mut target = Target::new(spool, rig.repository.data());
+        for path in (20..40).map(|nth| format!("a.b.c/{nth}")) {
+            let mut proof = BTreeSet::new();
+            mst::proof(rig.repository.blocks(), &target.root, &path, &mut proof).unwrap();
+            let record = mst::get(rig.repository.blocks(), &target.root, &path).unwrap();
+            assert_eq!(target.prove(&path, disk), Ok((record, proof)));
+        }
+        let at = at % car.len();
+        car[at] ^= bits;
+        assert!(super::direct::is_spooled(car.chunks(chunk)) || Blocks::read(&car).is_err());
+    }
 }

@@ -5,7 +5,9 @@
 //! <archive>-segment-<first seq>.<edition>.<shard>.data     .<shard>.index     .messages     .manifest
 //! ```
 //!
-//! All of them are in the node's data directory. A directory of their own could be lost with everything in it: if the sync
+//! Small segments may share one file instead, as `merged.rs` describes.
+//!
+//! All files are in the node's data directory. A directory of their own could be lost with everything in it: if the sync
 //! fails that makes its name durable, no later one helps.
 //!
 //! A segment exists once its manifest has its name. Until then nothing refers to the other files, and the next start
@@ -20,8 +22,8 @@
 
 use super::builder::Sealed;
 use super::dictionary::{Dictionary, DictionaryId};
-use super::manifest::{Manifest, SegmentId, Sum};
-use super::{Defect, Planted, SegmentError};
+use super::manifest::{Manifest, SegmentId};
+use super::{Defect, Planted, SegmentError, merged};
 use contract::{Disk, DiskError, Open};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +31,10 @@ use std::collections::{BTreeMap, BTreeSet};
 const HERE: &str = ".";
 /// The end of the name of a file that is not complete.
 const DRAFT: &str = "new";
+/// The end of the name of a file with several segments. The digit is the version of its format.
+const MERGED: &str = "merged1";
+/// How often a read is tried before its file counts as lost.
+pub(crate) const READ_TRIES: usize = 8;
 
 /// The files of one archive.
 #[derive(Clone, Debug)]
@@ -36,6 +42,8 @@ pub struct Folder {
     /// The prefix of the files' names.
     name: String,
     pub(super) planted: Planted,
+    /// The first messages of each merged file's segments, by their edition.
+    merged: BTreeMap<u64, Vec<u64>>,
 }
 
 /// One of the files of a segment.
@@ -45,8 +53,6 @@ pub(super) enum Part {
     Index(usize),
     Messages,
     Manifest,
-    /// The manifest before it counts.
-    Draft,
 }
 
 impl Folder {
@@ -56,7 +62,7 @@ impl Folder {
     /// # Errors
     /// The disk failed. Nothing is lost: start again.
     pub fn open(name: &str, planted: Planted, disk: &mut Disk<'_>) -> Result<(Folder, Vec<SegmentId>), SegmentError> {
-        let store = Folder { name: name.to_owned(), planted };
+        let mut store = Folder { name: name.to_owned(), planted, merged: BTreeMap::new() };
         let segments = store.settle(disk)?;
         Ok((store, segments))
     }
@@ -68,7 +74,17 @@ impl Folder {
     /// The disk failed. There may be no such segment, or a complete one; write it again.
     pub fn write(&self, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<SegmentId, SegmentError> {
         let last = self.files(disk)?.into_iter().map(|(id, _)| id.edition).max();
-        let id = SegmentId { edition: last.unwrap_or_default() + 1, ..sealed.manifest.id };
+        self.write_edition(sealed, last.unwrap_or_default() + 1, disk)
+    }
+
+    /// Like [`Folder::write`], for a caller that knows the next edition. That saves listing the directory.
+    pub(crate) fn write_edition(
+        &self,
+        sealed: &Sealed,
+        edition: u64,
+        disk: &mut Disk<'_>,
+    ) -> Result<SegmentId, SegmentError> {
+        let id = SegmentId { edition, ..sealed.manifest.id };
         let written = self.write_as(id, sealed, disk);
         if written.is_err() {
             // Frees the space. What cannot be removed now is removed at the next start, or replaced.
@@ -77,28 +93,88 @@ impl Folder {
         written.map(|()| id)
     }
 
-    /// Removes a segment.
+    /// Writes neighbouring segments into one file, and returns the name of the first.
+    pub(crate) fn write_merged(
+        &mut self,
+        segments: &[Sealed],
+        edition: u64,
+        disk: &mut Disk<'_>,
+    ) -> Result<SegmentId, SegmentError> {
+        let id = SegmentId { edition, ..segments[0].manifest.id };
+        let first_seqs = Vec::from_iter(segments.iter().map(|sealed| sealed.manifest.id.first_seq));
+        for dictionary in segments.iter().filter_map(|sealed| sealed.dictionary.as_ref()) {
+            self.keep(dictionary, disk)?;
+        }
+        let written = write(&self.file_of(id, MERGED), &merged::join(segments, edition), disk)
+            .and_then(|()| disk.sync_dir(HERE).map_err(at(HERE)))
+            .and_then(|()| self.publish_file(id, &merged::list_name(&first_seqs), &[], disk));
+        // This frees the space. What cannot be removed now is removed at the next start.
+        written.inspect_err(|_| _ = self.remove(id, disk))?;
+        self.merged.insert(edition, first_seqs);
+        Ok(id)
+    }
+
+    /// The first messages of all segments in the file of a merged segment.
+    pub(crate) fn merged_with(&self, id: SegmentId) -> Option<&[u64]> {
+        self.merged.get(&id.edition).map(Vec::as_slice).filter(|first_seqs| first_seqs.contains(&id.first_seq))
+    }
+
+    pub(crate) fn is_merged(&self, id: SegmentId) -> bool {
+        self.merged_with(id).is_some()
+    }
+
+    /// The segment after which the files of this one are named.
+    fn namesake(&self, id: SegmentId) -> SegmentId {
+        self.merged_with(id).map_or(id, |first_seqs| SegmentId { first_seq: first_seqs[0], ..id })
+    }
+
+    /// A small copy that finds the files of one segment.
+    pub(super) fn narrowed_to(&self, id: SegmentId) -> Folder {
+        let merged = BTreeMap::from_iter(self.merged_with(id).map(|first_seqs| (id.edition, first_seqs.to_vec())));
+        Folder { name: self.name.clone(), planted: self.planted, merged }
+    }
+
+    /// Removes a segment. One that a [`Store`](crate::store::Store) has merged with others stays in their common file: once
+    /// a new edition has replaced it, the store's next erasure removes it.
     ///
     /// # Errors
     /// The disk failed. The segment may still be there.
     pub fn remove(&self, id: SegmentId, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        let files = self.files(disk)?;
-        let files = || files.iter().filter(|(owner, _)| *owner == id).map(|(_, name)| name);
-        // Without its manifest, the segment does not exist. With it, it must be complete.
-        for manifest in files().filter(|name| is_manifest(name)) {
-            unlink(manifest, disk)?;
-            disk.sync_dir(HERE).map_err(at(HERE))?;
-        }
-        files().filter(|name| !is_manifest(name)).try_for_each(|name| unlink(name, disk))
+        let files = self.files(disk)?.into_iter().filter(|(owner, _)| *owner == id && !self.is_merged(id));
+        remove_files(files, disk)
     }
 
-    /// Removes all segments but these, which are sorted, and makes all removals durable.
-    pub(crate) fn retain(&self, ids: &[SegmentId], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        let found: BTreeSet<SegmentId> = self.files(disk)?.into_iter().map(|(id, _)| id).collect();
-        for id in found.into_iter().filter(|id| ids.binary_search(id).is_err()) {
-            self.remove(id, disk)?;
+    /// Removes the files of segments that have new editions, without listing the directory. No other segment may use them.
+    pub(crate) fn remove_replaced(&mut self, segments: &[Sealed], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+        let mut files = BTreeSet::new();
+        for Sealed { manifest: Manifest { id, .. }, shards, .. } in segments {
+            let parts = (0..shards.len()).flat_map(|shard| [Part::Data(shard), Part::Index(shard)]);
+            let paths = parts.chain([Part::Messages, Part::Manifest]).map(|part| self.path_of(*id, part));
+            let list = self.merged_with(*id).map(|first_seqs| self.file_of(*id, &merged::list_name(first_seqs)));
+            files.extend(paths.chain(list).map(|path| (self.namesake(*id), path)));
         }
+        for sealed in segments {
+            if self.is_merged(sealed.manifest.id) {
+                self.merged.remove(&sealed.manifest.id.edition);
+            }
+        }
+        remove_files(files, disk)
+    }
+
+    /// Removes all segments but these, and makes all removals durable.
+    pub(crate) fn retain(&self, ids: &[SegmentId], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+        self.remove_others(self.files(disk)?, ids, disk)?;
         disk.sync_dir(HERE).map_err(at(HERE))
+    }
+
+    fn remove_others(
+        &self,
+        files: Vec<(SegmentId, String)>,
+        ids: &[SegmentId],
+        disk: &mut Disk<'_>,
+    ) -> Result<(), SegmentError> {
+        let owners: BTreeSet<SegmentId> = ids.iter().map(|id| self.namesake(*id)).collect();
+        remove_files(files.into_iter().filter(|(owner, _)| !owners.contains(owner)), disk)
     }
 
     /// Removes all other dictionaries, and the draft of one.
@@ -126,21 +202,30 @@ impl Folder {
         dictionary.ok_or(SegmentError::Damaged(path))
     }
 
-    pub(super) fn manifest(&self, id: SegmentId, disk: &mut Disk<'_>) -> Result<Manifest, SegmentError> {
+    /// Reads a manifest. For a merged segment, this also returns the offset of its parts.
+    pub(super) fn manifest(&self, id: SegmentId, disk: &mut Disk<'_>) -> Result<(Manifest, Option<u64>), SegmentError> {
         let path = self.path_of(id, Part::Manifest);
-        let manifest = Manifest::read(&read_all(&path, disk)?).filter(|manifest| manifest.id == id);
-        manifest.ok_or(SegmentError::Damaged(path))
+        let (bytes, merged_at) = match self.merged_with(id).and_then(|it| it.binary_search(&id.first_seq).ok()) {
+            Some(nth) => merged::read_manifest(&path, nth, disk).map(|(bytes, offset)| (bytes, Some(offset)))?,
+            None => (read_all(&path, disk)?, None),
+        };
+        let manifest = Manifest::read(&bytes).filter(|manifest| manifest.id == id);
+        Ok((manifest.ok_or(SegmentError::Damaged(path))?, merged_at))
     }
 
     pub(super) fn path_of(&self, id: SegmentId, part: Part) -> String {
         let part = match part {
+            _ if self.is_merged(id) => MERGED.to_owned(),
             Part::Data(shard) => format!("{shard:02}.data"),
             Part::Index(shard) => format!("{shard:02}.index"),
             Part::Messages => "messages".to_owned(),
             Part::Manifest => "manifest".to_owned(),
-            Part::Draft => DRAFT.to_owned(),
         };
-        format!("{}-segment-{:016}.{}.{part}", self.name, id.first_seq, id.edition)
+        self.file_of(id, &part)
+    }
+
+    fn file_of(&self, id: SegmentId, suffix: &str) -> String {
+        format!("{}-segment-{:016}.{}.{suffix}", self.name, self.namesake(id).first_seq, id.edition)
     }
 
     /// All files of segments.
@@ -158,34 +243,42 @@ impl Folder {
     }
 
     /// Finds the segments, makes sure that they are durable, and only then removes everything else.
-    fn settle(&self, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
+    fn settle(&mut self, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
         // What is gone must not come back once the rest of it is removed.
         disk.sync_dir(HERE).map_err(at(HERE))?;
         let files = self.files(disk)?;
-        let mut editions: BTreeMap<u64, BTreeSet<SegmentId>> = BTreeMap::new();
-        for (id, _) in files.iter().filter(|(_, name)| is_manifest(name)) {
-            editions.entry(id.first_seq).or_default().insert(*id);
+        let mut ids = Vec::new();
+        for (id, name) in &files {
+            if let Some(first_seqs) = merged::listed(*id, name) {
+                ids.extend(first_seqs.iter().map(|&first_seq| SegmentId { first_seq, ..*id }));
+                self.merged.insert(id.edition, first_seqs);
+            } else if is_manifest(name) {
+                ids.push(*id);
+            }
         }
-        if let Some(last) = editions.values().flatten().max_by_key(|id| id.edition) {
+        ids.sort_unstable();
+        if let Some(last) = ids.iter().max_by_key(|id| id.edition) {
             // The last sync of the directory may have failed. Then another one reports success and does nothing, unless
             // there is something new to write.
-            if let Some(manifest) = self.undamaged(*last, disk)? {
+            if let Some(first_seqs) = self.merged_with(*last) {
+                self.publish_file(*last, &merged::list_name(first_seqs), &[], disk)?;
+            } else if let Some(manifest) = self.undamaged(*last, disk)? {
                 self.publish(&manifest, disk)?;
             }
         }
-        let mut stay = BTreeSet::new();
-        for editions in editions.values() {
+        let mut stay = Vec::new();
+        for editions in ids.chunk_by(|one, next| one.first_seq == next.first_seq) {
             stay.extend(self.newest(editions, disk)?);
         }
-        let gone: BTreeSet<SegmentId> = files.iter().map(|(id, _)| *id).filter(|id| !stay.contains(id)).collect();
-        for id in gone {
-            self.remove(id, disk)?;
-        }
-        Ok(stay.into_iter().collect())
+        self.remove_others(files, &stay, disk)?;
+        // A later segment may get the edition of a file that was removed just now.
+        let editions: BTreeSet<u64> = stay.iter().map(|id| id.edition).collect();
+        self.merged.retain(|edition, _| editions.contains(edition));
+        Ok(stay)
     }
 
     /// Of several editions, the last one with a good manifest counts.
-    fn newest(&self, editions: &BTreeSet<SegmentId>, disk: &mut Disk<'_>) -> Result<Option<SegmentId>, SegmentError> {
+    fn newest(&self, editions: &[SegmentId], disk: &mut Disk<'_>) -> Result<Option<SegmentId>, SegmentError> {
         if editions.len() > 1 {
             for id in editions.iter().rev() {
                 if self.undamaged(*id, disk)?.is_some() {
@@ -199,7 +292,7 @@ impl Folder {
     /// The manifest, or none if it is damaged: whoever opens the segment is told.
     fn undamaged(&self, id: SegmentId, disk: &mut Disk<'_>) -> Result<Option<Manifest>, SegmentError> {
         match self.manifest(id, disk) {
-            Ok(manifest) => Ok(Some(manifest)),
+            Ok((manifest, _)) => Ok(Some(manifest)),
             Err(SegmentError::Damaged(_) | SegmentError::Missing(_)) => Ok(None),
             Err(error) => Err(error),
         }
@@ -232,9 +325,19 @@ impl Folder {
 
     /// Writes a manifest. With it, the segment exists.
     fn publish(&self, manifest: &Manifest, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        let draft = self.path_of(manifest.id, Part::Draft);
-        let path = self.path_of(manifest.id, Part::Manifest);
-        write(&draft, &manifest.to_bytes(), disk)?;
+        self.publish_file(manifest.id, "manifest", &manifest.to_bytes(), disk)
+    }
+
+    fn publish_file(
+        &self,
+        id: SegmentId,
+        suffix: &str,
+        contents: &[u8],
+        disk: &mut Disk<'_>,
+    ) -> Result<(), SegmentError> {
+        let draft = self.file_of(id, DRAFT);
+        let path = self.file_of(id, suffix);
+        write(&draft, contents, disk)?;
         disk.rename(&draft, &path).map_err(at(&path))?;
         disk.sync_dir(HERE).map_err(at(HERE))
     }
@@ -248,10 +351,15 @@ impl Folder {
     }
 }
 
-/// Reads a whole file and compares it with what the manifest says.
-pub(super) fn read_checked(path: String, sum: &Sum, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
-    let contents = if sum.len == 0 { Vec::new() } else { read_all(&path, disk)? };
-    if Sum::of(&contents) == *sum { Ok(contents) } else { Err(SegmentError::Damaged(path)) }
+/// Removes files of segments. Without its manifest or list, a segment does not exist. With it, it must be complete.
+fn remove_files(files: impl IntoIterator<Item = (SegmentId, String)>, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+    let (first, rest): (Vec<_>, Vec<_>) =
+        files.into_iter().partition(|(owner, name)| is_manifest(name) || merged::listed(*owner, name).is_some());
+    if !first.is_empty() {
+        first.iter().try_for_each(|(_, name)| unlink(name, disk))?;
+        disk.sync_dir(HERE).map_err(at(HERE))?;
+    }
+    rest.iter().try_for_each(|(_, name)| unlink(name, disk))
 }
 
 /// Reads a part of a file.
@@ -259,7 +367,7 @@ pub(super) fn read_range(path: &str, offset: u64, len: usize, disk: &mut Disk<'_
     read(path, disk, |disk, file| disk.read_range(file, offset, len))
 }
 
-fn read_all(path: &str, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
+pub(super) fn read_all(path: &str, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
     read(path, disk, |disk, file| disk.read_all(file))
 }
 
@@ -270,14 +378,13 @@ fn read(
     disk: &mut Disk<'_>,
     part: impl Fn(&mut Disk<'_>, contract::File) -> Result<Vec<u8>, DiskError>,
 ) -> Result<Vec<u8>, SegmentError> {
-    const TRIES: usize = 8;
     let once = || {
         let file = disk.open(path, Open::Read)?;
         let read = part(disk, file);
         disk.close(file);
         read
     };
-    let read = std::iter::repeat_with(once).take(TRIES).find(|read| *read != Err(DiskError::Io));
+    let read = std::iter::repeat_with(once).take(READ_TRIES).find(|read| *read != Err(DiskError::Io));
     read.unwrap_or(Err(DiskError::Io)).map_err(at(path))
 }
 
@@ -290,7 +397,7 @@ fn write(path: &str, contents: &[u8], disk: &mut Disk<'_>) -> Result<(), Segment
     written.map_err(at(path))
 }
 
-fn unlink(path: &str, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+pub(crate) fn unlink(path: &str, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
     match disk.unlink(path) {
         Ok(()) | Err(DiskError::NotFound) => Ok(()),
         Err(error) => Err(at(path)(error)),
@@ -298,11 +405,10 @@ fn unlink(path: &str, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
 }
 
 /// An error of the disk at that path.
-fn at(path: &str) -> impl FnOnce(DiskError) -> SegmentError {
-    let path = path.to_owned();
+pub(crate) fn at(path: &str) -> impl FnOnce(DiskError) -> SegmentError {
     move |error| match error {
-        DiskError::NotFound => SegmentError::Missing(path),
-        error => SegmentError::Disk { path, error },
+        DiskError::NotFound => SegmentError::Missing(path.to_owned()),
+        error => SegmentError::Disk { path: path.to_owned(), error },
     }
 }
 

@@ -84,6 +84,27 @@ impl Segment {
         self.messages_in(places, |_| true, disk)
     }
 
+    /// The numbers of an account's records in the messages before that one.
+    pub(crate) fn records_before(
+        &mut self,
+        did: &str,
+        before: u64,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<u64>, SegmentError> {
+        let mut numbers = Vec::new();
+        for place in self.clusters_of(did, disk)? {
+            let index = self.index(place.shard, disk)?;
+            if index.clusters[place.cluster].seqs.1 < before {
+                numbers.extend(self.records(place, disk)?);
+                continue;
+            }
+            for kept in self.kept(&index, place, disk)?.iter().filter(|kept| kept.message.seq < before) {
+                numbers.extend((self.number(place.shard, kept.first)..).take(kept.records.len()));
+            }
+        }
+        Ok(numbers)
+    }
+
     /// The messages with these numbers. All of them are in memory at once, so ask for a short range.
     ///
     /// # Errors
@@ -159,10 +180,9 @@ impl Segment {
         Ok(records.iter().take_while(is_its).map(|it| it.i_len as usize).max().unwrap_or(0))
     }
 
-    /// The shard whose file an error names.
+    /// The shard whose file an error names. A merged file belongs to no single one.
     pub(crate) fn shard_in(&self, error: &SegmentError) -> Option<usize> {
-        let (SegmentError::Missing(path) | SegmentError::Damaged(path) | SegmentError::Disk { path, .. }) = error;
-        let is_named = |part| self.store.path_of(self.manifest.id, part) == *path;
+        let is_named = |part| self.merged_at.is_none() && self.store.path_of(self.manifest.id, part) == error.path();
         (0..self.manifest.shards.len()).find(|shard| is_named(Part::Data(*shard)) || is_named(Part::Index(*shard)))
     }
 
@@ -204,7 +224,7 @@ impl Segment {
     }
 
     /// Those messages of these clusters that are wanted, in the order of the stream.
-    fn messages_in(
+    pub(crate) fn messages_in(
         &mut self,
         places: impl IntoIterator<Item = Place>,
         is_wanted: impl Fn(&Message) -> bool,

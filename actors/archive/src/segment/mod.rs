@@ -51,6 +51,7 @@ mod links;
 mod lookup;
 pub mod manifest;
 pub mod mask;
+pub(crate) mod merged;
 pub mod merkle;
 pub mod message;
 mod numbers;
@@ -110,6 +111,12 @@ pub enum SegmentError {
 }
 
 impl SegmentError {
+    /// The file that the error is about.
+    pub(crate) fn path(&self) -> &str {
+        let (SegmentError::Missing(path) | SegmentError::Damaged(path) | SegmentError::Disk { path, .. }) = self;
+        path
+    }
+
     /// Whether something that was written is gone, as long as nobody restores it.
     pub fn is_loss(&self) -> bool {
         match self {

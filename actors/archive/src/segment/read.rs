@@ -7,9 +7,9 @@ use super::SegmentError;
 use super::bytes::short_hash;
 use super::cluster::{Preset, Unpacker, split};
 use super::dictionary::Dictionary;
-use super::folder::{Folder, Part, read_checked, read_range};
+use super::folder::{Folder, Part, read_all, read_range};
 use super::index::{Index, Record};
-use super::manifest::{Manifest, SegmentId};
+use super::manifest::{Manifest, SegmentId, Sum};
 use super::merkle;
 use super::message::{Message, Subject};
 use super::places::MessagePlaces;
@@ -23,6 +23,8 @@ use std::sync::Arc;
 pub struct Segment {
     pub(super) store: Folder,
     pub(super) manifest: Manifest,
+    /// The offset of its parts, if it shares a file with other segments.
+    pub(super) merged_at: Option<u64>,
     pub(super) dictionary: Option<Arc<Dictionary>>,
     pub(super) unpacker: Unpacker,
     /// Shards that lookups by number skip, because they are damaged or lack deletions.
@@ -57,13 +59,14 @@ impl Segment {
     /// # Errors
     /// Its manifest or dictionary cannot be read.
     pub fn open(store: &Folder, id: SegmentId, disk: &mut Disk<'_>) -> Result<Segment, SegmentError> {
-        let manifest = store.manifest(id, disk)?;
+        let (manifest, merged_at) = store.manifest(id, disk)?;
         let dictionary = manifest.dictionary.map(|id| store.dictionary(id, disk)).transpose()?;
         let indexes = vec![None; manifest.shards.len()];
         let unpacker = Unpacker::new(dictionary.as_ref());
         let dictionary = dictionary.map(Arc::new);
         Ok(Segment {
-            store: store.clone(),
+            store: store.narrowed_to(id),
+            merged_at,
             manifest,
             dictionary,
             unpacker,
@@ -125,7 +128,7 @@ impl Segment {
             return Err(self.damaged(Part::Messages));
         }
         for (shard, sums) in self.manifest.shards.clone().iter().enumerate() {
-            read_checked(self.store.path_of(self.manifest.id, Part::Data(shard)), &sums.data, disk)?;
+            self.read_part(Part::Data(shard), &sums.data, disk)?;
         }
         for place in self.clusters(disk)? {
             let index = self.index(place.shard, disk)?;
@@ -164,13 +167,24 @@ impl Segment {
             && records.iter().zip(&subject.paths).all(fits)
     }
 
+    /// Reads a whole part, and compares it with what the manifest says.
+    pub(super) fn read_part(&self, part: Part, sum: &Sum, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
+        let path = self.store.path_of(self.manifest.id, part);
+        let contents = match self.merged_at {
+            _ if sum.len == 0 => Vec::new(),
+            Some(_) => read_range(&path, self.offset_of(part), sum.len as usize, disk)?,
+            None => read_all(&path, disk)?,
+        };
+        if Sum::of(&contents) == *sum { Ok(contents) } else { Err(SegmentError::Damaged(path)) }
+    }
+
     /// The index of a shard.
     pub(super) fn index(&mut self, shard: usize, disk: &mut Disk<'_>) -> Result<Arc<Index>, SegmentError> {
         if let Some(index) = &self.indexes[shard] {
             return Ok(Arc::clone(index));
         }
         let sums = self.manifest.shards[shard];
-        let file = read_checked(self.store.path_of(self.manifest.id, Part::Index(shard)), &sums.index, disk)?;
+        let file = self.read_part(Part::Index(shard), &sums.index, disk)?;
         let index = if sums.records == 0 { Some(Index::default()) } else { Index::read(&file) };
         let index = index.filter(|index| index.records.len() == sums.records as usize);
         let index = Arc::new(index.ok_or_else(|| self.damaged(Part::Index(shard)))?);
@@ -184,7 +198,7 @@ impl Segment {
         if let Some(messages) = &self.messages {
             return Ok(Arc::clone(messages));
         }
-        let file = read_checked(self.store.path_of(self.manifest.id, Part::Messages), &self.manifest.messages, disk)?;
+        let file = self.read_part(Part::Messages, &self.manifest.messages, disk)?;
         let messages = MessagePlaces::read(&file).filter(|file| file.leaves.len() as u64 == self.manifest.count());
         let messages = Arc::new(messages.ok_or_else(|| self.damaged(Part::Messages))?);
         self.messages = Some(Arc::clone(&messages));
@@ -200,7 +214,8 @@ impl Segment {
             return Ok(Vec::new());
         }
         let path = self.store.path_of(self.manifest.id, Part::Data(place.shard));
-        let packed = read_range(&path, bin_off, c_len as usize, disk)?;
+        let packed =
+            read_range(&path, self.offset_of(Part::Data(place.shard)).saturating_add(bin_off), c_len as usize, disk)?;
         if short_hash(&packed) == cluster.checksum { Ok(packed) } else { Err(SegmentError::Damaged(path)) }
     }
 

@@ -3,7 +3,6 @@
 use super::{Store, StoreError};
 use crate::segment::{Segment, SegmentError, SegmentId};
 use contract::Disk;
-use std::collections::BTreeMap;
 
 /// The size of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,10 +82,6 @@ impl Store {
 
     /// The length of the segments' files, with their dictionaries.
     pub fn disk_bytes(&self) -> u64 {
-        let dictionaries =
-            self.catalog.readable().filter_map(|it| Some((it.manifest().dictionary?, it.dictionary()?.len())));
-        let dictionaries: BTreeMap<_, _> = dictionaries.collect();
-        let segments = self.catalog.readable().map(|segment| segment.manifest().disk_bytes());
-        segments.sum::<u64>() + dictionaries.values().map(|len| *len as u64).sum::<u64>()
+        self.catalog.disk_bytes()
     }
 }

@@ -4,44 +4,58 @@
 //! dictionary or list of messages is damaged: answers leave it out and
 //! say so, and everything else goes on. Once its files are there again, it is reinstated ([`hiding`](super::hiding)).
 
-use super::News;
-use crate::segment::{Folder, Segment, SegmentError, SegmentId};
+use super::{Limits, News};
+use crate::segment::{DictionaryId, Folder, Sealed, Segment, SegmentError, SegmentId};
 use contract::Disk;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// How often something is read before it counts as lost. A device may return the contents of another place once.
 const TRIES: usize = 3;
 
-/// All segments of a store, oldest first.
+/// All segments of a store, oldest first. Only the recently used ones are open.
 #[derive(Clone, Debug)]
 pub struct Catalog {
+    pub folder: Folder,
+    /// The segments that the table of accounts does not cover. Every lookup visits them, so they may all stay open.
+    pub unindexed: BTreeSet<usize>,
     slots: Vec<Slot>,
+    lost: BTreeMap<usize, Lost>,
+    open: BTreeMap<usize, Opened>,
+    /// The dictionaries that segments have used, with their lengths.
+    dictionaries: Vec<(DictionaryId, usize)>,
     news: Vec<News>,
-    /// The sum of [`Slot::loaded_bytes`].
+    last_edition: u64,
+    /// Counts the uses of segments.
+    clock: u64,
+    /// The size of the open segments' indexes.
     loaded_bytes: usize,
-    loaded_bytes_max: usize,
-    /// No segment before this one has an index in memory.
-    first_loaded: usize,
+    limits: Limits,
 }
 
-/// A segment's entry in the catalog.
+/// The little that stays in memory of every segment.
 #[derive(Clone, Debug)]
 struct Slot {
     id: SegmentId,
-    /// The numbers of its first and last message.
-    seqs: (u64, u64),
-    /// None if all of it is quarantined.
-    segment: Option<Segment>,
-    lost: Option<Lost>,
+    last_seq: u64,
+    records: Range<u64>,
+    disk_bytes: u64,
+    /// A place in [`Catalog::dictionaries`].
+    dictionary: Option<u32>,
 }
 
-/// Why a segment was quarantined.
+#[derive(Clone, Debug)]
+struct Opened {
+    segment: Box<Segment>,
+    used_at: u64,
+}
+
+/// Why a segment was quarantined, and how much of it.
 #[derive(Clone, Debug)]
 struct Lost {
     why: SegmentError,
-    /// The first message whose deletions may be missing in it.
-    since: u64,
+    loss: Loss,
 }
 
 /// The quarantined part of a segment, as the log stores it.
@@ -54,50 +68,40 @@ pub struct Loss {
     pub shards: Option<BTreeSet<usize>>,
 }
 
-impl Slot {
-    fn loaded_bytes(&self) -> usize {
-        self.segment.as_ref().map_or(0, Segment::loaded_bytes)
-    }
-
-    fn loss(&self) -> Option<Loss> {
-        let since = self.lost.as_ref()?.since;
-        Some(Loss { first_seq: self.id.first_seq, since, shards: self.segment.as_ref().map(|it| it.excluded.clone()) })
-    }
-
-    fn quarantine(&mut self, shards: Option<BTreeSet<usize>>, why: SegmentError, since: u64) {
-        match (&mut self.segment, shards) {
-            (Some(segment), Some(shards)) => segment.excluded.extend(shards),
-            _ => self.segment = None,
-        }
-        let lost = self.lost.get_or_insert(Lost { why, since });
-        lost.since = lost.since.min(since);
-    }
-}
-
 impl Catalog {
     /// Opens the segments. The message `end` comes after all of them.
     ///
     /// # Errors
     /// The disk refuses.
     pub fn open(
-        folder: &Folder,
+        folder: Folder,
         ids: &[SegmentId],
         end: u64,
-        loaded_bytes_max: usize,
+        limits: Limits,
         disk: &mut Disk<'_>,
     ) -> Result<Catalog, SegmentError> {
-        let ends = ids.iter().skip(1).map(|next| next.first_seq).chain([end]);
-        let mut catalog =
-            Catalog { slots: Vec::new(), news: Vec::new(), loaded_bytes: 0, loaded_bytes_max, first_loaded: 0 };
-        for (id, next) in ids.iter().zip(ends) {
-            let segment = retry_read(|| Segment::open(folder, *id, disk))?.map_err(|why| catalog.lose(why, end));
-            let last = segment.as_ref().map_or(next.saturating_sub(1), |segment| segment.manifest().seqs.1);
-            catalog.slots.push(Slot {
-                id: *id,
-                seqs: (id.first_seq, last),
-                lost: segment.as_ref().err().cloned(),
-                segment: segment.ok(),
-            });
+        let mut catalog = Catalog {
+            folder,
+            unindexed: BTreeSet::new(),
+            slots: Vec::with_capacity(ids.len()),
+            lost: BTreeMap::new(),
+            open: BTreeMap::new(),
+            dictionaries: Vec::new(),
+            news: Vec::new(),
+            last_edition: ids.iter().map(|id| id.edition).max().unwrap_or(0),
+            clock: 0,
+            loaded_bytes: 0,
+            limits,
+        };
+        for (index, &id) in ids.iter().enumerate() {
+            match retry_read(|| Segment::open(&catalog.folder, id, disk))? {
+                Ok(segment) => catalog.push(segment),
+                Err(why) => {
+                    let last_seq = ids.get(index + 1).map_or(end, |next| next.first_seq).saturating_sub(1);
+                    catalog.slots.push(Slot { id, last_seq, records: 0..0, disk_bytes: 0, dictionary: None });
+                    catalog.lose(index, None, why, end);
+                }
+            }
         }
         Ok(catalog)
     }
@@ -107,9 +111,16 @@ impl Catalog {
         std::mem::take(&mut self.news)
     }
 
-    fn lose(&mut self, why: SegmentError, since: u64) -> Lost {
+    fn lose(&mut self, index: usize, shard: Option<usize>, why: SegmentError, since: u64) {
         self.news.push(News::Lost(why.clone()));
-        Lost { why, since }
+        let shards = shard.map(|shard| BTreeSet::from([shard]));
+        self.add_loss(index, Loss { first_seq: self.seqs(index).0, since, shards }, why);
+    }
+
+    fn add_loss(&mut self, index: usize, new: Loss, why: SegmentError) {
+        let Lost { loss, .. } = self.lost.entry(index).or_insert_with(|| Lost { why, loss: new.clone() });
+        loss.since = loss.since.min(new.since);
+        loss.shards = loss.shards.take().zip(new.shards).map(|(old, new)| &old | &new);
     }
 
     /// The number of segments.
@@ -124,17 +135,56 @@ impl Catalog {
 
     /// The numbers of the first and last message of a segment.
     pub fn seqs(&self, index: usize) -> (u64, u64) {
-        self.slots[index].seqs
+        (self.slots[index].id.first_seq, self.slots[index].last_seq)
     }
 
     /// The number of the last message in any of them.
     pub fn last_seq(&self) -> u64 {
-        self.slots.last().map_or(0, |slot| slot.seqs.1)
+        self.slots.last().map_or(0, |slot| slot.last_seq)
     }
 
-    /// The segments that can be read, at least in part.
-    pub fn readable(&self) -> impl DoubleEndedIterator<Item = &Segment> {
-        self.slots.iter().filter_map(|slot| slot.segment.as_ref())
+    pub fn id(&self, index: usize) -> SegmentId {
+        self.slots[index].id
+    }
+
+    pub fn bytes(&self, index: usize) -> u64 {
+        self.slots[index].disk_bytes
+    }
+
+    /// A segment, with those that share its file.
+    pub fn group(&self, index: usize) -> Vec<usize> {
+        let Some(first_seqs) = self.folder.merged_with(self.id(index)) else { return vec![index] };
+        let members = first_seqs.iter().filter_map(|seq| self.find(*seq));
+        members.filter(|member| self.id(*member).edition == self.id(index).edition).collect()
+    }
+
+    /// Whether a segment shares its file with one that another edition has replaced.
+    pub fn is_merged_with_garbage(&self, index: usize) -> bool {
+        self.folder.merged_with(self.id(index)).is_some_and(|members| members.len() > self.group(index).len())
+    }
+
+    /// The numbers of a segment's records; none if its manifest was never read.
+    pub fn records(&self, index: usize) -> Range<u64> {
+        self.slots[index].records.clone()
+    }
+
+    /// Whether a segment can be read, at least in part.
+    pub fn is_readable(&self, index: usize) -> bool {
+        self.lost.get(&index).is_none_or(|lost| lost.loss.shards.is_some())
+    }
+
+    fn readable(&self) -> impl Iterator<Item = &Slot> {
+        (0..self.len()).filter(|index| self.is_readable(*index)).map(|index| &self.slots[index])
+    }
+
+    /// The dictionaries of the readable segments, with their lengths.
+    pub fn dictionaries(&self) -> BTreeMap<DictionaryId, usize> {
+        self.readable().filter_map(|slot| Some(self.dictionaries[slot.dictionary? as usize])).collect()
+    }
+
+    /// The length of the readable segments' files, with their dictionaries.
+    pub fn disk_bytes(&self) -> u64 {
+        self.readable().map(|slot| slot.disk_bytes).chain(self.dictionaries().into_values().map(|len| len as u64)).sum()
     }
 
     /// Runs `read` on a segment. `None` if any of it is or becomes quarantined. `now` is the next message's number.
@@ -177,78 +227,127 @@ impl Catalog {
         disk: &mut Disk<'_>,
         mut read: impl FnMut(&mut Segment, &mut Disk<'_>) -> Result<T, SegmentError>,
     ) -> Result<Option<T>, SegmentError> {
-        self.with_slot(index, |slot, news| {
-            while let Some(segment) = &mut slot.segment {
-                let why = match retry_read(|| read(segment, disk))? {
-                    Ok(found) => return Ok(Some(found)),
-                    Err(why) => why,
-                };
-                let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
-                news.push(News::Lost(why.clone()));
-                slot.quarantine(shard.map(|shard| BTreeSet::from([shard])), why, now);
+        while self.is_readable(index) {
+            if !self.open.contains_key(&index) {
+                match retry_read(|| Segment::open(&self.folder, self.id(index), disk))? {
+                    Ok(segment) => self.keep_open(index, segment),
+                    Err(why) => self.lose(index, None, why, now),
+                }
             }
-            Ok(None)
-        })
-    }
-
-    /// Every use of a segment goes through here, which keeps the indexes in memory within their limit.
-    fn with_slot<T>(&mut self, index: usize, change: impl FnOnce(&mut Slot, &mut Vec<News>) -> T) -> T {
-        let slot = &mut self.slots[index];
-        let before = slot.loaded_bytes();
-        let result = change(slot, &mut self.news);
-        let after = slot.loaded_bytes();
-        self.loaded_bytes = self.loaded_bytes - before + after;
-        if after > before {
-            self.unload_others(index);
+            let Some(Opened { segment, used_at }) = self.open.get_mut(&index) else { break };
+            self.clock += 1;
+            *used_at = self.clock;
+            segment.excluded = self.lost.get(&index).and_then(|lost| lost.loss.shards.clone()).unwrap_or_default();
+            self.loaded_bytes -= segment.loaded_bytes();
+            let found = retry_read(|| read(segment, disk));
+            self.loaded_bytes += segment.loaded_bytes();
+            match found? {
+                Ok(found) => {
+                    self.shrink(index);
+                    return Ok(Some(found));
+                }
+                Err(why) => {
+                    let shard = segment.shard_in(&why).filter(|shard| !segment.excluded.contains(shard));
+                    self.lose(index, shard, why, now);
+                }
+            }
         }
-        result
+        Ok(None)
     }
 
-    /// Unloads the oldest segments. A lookup by account visits all segments in order, so it would never hit an LRU cache.
-    fn unload_others(&mut self, in_use: usize) {
-        while self.loaded_bytes > self.loaded_bytes_max
-            && let Some(slot) = self.slots.get_mut(self.first_loaded)
+    fn keep_open(&mut self, index: usize, segment: Segment) {
+        self.close(index);
+        self.clock += 1;
+        self.loaded_bytes += segment.loaded_bytes();
+        self.open.insert(index, Opened { segment: Box::new(segment), used_at: self.clock });
+        self.shrink(index);
+    }
+
+    fn close(&mut self, index: usize) {
+        self.loaded_bytes -= self.open.remove(&index).map_or(0, |opened| opened.segment.loaded_bytes());
+    }
+
+    /// Closes the least recently used segments, and frees the indexes of the oldest ones, until both are within their limits.
+    fn shrink(&mut self, in_use: usize) {
+        while self.open.len() > self.limits.open_max + self.unindexed.len()
+            && let Some((&index, _)) = self.open.iter().min_by_key(|(_, opened)| opened.used_at)
         {
-            if self.first_loaded != in_use
-                && let Some(segment) = slot.segment.as_mut().filter(|segment| segment.loaded_bytes() > 0)
-            {
+            self.close(index);
+        }
+        for (_, Opened { segment, .. }) in self.open.iter_mut().filter(|(index, _)| **index != in_use) {
+            if self.loaded_bytes <= self.limits.index_bytes_max {
+                break;
+            }
+            if segment.loaded_bytes() > 0 {
                 self.loaded_bytes -= segment.loaded_bytes();
                 segment.unload();
             }
-            self.first_loaded += 1;
         }
-        self.first_loaded = self.first_loaded.min(in_use);
+    }
+
+    /// Writes the next edition of segments, merged if there are several. They join the catalog with [`Catalog::push`] or [`Catalog::replace`].
+    pub fn write(&mut self, segments: &[Sealed], disk: &mut Disk<'_>) -> Result<SegmentId, SegmentError> {
+        self.last_edition += 1;
+        match segments {
+            [sealed] => self.folder.write_edition(sealed, self.last_edition, disk),
+            _ => self.folder.write_merged(segments, self.last_edition, disk),
+        }
+    }
+
+    fn slot(&mut self, segment: &Segment) -> Slot {
+        let manifest = segment.manifest();
+        let dictionary = manifest.dictionary.zip(segment.dictionary().map(<[u8]>::len)).map(|dictionary| {
+            let known = self.dictionaries.iter().position(|known| *known == dictionary);
+            known.unwrap_or_else(|| {
+                self.dictionaries.push(dictionary);
+                self.dictionaries.len() - 1
+            }) as u32
+        });
+        let disk_bytes = manifest.disk_bytes();
+        Slot { id: manifest.id, last_seq: manifest.seqs.1, records: manifest.records(), disk_bytes, dictionary }
     }
 
     /// Adds the next segment.
     pub fn push(&mut self, segment: Segment) {
-        let id = segment.manifest().id;
-        let seqs = segment.manifest().seqs;
-        self.slots.push(Slot { id, seqs, segment: None, lost: None });
-        self.replace(self.len() - 1, segment);
+        let slot = self.slot(&segment);
+        self.slots.push(slot);
+        self.keep_open(self.len() - 1, segment);
     }
 
     /// Removes the last segment.
     pub fn pop(&mut self) -> Option<SegmentId> {
         let slot = self.slots.pop()?;
-        self.loaded_bytes -= slot.loaded_bytes();
+        self.close(self.len());
+        self.lost.remove(&self.len());
+        self.unindexed.remove(&self.len());
         Some(slot.id)
     }
 
     /// Puts another edition in a segment's place.
     pub fn replace(&mut self, index: usize, segment: Segment) {
-        let new = Slot { id: segment.manifest().id, seqs: self.seqs(index), segment: Some(segment), lost: None };
-        self.with_slot(index, |slot, _| *slot = new);
+        self.slots[index] = self.slot(&segment);
+        self.lost.remove(&index);
+        self.keep_open(index, segment);
     }
 
     /// Why a segment was quarantined, if it was.
     pub fn why(&self, index: usize) -> Option<&SegmentError> {
-        self.slots[index].lost.as_ref().map(|lost| &lost.why)
+        self.lost.get(&index).map(|lost| &lost.why)
+    }
+
+    /// The segments that are quarantined, in whole or in part.
+    pub fn quarantined(&self) -> Vec<usize> {
+        self.lost.keys().copied().collect()
     }
 
     /// Everything that is quarantined.
     pub fn lost(&self) -> impl Iterator<Item = Loss> {
-        self.slots.iter().filter_map(Slot::loss)
+        self.lost.values().map(|lost| lost.loss.clone())
+    }
+
+    /// The first segment with a message after that one, or else the number of segments.
+    pub fn first_after(&self, seq: u64) -> usize {
+        self.slots.partition_point(|slot| slot.last_seq <= seq)
     }
 
     /// The first message whose deletions a quarantined segment may lack.
@@ -258,15 +357,16 @@ impl Catalog {
 
     /// Which segment has the message with that number.
     pub fn find(&self, seq: u64) -> Option<usize> {
-        let index = self.slots.partition_point(|slot| slot.seqs.0 <= seq).checked_sub(1)?;
+        let index = self.slots.partition_point(|slot| slot.id.first_seq <= seq).checked_sub(1)?;
         (seq <= self.seqs(index).1).then_some(index)
     }
 
     /// Quarantines a segment or shards that lack deletions.
-    pub fn quarantine(&mut self, Loss { first_seq, since, shards }: Loss) {
+    pub fn quarantine(&mut self, loss: Loss) {
+        let first_seq = loss.first_seq;
         if let Some(index) = self.find(first_seq) {
             let why = SegmentError::Damaged(format!("the segment of message {first_seq}"));
-            self.with_slot(index, |slot, _| slot.quarantine(shards, why, since));
+            self.add_loss(index, loss, why);
         }
     }
 
@@ -274,22 +374,17 @@ impl Catalog {
     ///
     /// # Errors
     /// The disk refuses.
-    pub fn reinstate(
-        &mut self,
-        folder: &Folder,
-        index: usize,
-        disk: &mut Disk<'_>,
-    ) -> Result<Option<Loss>, SegmentError> {
-        let slot = &mut self.slots[index];
-        let Some(lost) = &mut slot.lost else { return Ok(None) };
+    pub fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<Option<Loss>, SegmentError> {
+        let id = self.id(index);
+        let Some(lost) = self.lost.get_mut(&index) else { return Ok(None) };
         let read = retry_read(|| {
-            let mut segment = Segment::open(folder, slot.id, disk)?;
+            let mut segment = Segment::open(&self.folder, id, disk)?;
             segment.verify(disk).map(|()| segment)
         });
         match read? {
             Ok(segment) => {
-                let loss = slot.loss();
-                self.news.push(News::Back(slot.id));
+                let loss = Some(lost.loss.clone());
+                self.news.push(News::Back(id));
                 self.replace(index, segment);
                 Ok(loss)
             }
@@ -322,18 +417,17 @@ pub fn retry_read<T>(
 #[cfg(test)]
 mod tests {
     use crate::planted::Planted;
-    use crate::segment::Segment;
     use crate::store::{Limits, Store};
     use atproto::wire::Frame;
     use atproto::wire::frame::IdentityEvent;
     use contract::Disk;
 
     #[test]
-    fn indexes_in_memory_stay_within_their_limit() {
+    fn open_segments_and_their_indexes_stay_within_their_limits() {
         let mut fake = kit::FakeDisk::default();
         let disk = &mut Disk::new(&mut fake);
         let config = component::config::defaults().unwrap();
-        let limits = Limits { index_bytes_max: 500, ..Limits::default() };
+        let limits = Limits { index_bytes_max: 500, open_max: 8, ..Limits::default() };
         let (mut store, _) = Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap();
         for seq in 1..=20 {
             let event = IdentityEvent { seq, did: "did:web:a.test", time: "", handle: None };
@@ -343,7 +437,8 @@ mod tests {
         for after in (0..20).chain((0..20).rev()) {
             store.verify(after as usize * 7 % 20, disk).unwrap();
             assert_eq!(store.messages(after, 1, disk).unwrap().0[0].seq, after + 1);
-            let loaded: usize = store.catalog.readable().map(Segment::loaded_bytes).sum();
+            let loaded: usize = store.catalog.open.values().map(|opened| opened.segment.loaded_bytes()).sum();
+            assert!(store.catalog.open.len() <= 8);
             assert!((1..=500).contains(&loaded), "{loaded} bytes");
             assert_eq!(store.catalog.loaded_bytes, loaded);
         }

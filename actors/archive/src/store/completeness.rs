@@ -1,5 +1,6 @@
 //! Refuses a directory that was copied without one of its logs or with outdated tombstones, since it would show deleted records.
 
+use super::accounts::STATUS_FILES;
 use super::deletions::{self, Verdict};
 use super::{Config, MESSAGES_LOG, Store, StoreError, TOMBSTONES_LOG, create_marker};
 use crate::planted::Planted;
@@ -20,17 +21,19 @@ fn recorded_lengths(disk: &mut Disk<'_>) -> Result<Vec<u64>, Failure> {
     Ok(files.iter().filter_map(|file| file.strip_prefix(LENGTH)?.parse().ok()).collect())
 }
 
-/// Refuses a log of deletions that is shorter than it once was.
-pub(super) fn check_length(entries: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-    if recorded_lengths(disk)?.iter().any(|recorded| *recorded > entries) { Err(outdated()) } else { Ok(()) }
+/// Refuses a log of deletions that is shorter than it once was. Returns the recorded lengths.
+pub(super) fn check_length(entries: u64, disk: &mut Disk<'_>) -> Result<Vec<u64>, StoreError> {
+    let recorded = recorded_lengths(disk)?;
+    if recorded.iter().any(|recorded| *recorded > entries) { Err(outdated()) } else { Ok(recorded) }
 }
 
-pub(super) fn record_length(entries: u64, disk: &mut Disk<'_>) -> Result<(), Failure> {
+/// Replaces the `recorded` lengths.
+pub(super) fn record_length(entries: u64, recorded: &mut Vec<u64>, disk: &mut Disk<'_>) -> Result<(), Failure> {
     if entries == 0 || create_marker(&format!("{LENGTH}{entries}"), disk).map_err(Failure::Refused)? {
         return Ok(());
     }
-    for earlier in recorded_lengths(disk)?.into_iter().filter(|earlier| *earlier < entries) {
-        // One that stays does no harm.
+    for earlier in std::mem::replace(recorded, vec![entries]).into_iter().filter(|earlier| *earlier < entries) {
+        // A marker that stays does no harm.
         let _ = disk.unlink(&format!("{LENGTH}{earlier}"));
     }
     Ok(())
@@ -75,23 +78,24 @@ impl Store {
         }
     }
 
-    /// Checks that all records that a later message deletes are hidden. Reads all segments that can be read.
+    /// Checks that all records that a later message deletes are hidden. Reads all segments that can be read, and the table
+    /// of accounts.
     ///
     /// # Errors
     /// [`SegmentError::Damaged`] if the log of deletions is older than the segments, or the disk refuses.
     pub fn verify_deletions(self, random: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         match deletions::check(&self, random, disk)? {
             Verdict::Incomplete => Err(outdated()),
-            Verdict::Complete | Verdict::Undecided => Ok(()),
+            Verdict::Complete | Verdict::Undecided => Ok(self.accounts.verify(disk)?),
         }
     }
 }
 
 impl StoreError {
-    /// Whether a log is missing or outdated, so that the whole directory must be restored.
+    /// Whether a log or a file of statuses is missing, damaged or outdated, so that the whole directory must be restored.
     pub fn is_incomplete_copy(&self) -> bool {
         let StoreError::Segment(SegmentError::Damaged(file) | SegmentError::Missing(file)) = self else { return false };
-        [MESSAGES_LOG, TOMBSTONES_LOG].contains(&file.as_str())
+        [MESSAGES_LOG, TOMBSTONES_LOG].contains(&file.as_str()) || file.starts_with(STATUS_FILES)
     }
 }
 

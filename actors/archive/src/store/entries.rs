@@ -1,8 +1,9 @@
 //! The entries of `archive.log`. Long messages and tables span several entries, and count once their last entry is written.
 
 use super::Metadata;
+use super::accounts::Stored;
 use super::catalog::Loss;
-use super::marks::{Mark, Survey};
+use super::marks::{Backfill, Mark, Survey};
 use contract::codec::BODY_MAX;
 use contract::{Blob, Disk};
 use journal::{Failure, Log};
@@ -31,7 +32,7 @@ pub(super) enum Entry {
     Erased(Erased),
     /// Starts a checkpoint, and a file.
     Begin,
-    /// An inactive account, within a checkpoint.
+    /// An inactive account, within a checkpoint from before the table of accounts.
     Off(String),
     /// A damaged segment, within a checkpoint.
     Lost(Loss),
@@ -45,6 +46,12 @@ pub(super) enum Entry {
     Survey(Survey),
     /// Whether a `#sync` has reset its account while a segment was quarantined, within a checkpoint.
     Synced { seq: u64, is_reset: bool },
+    /// The files of the table of accounts. Checkpoints repeat it, and the last one counts.
+    Accounts(Stored),
+    /// An urgent mark moves to the table of accounts.
+    Deferred(Mark),
+    /// The progress of the backfill. Checkpoints repeat it.
+    Backfill(Backfill),
 }
 
 /// The last erasure.
@@ -70,7 +77,9 @@ impl Entry {
         let contents = match self {
             Entry::Message(_, bytes) | Entry::Part { bytes, .. } => bytes.len(),
             Entry::Off(did) | Entry::Unmarked(did) => did.len(),
-            Entry::Marked(mark) => mark.did.len() + mark.rev.len(),
+            Entry::Accounts(stored) => stored.len_max(),
+            Entry::Backfill(backfill) => backfill.cursor.as_ref().map_or(0, String::len),
+            Entry::Marked(mark) | Entry::Deferred(mark) => mark.did.len() + mark.rev.len(),
             Entry::Lost(loss) => loss.shards.as_ref().map_or(0, |shards| shards.len() * size_of::<u64>()),
             _ => 0,
         };
@@ -117,6 +126,7 @@ pub(super) fn append(
 #[derive(Default)]
 pub(super) struct Recovered {
     pub metadata: Option<Metadata>,
+    pub accounts: Stored,
     pub lost: Vec<Loss>,
     pub resets: BTreeMap<u64, bool>,
     /// Parts are joined into messages.
@@ -147,6 +157,7 @@ impl Recovered {
                 self.pending_marks.clear();
             }
             Entry::Synced { seq, is_reset } => _ = self.pending_resets.insert(seq, is_reset),
+            Entry::Accounts(stored) => self.accounts = stored,
             Entry::Off(did) => _ = self.pending_off.insert(did),
             Entry::Lost(loss) => self.pending_lost.push(loss),
             Entry::End(metadata) => {
@@ -156,7 +167,7 @@ impl Recovered {
                 self.has_leftovers |= self.tail.len() > self.pending_marks.len();
                 self.tail = std::mem::take(&mut self.pending_marks);
             }
-            Entry::Marked(_) | Entry::Survey(_) => {
+            Entry::Marked(_) | Entry::Survey(_) | Entry::Backfill(_) => {
                 self.pending_marks.push(entry.clone());
                 self.tail.push(entry);
             }
@@ -169,7 +180,12 @@ impl Recovered {
                     self.tail.push(Entry::Message(time_us, std::mem::take(&mut self.pending_message).into()));
                 }
             }
-            Entry::Message(..) | Entry::Anew | Entry::Gap | Entry::Erased(_) | Entry::Unmarked(_) => {
+            Entry::Message(..)
+            | Entry::Anew
+            | Entry::Gap
+            | Entry::Erased(_)
+            | Entry::Unmarked(_)
+            | Entry::Deferred(_) => {
                 self.tail.push(entry);
             }
         }

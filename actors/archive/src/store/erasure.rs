@@ -3,13 +3,14 @@
 //! | place | removed by |
 //! |---|---|
 //! | the log | sealing the window |
-//! | clusters and indexes | compacting the segment |
+//! | clusters and indexes | compacting the segment, which rewrites its merged file if it has one |
 //! | a dictionary that 0.1.0 trained on messages | compressing its segments again with the standard one |
 //! | drafts, and replaced files whose removal failed or is not durable | the sweep at the end |
+//! | the spool of a repair, which has no name | the end of that repair; the sweep, if a power loss has brought its name back |
 
 use super::entries::{Entry, Erased};
-use super::{MESSAGES_LOG, News, Store, StoreError, catalog};
-use crate::segment::{Dictionary, Segment};
+use super::{MESSAGES_LOG, News, SPOOL, Store, StoreError};
+use crate::segment::{Dictionary, folder};
 use contract::{Disk, Duration};
 use journal::{Failure, Names};
 
@@ -23,16 +24,19 @@ pub(super) struct Pass {
 
 impl Store {
     /// Compacts all segments in which at least `share` percent is hidden and still on the disk, and returns how many. With a
-    /// share of 0, no file has a deleted record afterwards, except those of damaged segments.
+    /// share of 0, no file has a deleted record afterwards, except those of damaged segments. Also merges the files of
+    /// small segments.
     ///
     /// # Errors
     /// A file cannot be read or written. Nothing is lost.
     pub fn compact_all(&mut self, share: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
         self.clear_log(disk)?;
+        while self.index_some(disk)? {}
         let mut written = 0;
         for index in 0..self.catalog.len() {
             written += usize::from(self.compact(index, share, disk)?);
         }
+        while self.merge_segments(disk)? {}
         self.sweep(disk)?;
         Ok(written)
     }
@@ -68,7 +72,7 @@ impl Store {
             if self.compact(index, 0, disk)? {
                 break;
             }
-            if self.catalog.why(index).is_some() {
+            if self.catalog.group(index).into_iter().any(|member| self.catalog.why(member).is_some()) {
                 pass.seq = 0;
             }
         }
@@ -96,20 +100,24 @@ impl Store {
         Ok(())
     }
 
-    fn restart_log(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+    pub(super) fn restart_log(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         if self.window.len() == 0 { self.begin_window(disk) } else { self.seal(disk) }
     }
 
     /// Rewrites a segment if at least `share` percent of its records are hidden and still on the disk.
     fn compact(&mut self, index: usize, share: u64, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
         let is_hidden = |record| self.tombstones.is_hidden(record);
+        let records = self.catalog.records(index);
+        let is_much = |count: u64| count > 0 && count * 100 >= (records.end - records.start) * share;
+        // The first count needs no file.
+        let hidden = records.clone().filter(|record| is_hidden(*record)).count() as u64;
+        if share > 0 && !is_much(hidden) {
+            return Ok(false);
+        }
+        let has_garbage = self.catalog.is_merged_with_garbage(index);
         let compacted = self.catalog.read(index, self.metadata.next_seq, disk, |segment, disk| {
-            let records = segment.manifest().records();
-            let is_much = |count: u64| count > 0 && count * 100 >= (records.end - records.start) * share;
-            // The first count needs no index.
-            let hidden = records.clone().filter(|record| is_hidden(*record)).count() as u64;
             let is_due = is_much(hidden) && is_much(segment.waste(is_hidden, disk)?);
-            if !(is_due || share == 0 && segment.has_trained_dictionary()) {
+            if !(is_due || share == 0 && (has_garbage || segment.has_trained_dictionary())) {
                 if share == 0 {
                     segment.unload();
                 }
@@ -122,13 +130,10 @@ impl Store {
         if self.needs_heads || !self.is_begun {
             self.restart_log(disk)?;
         }
-        let old = self.catalog.ids()[index];
-        let new = self.folder.write(&compacted, disk)?;
-        self.catalog.replace(index, catalog::retry_read(|| Segment::open(&self.folder, new, disk))??);
-        // The next sweep or start repeats a failed removal.
-        let _ = self.folder.remove(old, disk);
-        self.packed.retain(|(id, _), _| *id != old);
-        self.news.push(News::Compacted(new));
+        if !self.rewrite(&self.catalog.group(index), Some(compacted), disk)? {
+            return Ok(false);
+        }
+        self.news.push(News::Compacted(self.catalog.id(index)));
         Ok(true)
     }
 
@@ -139,11 +144,12 @@ impl Store {
         for name in logs.iter().filter(|name| name.first < self.log.start()) {
             disk.unlink(&name.to_string()).map_err(Failure::Refused)?;
         }
+        folder::unlink(SPOOL, disk)?;
         // An unreadable manifest may name any dictionary.
-        if self.catalog.readable().count() == self.catalog.len() {
-            let used = self.catalog.readable().filter_map(|segment| segment.manifest().dictionary).collect();
-            self.folder.retain_dictionaries(&used, disk)?;
+        if self.catalog.lost().all(|loss| loss.shards.is_some()) {
+            let used = self.catalog.dictionaries().into_keys().collect();
+            self.catalog.folder.retain_dictionaries(&used, disk)?;
         }
-        Ok(self.folder.retain(&self.catalog.ids(), disk)?)
+        Ok(self.catalog.folder.retain(&self.catalog.ids(), disk)?)
     }
 }

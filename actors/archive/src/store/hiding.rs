@@ -5,6 +5,7 @@
 //! Only a `#sync` does not say so: its effect depends on the commit before it, which compaction may remove in the meantime.
 //! So the store remembers that effect while anything is quarantined.
 
+use super::accounts::{IndexedHead, Status};
 use super::{News, PAGE, Store, StoreError};
 use crate::rules::{self, Effect, Head};
 use crate::segment::{Found, Message, SegmentError, Subject};
@@ -32,19 +33,25 @@ impl Store {
         disk: &mut Disk<'_>,
     ) -> Result<(), StoreError> {
         let effect = rules::effect(frame);
-        match effect {
-            Effect::Delete | Effect::SwitchOff => _ = self.metadata.off.insert(did.to_owned()),
-            Effect::SwitchOn => _ = self.metadata.off.remove(did),
-            Effect::Replace(_) | Effect::Restart(_) | Effect::Nothing => {}
+        if matches!(effect, Effect::Delete | Effect::SwitchOff | Effect::SwitchOn) {
+            let is_inactive = effect != Effect::SwitchOn;
+            let mut deferred = self.status(did, disk)?.deferred;
+            if effect == Effect::Delete {
+                self.marks.remove(did);
+                deferred = None;
+            }
+            self.accounts.set_status(did, Status { is_inactive, deferred });
+            self.marks.set_inactive(did, is_inactive);
         }
-        if effect == Effect::Delete {
-            self.marks.remove(did);
-        }
-        self.marks.set_inactive(did, self.metadata.off.contains(did));
         let is_sync = matches!(effect, Effect::Restart(_));
         let Outdated { paths, is_certain } = self.outdated(did, seq, effect, disk)?;
-        self.window.hide(did, &paths, seq);
-        self.hide_sealed(0..self.catalog.len(), did, seq, &paths, disk)?;
+        self.window.hide(did, &paths);
+        let segments = if paths.contains(&None) {
+            self.segments_of(did, disk)?
+        } else {
+            self.segments_with(did, paths.iter().flatten().map(String::as_str), disk)?
+        };
+        self.hide_sealed(&segments, did, seq, &paths, disk)?;
         // An uncertain reset is decided again later, unless it has hidden deletions that a quarantined segment still needs.
         if is_sync
             && let Some(since) = self.catalog.lost_since()
@@ -63,7 +70,7 @@ impl Store {
             seqs.contains(&message.seq)
                 && matches!(effect, Ok(Effect::Replace(_) | Effect::Delete | Effect::Restart(_)))
         };
-        for index in 0..self.catalog.len() {
+        for index in self.segments_of(did, disk)? {
             if self.catalog.seqs(index).1 >= seqs.start
                 && let Some(found) = self.sealed_messages(index, did, disk)?
                 && found.iter().any(|found| deletes(&found.message))
@@ -103,7 +110,7 @@ impl Store {
     /// Hides an account's records in some of the segments: these paths, or everything.
     fn hide_sealed(
         &mut self,
-        segments: Range<usize>,
+        segments: &[usize],
         did: &str,
         before: u64,
         paths: &[Option<String>],
@@ -114,26 +121,20 @@ impl Store {
         }
         let paths: Option<BTreeSet<&str>> = paths.iter().map(Option::as_deref).collect();
         let mut hidden = Vec::new();
-        for index in segments {
+        for &index in segments {
             if self.catalog.seqs(index).0 >= before {
                 break;
             }
-            let found =
-                self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| match &paths {
-                    Some(paths) => segment.records_at(did, paths, disk),
-                    None => segment.account(did, disk),
-                });
+            let found = self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| {
+                let Some(paths) = &paths else { return segment.records_before(did, before, disk) };
+                let versions = segment.records_at(did, paths, disk)?.into_iter();
+                Ok(versions.filter(|found| found.message.seq < before).map(|found| found.record).collect())
+            });
             let found = found?.unwrap_or_default();
             if !found.is_empty() {
                 self.candidates.insert(index);
             }
-            for found in found.iter().filter(|found| found.message.seq < before) {
-                let count = match paths {
-                    Some(_) => 1,
-                    None => Subject::of(&found.message.bytes).map_or(1, |subject| subject.paths.len() as u64),
-                };
-                hidden.extend(found.record..found.record + count);
-            }
+            hidden.extend(found);
         }
         self.hide_records(&hidden, disk)
     }
@@ -148,7 +149,14 @@ impl Store {
         if let Some(head) = self.window.head(did, before) {
             return Ok(Some(head));
         }
-        for index in (0..self.catalog.len()).rev() {
+        let (segments, indexed) = match self.indexed_head(did, disk)? {
+            Some(IndexedHead { seq, head: Some(head) }) if seq < before => {
+                (self.catalog.unindexed.range(self.catalog.first_after(seq)..).copied().collect(), Some(head))
+            }
+            Some(_) => (self.segments_of(did, disk)?, None),
+            None => (self.catalog.unindexed.iter().copied().collect(), None),
+        };
+        for index in segments.into_iter().rev() {
             let Some(found) = self.sealed_messages(index, did, disk)? else { return Ok(None) };
             let earlier = found.iter().rev().filter(|found| found.message.seq < before);
             let head = earlier.into_iter().find_map(|it| rules::head(&Frame::decode(&it.message.bytes).ok()?));
@@ -156,7 +164,7 @@ impl Store {
                 return Ok(head);
             }
         }
-        Ok(None)
+        Ok(indexed)
     }
 
     /// An account's messages in a segment; `None` if its shard is quarantined.
@@ -171,7 +179,7 @@ impl Store {
 
     /// Reinstates a segment that was quarantined, if it can be read again.
     pub(super) fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let Some(loss) = self.catalog.reinstate(&self.folder, index, disk)? else { return Ok(()) };
+        let Some(loss) = self.catalog.reinstate(index, disk)? else { return Ok(()) };
         // It may be damaged once more while it is read.
         if !self.hide_again(index, loss.since, disk)? || self.catalog.why(index).is_some() {
             self.catalog.quarantine(loss);
@@ -190,7 +198,7 @@ impl Store {
                 let Ok(frame) = Frame::decode(&bytes) else { continue };
                 let did = Subject::in_frame(&frame).did;
                 let paths = self.outdated(did, seq, rules::effect(&frame), disk)?.paths;
-                self.hide_sealed(index..index + 1, did, seq, &paths, disk)?;
+                self.hide_sealed(&[index], did, seq, &paths, disk)?;
             }
         }
         Ok(true)

@@ -1,5 +1,6 @@
 //! The store's limits. The store has no context, so its owner passes them in.
 
+use crate::segment::merged::MERGED_MAX;
 use contract::{Actor, Context, limit};
 
 /// Bytes after which a log begins another file.
@@ -8,10 +9,16 @@ const LOG_FILE_BYTES: u64 = 16 << 20;
 const SPARE_ENTRIES: u64 = 1_000;
 /// Segments that one call checks, at most.
 const CHECKS_MAX: usize = 8;
-/// Marked accounts that are active, at most. A survey finds the others later.
+/// The most urgent marks in memory. Further ones wait on disk. The backfill has room of its own for half as many.
 const MARKED_MAX: usize = 100_000;
 /// Bytes of index files that stay in memory.
 const INDEX_BYTES_MAX: usize = 512 << 20;
+/// The most indexed segments whose manifests stay in memory.
+const OPEN_SEGMENTS_MAX: usize = 64;
+/// The rows of the table of accounts that one step indexes or merges, even if the stream is idle.
+const STEP_ROWS: usize = 2_048;
+/// A window is sealed once repairs have added this many bytes, because sealing holds up the stream for longer with each.
+const WINDOW_REPAIR_BYTES: usize = 2 << 20;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +28,12 @@ pub(crate) struct Limits {
     pub(super) checks_max: usize,
     pub(super) marked_max: usize,
     pub(super) index_bytes_max: usize,
+    pub(super) open_max: usize,
+    pub(super) step_rows: usize,
+    pub(super) repair_bytes: usize,
+    pub(super) merged_max: usize,
+    /// Whether this start ignores the index, as if an earlier release had written the archive.
+    pub(super) forgets_index: bool,
 }
 
 impl Default for Limits {
@@ -31,6 +44,11 @@ impl Default for Limits {
             checks_max: CHECKS_MAX,
             marked_max: MARKED_MAX,
             index_bytes_max: INDEX_BYTES_MAX,
+            open_max: OPEN_SEGMENTS_MAX,
+            step_rows: STEP_ROWS,
+            repair_bytes: WINDOW_REPAIR_BYTES,
+            merged_max: MERGED_MAX,
+            forgets_index: false,
         }
     }
 }
@@ -41,9 +59,13 @@ impl Limits {
             file_bytes: limit!(ctx, LOG_FILE_BYTES, 2 << 10),
             spare_entries: limit!(ctx, SPARE_ENTRIES, 1),
             checks_max: limit!(ctx, CHECKS_MAX, 2),
-            // Half of the room is for urgent marks, and a mark in the other half must not crowd it by itself.
-            marked_max: limit!(ctx, MARKED_MAX, 4),
+            marked_max: limit!(ctx, MARKED_MAX, 2),
             index_bytes_max: limit!(ctx, INDEX_BYTES_MAX, 1 << 10),
+            open_max: limit!(ctx, OPEN_SEGMENTS_MAX, 1),
+            step_rows: limit!(ctx, STEP_ROWS, 2),
+            repair_bytes: limit!(ctx, WINDOW_REPAIR_BYTES, 1 << 10),
+            merged_max: limit!(ctx, MERGED_MAX, 2),
+            forgets_index: ctx.choose("archive.forget_index"),
         }
     }
 }

@@ -1,5 +1,11 @@
 //! Which accounts are out of step with their repositories. A mark is logged before the message that causes it.
+//!
+//! | mark | without room in memory | found again by |
+//! |---|---|---|
+//! | urgent | it is *deferred* to the table of accounts, and readers are still warned | a survey, or the account's next commit or activation |
+//! | of the backfill | it is dropped | the backfill's next pass |
 
+use super::accounts::Status;
 use super::entries::Entry;
 use super::{Limits, Store, StoreError};
 use crate::rules::{self, Head};
@@ -24,10 +30,21 @@ pub(crate) struct Mark {
 pub(crate) enum Survey {
     #[default]
     Nothing,
-    /// Revision and status, after a gap.
+    /// Revision and status, after a gap or after an urgent mark found no room.
     Heads,
-    /// Also the records, after a mark found no room.
+    /// Only earlier releases write this. It stands for `Heads` and a pass of the backfill.
     Records,
+}
+
+/// The progress of the backfill, which passes over the relay's accounts in order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Backfill {
+    /// The last account that the current pass has dealt with; empty at its start, and `None` between passes.
+    pub cursor: Option<String>,
+    /// The number of accounts up to the cursor.
+    pub checked: u64,
+    /// Whether an account was left to a pass that has yet to start.
+    pub is_due: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -35,9 +52,13 @@ pub(crate) struct Marks {
     /// Only a node that repairs accounts checks their chains.
     pub is_checking: bool,
     pub accounts: BTreeMap<String, Mark>,
-    /// The marked accounts that are inactive. Their marks take no room, because no repair can free it. The store keeps
-    /// every inactive account in memory anyway.
+    /// Whether accounts are marked for the records that they wrote before the archive's time.
+    pub is_backfilling: bool,
+    /// The marked accounts that are inactive. Their marks take no room, because they leave memory at their next turn.
     inactive: BTreeSet<String>,
+    /// The number of other marks: those of the backfill, and the urgent ones.
+    active: [usize; 2],
+    pub backfill: Backfill,
     pub survey: Survey,
     /// The owner takes these three: new marks, and whether there was a gap or a mark without room.
     pub added: Vec<Mark>,
@@ -63,40 +84,41 @@ impl Marks {
 
     pub(super) fn checkpoint(&self, gap: u64) -> impl Iterator<Item = Entry> {
         let survey = (self.survey != Marks::implied(gap, self.limits).survey).then_some(Entry::Survey(self.survey));
-        self.accounts.values().cloned().map(Entry::Marked).chain(survey)
+        let backfill = (self.backfill != Backfill::default()).then(|| Entry::Backfill(self.backfill.clone()));
+        self.accounts.values().cloned().map(Entry::Marked).chain(survey).chain(backfill)
     }
 
-    /// Half of the room is reserved for urgent marks.
-    pub fn is_crowded(&self) -> bool {
-        self.active() >= self.limits.marked_max / 2
-    }
-
-    fn active(&self) -> usize {
-        self.accounts.len() - self.inactive.len()
+    /// Each kind of mark has its own room, so the backfill cannot displace an urgent one.
+    pub fn has_room(&self, is_urgent: bool) -> bool {
+        self.active[usize::from(is_urgent)] < self.limits.marked_max / if is_urgent { 1 } else { 2 }
     }
 
     pub(super) fn set_inactive(&mut self, did: &str, is_inactive: bool) {
-        if is_inactive && self.accounts.contains_key(did) {
-            self.inactive.insert(did.to_owned());
+        if let Some(mark) = self.remove(did) {
+            self.insert(mark, is_inactive);
+        }
+    }
+
+    pub(super) fn remove(&mut self, did: &str) -> Option<Mark> {
+        let mark = self.accounts.remove(did)?;
+        if !self.inactive.remove(did) {
+            self.active[usize::from(mark.is_urgent)] -= 1;
+        }
+        Some(mark)
+    }
+
+    fn insert(&mut self, mark: Mark, is_inactive: bool) {
+        if is_inactive {
+            self.inactive.insert(mark.did.clone());
         } else {
-            self.inactive.remove(did);
+            self.active[usize::from(mark.is_urgent)] += 1;
         }
+        self.accounts.insert(mark.did.clone(), mark);
     }
 
-    pub(super) fn remove(&mut self, did: &str) {
-        self.accounts.remove(did);
-        self.inactive.remove(did);
-    }
-
-    pub(super) fn add(&mut self, mut mark: Mark, is_inactive: bool) {
-        if let Some(earlier) = self.accounts.remove(&mark.did) {
-            mark.rev = mark.rev.max(earlier.rev);
-            mark.is_urgent |= earlier.is_urgent;
-        }
-        self.added.push(mark.clone());
-        let did = mark.did.clone();
-        self.accounts.insert(did.clone(), mark);
-        self.set_inactive(&did, is_inactive);
+    pub(super) fn set_survey(&mut self, survey: Survey) {
+        self.survey = survey.min(Survey::Heads);
+        self.backfill.is_due |= survey == Survey::Records;
     }
 
     pub(super) fn note_gap(&mut self) {
@@ -104,14 +126,26 @@ impl Marks {
         self.had_gap = true;
     }
 
-    fn entry(&mut self, mark: Mark) -> Entry {
-        let has_room = if mark.is_urgent { self.active() < self.limits.marked_max } else { !self.is_crowded() };
-        if has_room || self.accounts.contains_key(&mark.did) { Entry::Marked(mark) } else { self.overflow() }
+    /// The entries that record a mark.
+    fn entries(&mut self, mark: Mark) -> Vec<Entry> {
+        let is_wanted = mark.is_urgent || self.is_backfilling;
+        if is_wanted && self.has_room(mark.is_urgent) || self.accounts.contains_key(&mark.did) {
+            vec![Entry::Marked(mark)]
+        } else {
+            self.overflow(mark)
+        }
     }
 
-    fn overflow(&mut self) -> Entry {
-        self.had_overflow = true;
-        Entry::Survey(Survey::Records)
+    /// The entries that leave an account to a later pass.
+    fn overflow(&mut self, mark: Mark) -> Vec<Entry> {
+        if mark.is_urgent {
+            self.had_overflow = true;
+            return vec![Entry::Survey(Survey::Heads), Entry::Deferred(mark)];
+        }
+        if self.backfill.is_due {
+            return Vec::new();
+        }
+        vec![Entry::Backfill(Backfill { is_due: true, ..self.backfill.clone() })]
     }
 }
 
@@ -132,7 +166,7 @@ impl Store {
     }
 
     pub(crate) fn mark(&mut self, marks: Vec<Mark>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let entries = marks.into_iter().map(|mark| self.marks.entry(mark)).collect();
+        let entries = marks.into_iter().flat_map(|mark| self.marks.entries(mark)).collect();
         self.commit(entries, disk)
     }
 
@@ -140,10 +174,64 @@ impl Store {
         self.commit(vec![Entry::Unmarked(did.to_owned())], disk)
     }
 
-    /// Frees the room of a mark, and leaves its account to a later survey.
-    pub(crate) fn evict(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let entries = vec![self.marks.overflow(), Entry::Unmarked(did.to_owned())];
+    /// Frees the room of these marks, and leaves their accounts to a later pass.
+    pub(crate) fn evict(&mut self, marks: Vec<Mark>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let mut entries = Vec::new();
+        for mark in marks {
+            let unmarked = Entry::Unmarked(mark.did.clone());
+            entries.extend(self.marks.overflow(mark).into_iter().chain([unmarked]));
+        }
         self.commit(entries, disk)
+    }
+
+    /// Keeps the mark of an inactive account on disk until the account returns.
+    pub(crate) fn defer(&mut self, mark: Mark, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.commit(vec![Entry::Deferred(mark)], disk)
+    }
+
+    pub(crate) fn set_backfill(&mut self, backfill: Backfill, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.commit(vec![Entry::Backfill(backfill)], disk)
+    }
+
+    /// An account's mark, whether it is in memory or deferred.
+    pub(crate) fn mark_of(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<Option<Mark>, StoreError> {
+        if let Some(mark) = self.marks.accounts.get(did) {
+            return Ok(Some(mark.clone()));
+        }
+        Ok(self.status(did, disk)?.deferred.map(|rev| Mark { did: did.to_owned(), rev, is_urgent: true }))
+    }
+
+    pub(super) fn apply_mark(&mut self, mark: Mark, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let mark = self.absorb_earlier(mark, disk)?;
+        let Status { is_inactive, deferred } = self.status(&mark.did, disk)?;
+        if deferred.is_some() {
+            self.accounts.set_status(&mark.did, Status { is_inactive, deferred: None });
+        }
+        self.marks.added.push(mark.clone());
+        self.marks.insert(mark, is_inactive);
+        Ok(())
+    }
+
+    pub(super) fn apply_deferral(&mut self, mark: Mark, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let Mark { did, rev, .. } = self.absorb_earlier(mark, disk)?;
+        let status = Status { deferred: Some(rev), ..self.status(&did, disk)? };
+        self.accounts.set_status(&did, status);
+        Ok(())
+    }
+
+    /// Combines a mark with the account's earlier one, which leaves memory.
+    fn absorb_earlier(&mut self, mut mark: Mark, disk: &mut Disk<'_>) -> Result<Mark, StoreError> {
+        if let Some(earlier) = self.mark_of(&mark.did, disk)? {
+            self.marks.remove(&mark.did);
+            mark.rev = mark.rev.max(earlier.rev);
+            mark.is_urgent |= earlier.is_urgent;
+        }
+        Ok(mark)
+    }
+
+    /// Whether an account may have messages although [`Store::head`] finds none.
+    pub(crate) fn may_miss_heads(&self) -> bool {
+        self.catalog.quarantined().iter().any(|index| self.catalog.unindexed.contains(index))
     }
 
     pub(crate) fn finish_survey(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
@@ -166,9 +254,13 @@ impl Store {
             }
             if !event.active {
                 unapplied.off.insert(did);
-            } else if self.is_inactive(&did) || unapplied.off.contains(&did) {
+            } else if self.is_inactive(&did, disk)? || unapplied.off.contains(&did) {
                 // It may return from a deletion, and its repository could not be fetched meanwhile.
-                entries.push(self.marks.entry(Mark { did, rev: String::new(), is_urgent: true }));
+                let is_urgent = self.status(&did, disk)?.deferred.is_some()
+                    || unapplied.heads.contains_key(&did)
+                    || self.head(&did, u64::MAX, disk)?.is_some()
+                    || self.may_miss_heads();
+                entries.extend(self.marks.entries(Mark { did, rev: String::new(), is_urgent }));
             }
             return Ok(true);
         }
@@ -182,15 +274,25 @@ impl Store {
         if last.as_ref().is_some_and(|last| head.rev < last.rev || head.rev == last.rev && is_commit) {
             return Ok(false);
         }
-        let tree = last.as_ref().map_or_else(|| Tree::empty().seal(|_, _| ()), |last| last.tree);
+        let empty = || Tree::empty().seal(|_, _| ());
+        let tree = last.as_ref().map_or_else(empty, |last| last.tree);
         let follows = match &frame {
             Frame::Commit(event) if event.too_big => false,
             Frame::Commit(event) if event.prev_data.is_some() => event.prev_data == Some(tree),
             Frame::Commit(event) => event.since == last.as_ref().map(|last| &*last.rev),
             _ => head.tree == tree,
         };
-        if !follows {
-            entries.push(self.marks.entry(Mark { did: did.clone(), rev: head.rev.clone(), is_urgent: last.is_some() }));
+        // A relay sends a `#sync` for an account whose commits it has left out. Without a backfill, nothing else fetches them.
+        let is_requested = !is_commit && !self.marks.is_backfilling && head.tree != empty();
+        if !follows || is_requested {
+            let is_urgent = is_requested || last.is_some() || self.may_miss_heads();
+            entries.extend(self.marks.entries(Mark { did: did.clone(), rev: head.rev.clone(), is_urgent }));
+        } else if !self.is_surveyed()
+            && self.marks.has_room(true)
+            && let Some(rev) = self.status(&did, disk)?.deferred
+        {
+            // Another operator's relay answers no survey, so a commit must bring a deferred mark back too.
+            entries.push(Entry::Marked(Mark { did: did.clone(), rev, is_urgent: true }));
         }
         unapplied.heads.insert(did, head);
         Ok(true)
@@ -207,7 +309,9 @@ mod tests {
     fn open(disk: &mut Disk<'_>) -> Store {
         let config = component::config::defaults().unwrap();
         let limits = Limits { marked_max: 4, ..Limits::default() };
-        Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap().0
+        let (mut store, _) = Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap();
+        store.marks.is_backfilling = true;
+        store
     }
 
     fn set_status(store: &mut Store, did: &str, status: Option<&str>, disk: &mut Disk<'_>) {
@@ -228,9 +332,32 @@ mod tests {
         store.seal(disk).unwrap();
         let mut store = open(disk);
         assert_eq!(store.out_of_step().count(), dids.len());
-        assert!(store.is_surveyed() && !store.marks.is_crowded());
+        assert!(store.is_surveyed() && store.marks.has_room(false));
         set_status(&mut store, &dids[0], None, disk);
         set_status(&mut store, &dids[1], None, disk);
-        assert!(store.marks.is_crowded());
+        assert!(!store.marks.has_room(false));
+    }
+
+    #[test]
+    fn the_backfill_takes_no_room_from_urgent_marks_and_none_of_those_is_lost() {
+        let mut fake = FakeDisk::default();
+        let disk = &mut Disk::new(&mut fake);
+        let mut store = open(disk);
+        let mark = |nth| Mark { did: format!("did:web:{nth}.test"), rev: format!("r{nth}"), is_urgent: nth >= 4 };
+        for nth in 0..10 {
+            assert_eq!(store.is_surveyed(), nth <= 8, "only the fifth urgent mark overflows");
+            store.mark(vec![mark(nth)], disk).unwrap();
+        }
+        store.evict(vec![mark(4)], disk).unwrap();
+        open(disk).restart_log(disk).unwrap();
+        let mut store = open(disk);
+        assert!(store.marks.backfill.is_due && store.out_of_step().count() == 5);
+        for mark in (4..10).map(mark) {
+            assert_eq!(store.mark_of(&mark.did, disk).unwrap(), Some(mark));
+        }
+        store.mark(vec![mark(9)], disk).unwrap();
+        store.unmark(&mark(9).did, disk).unwrap();
+        store.restart_log(disk).unwrap();
+        assert_eq!(open(disk).mark_of(&mark(9).did, disk).unwrap(), None);
     }
 }

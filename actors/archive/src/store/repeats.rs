@@ -21,7 +21,7 @@ impl Store {
         if let Some(verdict) = self.window.of(did).find_map(|(stored, _)| compare(&frame, stored, &mut is_old)) {
             return Ok(verdict);
         }
-        for index in (0..self.catalog.len()).rev() {
+        for index in self.segments_of(did, disk)?.into_iter().rev() {
             let found = self.sealed_messages(index, did, disk)?;
             if let Some(verdict) =
                 found.iter().flatten().rev().find_map(|found| compare(&frame, &found.message, &mut is_old))

@@ -96,9 +96,7 @@ impl Store {
                 let messages = page.messages.into_iter().map(|message| (message.seq, message.bytes.into()));
                 (What::Messages(messages.collect()), page.missing)
             }
-            Read::Account { did } if self.metadata.off.contains(did) => {
-                (What::Packed(Vec::new(), Vec::new()), Vec::new())
-            }
+            Read::Account { did } if self.is_inactive(did, disk)? => (What::Packed(Vec::new(), Vec::new()), Vec::new()),
             Read::Account { did } => return self.account(did, bounds, disk),
             Read::Proof { seq } => {
                 let (proof, missing) = self.proof(*seq, disk)?;
@@ -139,7 +137,7 @@ impl Store {
 
     /// The commit with the record's current version. Earlier ones are hidden, so the latest one decides.
     fn record(&mut self, did: &str, path: &str, disk: &mut Disk<'_>) -> Result<(Option<Blob>, Missing), StoreError> {
-        if self.metadata.off.contains(did) {
+        if self.is_inactive(did, disk)? {
             return Ok((None, Vec::new()));
         }
         for (message, hidden) in self.window.of(did) {
@@ -149,7 +147,7 @@ impl Store {
             }
         }
         let mut missing = Vec::new();
-        for index in (0..self.catalog.len()).rev() {
+        for index in self.segments_with(did, [path], disk)?.into_iter().rev() {
             let found = self.catalog.read_shard_of(index, did, self.metadata.next_seq, disk, |segment, disk| {
                 let Some(latest) = segment.record(did, path, disk)?.pop() else { return Ok(None) };
                 let first = segment.first_record(latest.message.seq, disk)?;
@@ -183,12 +181,13 @@ impl Store {
     ) -> Result<(Vec<Message>, Missing), StoreError> {
         let seqs = after.saturating_add(1)..=after.saturating_add(u64::from(count).min(PAGE));
         let (stored, missing) = self.stored(seqs, disk)?;
-        let visible = stored.into_iter().filter_map(|(message, hidden)| {
+        let mut shown = Vec::new();
+        for (message, hidden) in stored {
             let did = Subject::of(&message.bytes).map_or("", |subject| subject.did);
-            let bytes = visible(&message.bytes, &hidden, self.metadata.off.contains(did))?.into_owned();
-            Some(Message { bytes, ..message })
-        });
-        Ok((visible.collect(), missing))
+            let bytes = visible(&message.bytes, &hidden, self.is_inactive(did, disk)?);
+            shown.extend(bytes.map(|bytes| Message { bytes: bytes.into_owned(), ..message }));
+        }
+        Ok((shown, missing))
     }
 
     /// The messages with these numbers, also those that are hidden.
@@ -199,10 +198,10 @@ impl Store {
     ) -> Result<(Stored, Missing), StoreError> {
         let mut messages = Vec::new();
         let mut missing = Vec::new();
-        for index in 0..self.catalog.len() {
+        for index in self.catalog.first_after(seqs.start().saturating_sub(1))..self.catalog.len() {
             let (first, last) = self.catalog.seqs(index);
-            if first > *seqs.end() || last < *seqs.start() {
-                continue;
+            if first > *seqs.end() {
+                break;
             }
             let found = self.catalog.read_intact(index, self.metadata.next_seq, disk, |segment, disk| {
                 Ok((segment.by_seq(seqs.clone(), disk)?, segment.excluded_among(seqs.clone(), disk)?))
@@ -231,10 +230,7 @@ impl Store {
         let mut more_after = None;
         let mut room = Room { left: bounds.bytes_max, is_empty: true };
         let now = self.metadata.next_seq;
-        'segments: for index in 0..self.catalog.len() {
-            if self.catalog.seqs(index).1 <= bounds.after {
-                continue;
-            }
+        'segments: for index in self.segments_after(did, bounds.after, usize::MAX, disk)? {
             let places = self
                 .catalog
                 .read_shard_of(index, did, now, disk, |it, disk| it.clusters_after(did, bounds.after, disk))?;
@@ -292,7 +288,7 @@ impl Store {
         let Some((proven, first, excluded)) = found? else { return Ok((None, vec![self.catalog.seqs(index)])) };
         let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
-        let is_active = !self.metadata.off.contains(subject.did);
+        let is_active = !self.is_inactive(subject.did, disk)?;
         if self.leaks.has(leaks::Defect::ProofOfDeleted) {
             return Ok((is_active.then(|| Box::new(proven)), Vec::new()));
         }

@@ -1,27 +1,54 @@
 //! The messages that are not part of a segment yet.
 
+use super::accounts::add_rows;
+use super::table::Rows;
 use crate::rules::{self, Head};
 use crate::segment::mask::mask;
 use crate::segment::{Message, Subject};
 use atproto::wire::Frame;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// New messages, oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct Window {
     /// The messages, with a mark for each hidden record.
     messages: Vec<(Message, Vec<bool>)>,
-    /// Where the messages of each account are.
-    accounts: BTreeMap<String, Vec<usize>>,
+    accounts: BTreeMap<String, Account>,
     bytes: usize,
+    /// The length of the messages that repairs have made.
+    pub repair_bytes: usize,
+    /// The rows that the table of accounts gets when the window is sealed.
+    pub rows: Rows,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Account {
+    /// The places of its messages in the window.
+    messages: Vec<usize>,
+    /// The visible records of each path: the place of the message, and that of the record in it.
+    visible: BTreeMap<String, Vec<(usize, usize)>>,
+    /// The last head, and the number of its message.
+    head: Option<(u64, Head)>,
 }
 
 impl Window {
     /// Adds the next message.
-    pub fn add(&mut self, message: Message, subject: &Subject<'_>) {
-        self.accounts.entry(subject.did.to_owned()).or_default().push(self.messages.len());
+    pub fn add(&mut self, message: Message, frame: &Frame<'_>) {
+        let subject = Subject::in_frame(frame);
+        let head = rules::head(frame);
+        let place = self.messages.len();
+        add_rows(&mut self.rows, message.seq - place as u64, message.seq, &subject, head.as_ref());
+        let account = self.accounts.entry(subject.did.to_owned()).or_default();
+        account.messages.push(place);
+        account.head = head.map(|head| (message.seq, head)).or(account.head.take());
+        for (nth, path) in subject.paths.iter().enumerate() {
+            account.visible.entry((*path).to_owned()).or_default().push((place, nth));
+        }
         self.bytes += message.bytes.len();
+        if rules::is_repair(frame) {
+            self.repair_bytes += message.bytes.len();
+        }
         self.messages.push((message, vec![false; subject.paths.len()]));
     }
 
@@ -41,28 +68,23 @@ impl Window {
         Some(&self.messages[index].0)
     }
 
-    /// Hides earlier versions of these records. `None` stands for everything from the account.
-    pub fn hide(&mut self, did: &str, paths: &[Option<String>], before: u64) {
-        if paths.is_empty() {
-            return;
-        }
-        let paths: Option<BTreeSet<&str>> = paths.iter().map(Option::as_deref).collect();
-        let is_named = |path: &str| paths.as_ref().is_none_or(|paths| paths.contains(path));
-        for index in self.accounts.get(did).into_iter().flatten() {
-            let (message, hidden) = &mut self.messages[*index];
-            if message.seq < before
-                && let Ok(subject) = Subject::of(&message.bytes)
-            {
-                for (hidden, path) in hidden.iter_mut().zip(subject.paths) {
-                    *hidden |= is_named(path);
-                }
+    /// Hides all versions of these records. `None` stands for everything from the account.
+    pub fn hide(&mut self, did: &str, paths: &[Option<String>]) {
+        let Some(Account { visible, .. }) = self.accounts.get_mut(did) else { return };
+        for path in paths {
+            let records = match path {
+                Some(path) => visible.remove(path).unwrap_or_default(),
+                None => std::mem::take(visible).into_values().flatten().collect(),
+            };
+            for (place, nth) in records {
+                self.messages[place].1[nth] = true;
             }
         }
     }
 
     /// The messages of an account, latest first.
     pub fn of<'w>(&'w self, did: &str) -> impl Iterator<Item = (&'w Message, &'w [bool])> + use<'w> {
-        let places = self.accounts.get(did).into_iter().flatten().rev();
+        let places = self.accounts.get(did).into_iter().flat_map(|account| &account.messages).rev();
         places.map(|index| (&self.messages[*index].0, &self.messages[*index].1[..]))
     }
 
@@ -73,6 +95,10 @@ impl Window {
 
     /// How the account stood before a message.
     pub fn head(&self, did: &str, before: u64) -> Option<Head> {
+        let (seq, head) = self.accounts.get(did)?.head.as_ref()?;
+        if *seq < before {
+            return Some(head.clone());
+        }
         let earlier = self.of(did).filter(|(message, _)| message.seq < before);
         earlier.into_iter().find_map(|(message, _)| rules::head(&Frame::decode(&message.bytes).ok()?))
     }

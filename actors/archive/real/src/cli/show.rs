@@ -2,6 +2,7 @@
 
 use super::{Common, Get, Outcome, Scan};
 use crate::folder::{Error, Folder};
+use archive::internal::BackfillProgress;
 use archive::rules;
 use archive::segment::{Message, Subject};
 use atproto::wire::{Blocks, Frame};
@@ -11,7 +12,7 @@ use std::io::Write;
 
 pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
-    let out_of_step = folder.out_of_step().any(|did| did == args.did);
+    let out_of_step = folder.awaits_repair(&args.did)?;
     if out_of_step && !args.common.json {
         eprintln!("warning: {} awaits repair, so this may be out of date", args.did);
     }
@@ -115,14 +116,31 @@ pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {
         stats.disk_bytes,
         stats.message_bytes
     );
+    let backfill = folder.backfill();
     Outcome::of(
-        text + &warnings(&folder),
+        text + &progress(&backfill) + &warnings(&folder),
         json!({
             "cursor": stats.cursor, "segments": stats.segments, "damaged": stats.lost, "messages": stats.messages, "waiting": stats.waiting, "records": stats.records,
             "deleted": stats.hidden, "disk_bytes": stats.disk_bytes, "message_bytes": stats.message_bytes, "last_gap": folder.last_gap(),
             "out_of_step": folder.out_of_step().count(),
+            "backfill": { "cursor": backfill.cursor, "checked": backfill.checked, "waiting": backfill.waiting, "due": backfill.is_due },
         }),
     )
+}
+
+/// A further line of output while the backfill has work left.
+fn progress(BackfillProgress { cursor, checked, waiting, is_due, .. }: &BackfillProgress) -> String {
+    match cursor.as_deref().filter(|cursor| !cursor.is_empty()) {
+        Some(cursor) => {
+            format!("\nbackfill: {checked} accounts checked, up to {cursor}; {waiting} wait for their fetch")
+        }
+        None if *waiting > 0 => format!("\nbackfill: {waiting} accounts wait for their fetch"),
+        None if *is_due || cursor.is_some() => {
+            "\nbackfill: some accounts lack their earlier records, which a node fetches with `backfill = true`"
+                .to_owned()
+        }
+        None => String::new(),
+    }
 }
 
 /// Further lines of output if the archive may differ from the repositories.

@@ -141,6 +141,11 @@ fn seal(mut archive: Archive, stream: &Stream, is_readable: bool) -> Archive {
     archive.store.seal(&mut Disk::new(&mut archive.disk)).unwrap();
     if !is_readable {
         flip_manifest(&mut archive.disk, taken as u64 + 1);
+        // With its index, the store would know each account's last commit even in a damaged segment.
+        let disk = &mut Disk::new(&mut archive.disk);
+        for file in disk.list(".").unwrap().iter().filter(|file| file.starts_with("archive.index")) {
+            disk.unlink(file).unwrap();
+        }
     }
     Archive::open(archive.disk)
 }
