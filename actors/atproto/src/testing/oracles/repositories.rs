@@ -4,6 +4,7 @@
 //!   An account from before the run counts once the relay has passed on a commit of it, or it has written and has never moved.
 //! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
 //! - **V4** The archive takes no tree that no server had.
+//! - **V5** When the archive stops warning of an account, it shows no record that was deleted by the last commit that it knows of.
 //!
 //! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
 
@@ -25,6 +26,8 @@ component::facts! {
         Old { did: String, rev: String } = "server.old_account",
         Relayed { did: String } = "relay.sent",
         Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
+        /// The archive no longer warns of an account that it knew to have reached this revision.
+        Unmarked { did: String, rev: Option<String> } = "archive.unmarked",
     }
 }
 
@@ -59,6 +62,8 @@ struct Hosted {
     /// The last revision from before the run, if the account is that old.
     old_rev: Option<String>,
     is_relayed: bool,
+    /// The tree of each revision.
+    trees: BTreeMap<String, u64>,
 }
 
 impl Hosted {
@@ -86,6 +91,23 @@ pub(super) fn apply(records: &mut Records, changes: &[String]) {
 }
 
 impl Repositories {
+    fn check_unmarked(&self, did: &str, rev: &str) -> Result<(), Violation> {
+        let Some(account) = self.archived.get(did).and_then(|history| history.values().next_back()) else {
+            return Ok(());
+        };
+        let revisions = self.hosted.get(did).into_iter().flat_map(|hosted| &hosted.trees);
+        let since = Vec::from_iter(revisions.skip_while(|(known, _)| *known != rev).map(|(_, tree)| *tree));
+        // The archive's own tree counts unless it is older than that revision.
+        let tree = since.first().filter(|_| !since.contains(&account.tree)).unwrap_or(&account.tree);
+        let Some(signed) = self.trees.get(tree).filter(|_| self.is_requested) else { return Ok(()) };
+        match account.records.iter().find(|(path, contents)| signed.get(*path) != Some(contents)) {
+            Some((path, _)) => {
+                Err(Self::broken("V5", "the archive shows a deleted record without a warning", format!("{did}/{path}")))
+            }
+            None => Ok(()),
+        }
+    }
+
     fn take(&mut self, seq: u64, did: String, kind: &str, changes: &[String], tree: u64) {
         // After a restart or a restore, the archive goes on from an earlier message.
         for history in self.archived.values_mut() {
@@ -110,7 +132,7 @@ impl Oracle for Repositories {
     type Fact = Fact;
     const NAME: &'static str = "repositories";
     const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";
-    const INVARIANTS: &'static [&'static str] = &["V4", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["V4", "V5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
@@ -120,6 +142,7 @@ impl Oracle for Repositories {
                 apply(&mut all, &records);
                 self.trees.insert(tree, all);
                 let account = self.hosted.entry(did).or_default();
+                account.trees.insert(rev.clone(), tree);
                 if rev > account.rev {
                     account.rev = rev;
                     account.tree = tree;
@@ -142,6 +165,7 @@ impl Oracle for Repositories {
                 return Err(Self::broken("V4", "the archive has a forged tree", format!("message {seq} of {did}")));
             }
             Fact::Took { seq, did, kind, records, tree } => self.take(seq, did, &kind, &records, tree),
+            Fact::Unmarked { did, rev } => return self.check_unmarked(&did, &rev.unwrap_or_default()),
         }
         Ok(())
     }

@@ -5,6 +5,21 @@ use component::oracle;
 use component::trial::check;
 
 #[test]
+fn an_account_without_a_mark_may_lack_records_but_shows_no_deleted_one() {
+    let history = "client comparison.requested
+        pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5 a/2:6]
+        archive archive.took seq=1 did=anna kind=commit records=[a/1:5] tree=1
+        pds server.wrote did=anna rev=b before=1 tree=2 records=[a/1:0]
+        archive archive.unmarked did=anna";
+    let listed = "archive archive.unmarked did=anna rev=b";
+    let streamed = "archive archive.took seq=2 did=anna kind=commit records=[] tree=2
+        archive archive.unmarked did=anna";
+    for end in [listed, streamed] {
+        check(oracle::<Repositories>(), &format!("{history}\n{end} <- V5"));
+    }
+}
+
+#[test]
 fn the_archive_must_come_to_equal_the_repositories() {
     check(
         oracle::<Repositories>(),
