@@ -217,9 +217,10 @@ impl Repairs {
             return None;
         }
         self.lanes[usize::from(is_urgent)].queues.pop(|server| {
-            // A slow server must leave room for the others.
+            // Slow servers must leave room for the others, so the last place goes only to one that has none.
             let held = seats.iter().filter(|seat| seat.server == server).count();
-            (held < self.config.repairs.div_ceil(2) && !self.paused.contains_key(server)).then_some(held)
+            let share = if seats.len() + 1 < self.config.repairs { self.config.repairs.div_ceil(2) } else { 1 };
+            (held < share && !self.paused.contains_key(server)).then_some(held)
         })
     }
 
@@ -246,7 +247,8 @@ impl Repairs {
     pub fn on_home(&mut self, reply: Reply<Resolve>, store: &mut Store, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         let home = reply.answer.flatten().and_then(|document| reply.question.home(&document));
         let did = reply.question.did;
-        let Some((key, server)) = home.filter(|_| self.config.servers.0.is_some()) else {
+        let is_found = self.config.servers.0.is_some() && !ctx.choose("archive.lookup_fails");
+        let Some((key, server)) = home.filter(|_| is_found) else {
             return self.fail(did, &FetchError::Transient("its server was not found".to_owned()), store, ctx);
         };
         let Some(task) = self.tasks.get_mut(&did) else { return Ok(()) };
@@ -376,6 +378,9 @@ impl Repairs {
             ctx.mark(mark!("archive.rate_limited", server = seat.server.clone(), seconds = pause.as_secs()));
             let until = self.paused.entry(seat.server).or_default();
             *until = (*until).max(ctx.now() + *pause);
+            // A server that never lifts its limit must not keep a full lane's room.
+            let has_room = store.marks.accounts.get(&did).is_some_and(|mark| store.marks.has_room(mark.is_urgent));
+            return self.postpone(did, has_room.then_some(*pause), store, ctx);
         }
         let is_too_large = matches!(error, FetchError::TooLarge(_));
         let remedy = if is_too_large { ": raise `repository_bytes`" } else { "" };

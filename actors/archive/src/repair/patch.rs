@@ -28,7 +28,7 @@ const BLOCKS_BYTES: usize = COMMIT_BLOCKS_BYTES_MAX - BLOCK_OVERHEAD;
 /// A record of this length fits into no message. It keeps its account marked, but must not hold up deletions.
 const OVERSIZED_BYTES: usize = BLOCKS_BYTES - MESSAGE_BYTES - BLOCK_OVERHEAD;
 /// The most stored records that one message replaces. Hiding each may take a read in another segment.
-const REPLACED_MAX: usize = 16;
+const REPLACED_MAX: usize = 8;
 /// The most changes that are replayed onto the fetched tree. Each keeps a few nodes in memory.
 const REPLAYED_MAX: usize = 20_000;
 /// Each message has its own copy of a shared block. All together may be this multiple of the repository, plus `GROWTH_BYTES`.

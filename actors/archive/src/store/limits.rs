@@ -18,7 +18,7 @@ const OPEN_SEGMENTS_MAX: usize = 64;
 /// The rows of the table of accounts that one step indexes or merges, even if the stream is idle.
 const STEP_ROWS: usize = 2_048;
 /// A window is sealed once repairs have added this many bytes, because sealing holds up the stream for longer with each.
-const WINDOW_REPAIR_BYTES: usize = 2 << 20;
+const WINDOW_REPAIR_BYTES: usize = 1 << 20;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]
