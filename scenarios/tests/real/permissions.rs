@@ -3,10 +3,11 @@
 use crate::program::{self, PROGRAM};
 use std::fs::{self, File, Permissions};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, lchown, symlink};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tempfile::TempDir;
 
 const ROOT: u32 = 0;
@@ -38,6 +39,13 @@ impl Site {
 
     fn save(&self) {
         local::Workspace::open(&self.path("w")).unwrap().save("totals", &1.into()).unwrap();
+    }
+
+    /// Makes `name` a symbolic link that belongs to `user`.
+    fn link(&self, user: u32, name: &str, target: &str) {
+        let _ = fs::remove_dir_all(self.path(name));
+        symlink(self.path(target), self.path(name)).unwrap();
+        lchown(self.path(name), Some(user), None).unwrap();
     }
 
     fn chmod(&self, name: &str, mode: u32) {
@@ -145,4 +153,47 @@ fn root_neither_copies_nor_restores_saved_files_behind_a_link_to_its_own_directo
     assert!(!site.path("w/snapshots/after/state/secret.json").exists());
     site.run(ROOT, "restore before w", 7);
     assert!(!site.path("private/totals.json").exists() && site.path("private/secret.json").exists());
+}
+
+#[test]
+fn root_follows_a_link_of_the_service_only_to_a_directory_of_the_service() {
+    let Some(site) = Site::new(0o755) else { return };
+    fs::create_dir(site.path("disk")).unwrap();
+    site.link(ROOT, "w/snapshots", "disk");
+    site.run(ROOT, "snapshot w --name s", 0);
+    site.link(SERVICE, "detour", "disk");
+    for (user, target) in [(SERVICE, "disk"), (ROOT, "detour")] {
+        site.link(user, "w/snapshots", target);
+        for line in ["restore s w", "snapshot w --remove s", "snapshot w --name new"] {
+            assert!(site.run(ROOT, line, 7).contains("root follows a link only"));
+        }
+    }
+    site.link(SERVICE, "w/projection.sqlite", "disk/new");
+    site.run(ROOT, "project w", 7);
+    assert!(!site.path("disk/new").exists());
+    chown(site.path("disk"), Some(SERVICE), None).unwrap();
+    site.run(ROOT, "restore s w", 0);
+}
+
+#[test]
+fn root_reads_nothing_behind_a_link_that_appears_during_a_call() {
+    let Some(site) = Site::new(0o755) else { return };
+    fs::create_dir(site.path("private")).unwrap();
+    fs::rename(site.path("w/state/totals.json"), site.path("private/totals.json")).unwrap();
+    site.link(SERVICE, "w/link", "private");
+    let workspace = local::Workspace::open(&site.path("w")).unwrap();
+    let is_done = AtomicBool::new(false);
+    let moves = [("w/state", "w/aside"), ("w/link", "w/state"), ("w/state", "w/link"), ("w/aside", "w/state")];
+    // The first call would create a missing directory, so it comes before the moves.
+    assert_eq!(workspace.load("totals"), Ok(None));
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            for (from, to) in moves.iter().cycle().take_while(|_| !is_done.load(Ordering::Relaxed)) {
+                fs::rename(site.path(from), site.path(to)).unwrap();
+            }
+        });
+        let leaked = (0..2_000).find_map(|_| workspace.load("totals").ok().flatten());
+        is_done.store(true, Ordering::Relaxed);
+        assert_eq!(leaked, None);
+    });
 }

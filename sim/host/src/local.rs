@@ -4,7 +4,7 @@
 //! it is process 0 of a system of one, what it sends goes nowhere, and alarms never ring.
 
 use crate::marks::MarkSink;
-use crate::storage::DirStorage;
+use crate::storage::{DirStorage, Resolver};
 use crate::{clock, identity, random};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
@@ -40,6 +40,14 @@ impl Local {
     pub fn open(data_dir: &Path, open_files_max: usize, marks: Box<dyn MarkSink>) -> io::Result<Local> {
         let storage = DirStorage::open_dir(data_dir, open_files_max)?;
         Ok(Local { identity: identity::identity()?, storage, rng: random::generator()?, marks })
+    }
+
+    /// Makes `resolver` open the directory of each file that is opened, examined, created, renamed or removed.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn set_resolver(&mut self, resolver: Box<dyn Resolver>) {
+        self.storage.resolver = Some(std::panic::AssertUnwindSafe(resolver));
     }
 }
 

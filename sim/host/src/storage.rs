@@ -36,6 +36,16 @@ pub struct DirStorage {
     injected: BTreeMap<DiskError, u64>,
     vitals: Arc<Vitals>,
     pub(crate) hook: Option<AssertUnwindSafe<Arc<dyn CreateHook>>>,
+    pub(crate) resolver: Option<AssertUnwindSafe<Box<dyn Resolver>>>,
+}
+
+/// Opens the directories of paths, for a program that must not let the kernel follow their symbolic links.
+///
+/// Internal.
+#[doc(hidden)]
+pub trait Resolver: std::fmt::Debug + Send + Sync {
+    /// Opens the directory `path`, or returns `None` to leave that to the kernel.
+    fn open_directory(&self, path: &str) -> Result<Option<OwnedFd>, Errno>;
 }
 
 /// Lets a node give its disk an identity before the disk holds data.
@@ -93,6 +103,7 @@ impl DirStorage {
             injected: BTreeMap::new(),
             vitals,
             hook: None,
+            resolver: None,
         })
     }
 
@@ -150,6 +161,16 @@ impl DirStorage {
         Ok(path)
     }
 
+    /// Calls `call` with a directory and a name in it that together stand for `path`.
+    fn at<T>(&self, path: &str, call: impl FnOnce(&OwnedFd, &str) -> Result<T, Errno>) -> Result<T, Errno> {
+        if let (Some(resolver), Some((parent, name))) = (&self.resolver, path.rsplit_once('/'))
+            && let Some(directory) = resolver.open_directory(parent)?
+        {
+            return call(&directory, name);
+        }
+        call(&self.root, path)
+    }
+
     fn file(&self, file: File) -> Result<&OpenFile, Errno> {
         self.files.get(&file.0).ok_or(Errno::BADF)
     }
@@ -191,7 +212,8 @@ impl Storage for DirStorage {
         let flags = access | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NONBLOCK;
         let permissions = Mode::from_raw_mode(0o644);
         let kind = if mode == Open::Read { Call::Read } else { Call::Change };
-        let fd = self.device(kind, |disk| rustix::fs::openat(&disk.root, path.as_str(), flags, permissions))?;
+        let fd =
+            self.device(kind, |disk| disk.at(&path, |dir, name| rustix::fs::openat(dir, name, flags, permissions)))?;
         match FileType::from_raw_mode(self.call(|_| rustix::fs::fstat(&fd))?.st_mode) {
             FileType::RegularFile => {}
             FileType::Directory => return Err(DiskError::IsDirectory),
@@ -265,7 +287,9 @@ impl Storage for DirStorage {
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         let from = self.changing(from)?;
         let to = self.changing(to)?;
-        self.device(Call::Change, |disk| rustix::fs::renameat(&disk.root, from.as_str(), &disk.root, to.as_str()))
+        self.device(Call::Change, |disk| {
+            disk.at(&from, |old, from| disk.at(&to, |new, to| rustix::fs::renameat(old, from, new, to)))
+        })
     }
 
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
@@ -273,23 +297,27 @@ impl Storage for DirStorage {
         let to = self.changing(to)?;
         let flags = AtFlags::empty();
         self.device(Call::Change, |disk| {
-            rustix::fs::linkat(&disk.root, existing.as_str(), &disk.root, to.as_str(), flags)
+            disk.at(&existing, |old, from| disk.at(&to, |new, to| rustix::fs::linkat(old, from, new, to, flags)))
         })
     }
 
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
         let path = self.changing(path)?;
-        self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::empty()))
+        self.device(Call::Change, |disk| disk.at(&path, |dir, name| rustix::fs::unlinkat(dir, name, AtFlags::empty())))
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         let path = self.changing(path)?;
-        self.device(Call::Change, |disk| rustix::fs::mkdirat(&disk.root, path.as_str(), Mode::from_raw_mode(0o755)))
+        self.device(Call::Change, |disk| {
+            disk.at(&path, |dir, name| rustix::fs::mkdirat(dir, name, Mode::from_raw_mode(0o755)))
+        })
     }
 
     fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
         let path = self.changing(path)?;
-        self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::REMOVEDIR))
+        self.device(Call::Change, |disk| {
+            disk.at(&path, |dir, name| rustix::fs::unlinkat(dir, name, AtFlags::REMOVEDIR))
+        })
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
@@ -307,7 +335,8 @@ impl Storage for DirStorage {
 
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
         let path = relative(path)?;
-        let stat = self.call(|disk| rustix::fs::statat(&disk.root, path.as_str(), AtFlags::SYMLINK_NOFOLLOW))?;
+        let stat =
+            self.call(|disk| disk.at(&path, |dir, name| rustix::fs::statat(dir, name, AtFlags::SYMLINK_NOFOLLOW)))?;
         let directory = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
         let len = if directory { 0 } else { u64::try_from(stat.st_size).unwrap_or(0) };
         Ok(Stat { len, directory, inode: stat.st_ino })

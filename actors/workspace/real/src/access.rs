@@ -7,7 +7,7 @@ use rustix::fd::OwnedFd;
 use rustix::fs::{self, Gid, Mode, OFlags, Uid, XattrFlags};
 use rustix::io::{Errno, Result};
 use std::os::unix::fs::MetadataExt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 /// The extended attribute in which Linux keeps a file's access control list.
 const ACL: &str = "system.posix_acl_access";
@@ -40,32 +40,13 @@ impl Access {
     }
 
     /// The mode with which to create the file, so that private data is never open to all.
-    pub(crate) fn initial_mode(&self) -> Mode {
+    fn initial_mode(&self) -> Mode {
         Mode::from_raw_mode(self.permissions.as_ref().map_or(0o644, |(mode, _)| *mode))
     }
 
-    /// Opens `path` below `root`, in order to [apply](Access::apply) these attributes. Returns `None` if a symbolic link leads
-    /// to another user's directory: the workspace's owner could otherwise make root hand over files anywhere.
-    pub(crate) fn open(&self, root: &Path, path: &Path, flags: OFlags) -> Result<Option<OwnedFd>> {
-        let search = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(None) };
-        let mut directory = fs::open(root, search | OFlags::NOFOLLOW, Mode::empty())?;
-        for component in parent.components() {
-            let Component::Normal(step) = component else { return Ok(None) };
-            directory = match fs::openat(&directory, step, search | OFlags::NOFOLLOW, Mode::empty()) {
-                Err(Errno::NOTDIR | Errno::LOOP) => {
-                    let target = fs::openat(&directory, step, search, Mode::empty())?;
-                    if rustix::process::geteuid().is_root() && self.user != 0 && fs::fstat(&target)?.st_uid != self.user
-                    {
-                        return Ok(None);
-                    }
-                    target
-                }
-                opened => opened?,
-            };
-        }
-        let flags = flags | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NONBLOCK;
-        fs::openat(&directory, name, flags, self.initial_mode()).map(Some)
+    /// Opens the entry `name` of `directory`, in order to [apply](Access::apply) these attributes.
+    pub(crate) fn open(&self, directory: &OwnedFd, name: &str, flags: OFlags) -> Result<OwnedFd> {
+        fs::openat(directory, name, flags | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NONBLOCK, self.initial_mode())
     }
 
     /// Sets the attributes as far as this user and the file system can; returns whether owner or mode have changed.

@@ -13,6 +13,7 @@ use ::workspace::paths::Paths;
 use ::workspace::snapshot::manifest::Manifest;
 use ::workspace::snapshot::{self, restore};
 use ::workspace::{Error, Step, Turn, atomic, date};
+use contract::disk::Storage;
 use serde::Serialize;
 use shared::Tried;
 use std::path::Path;
@@ -194,9 +195,11 @@ impl Workspace {
             removed => removed??,
         }
         // A directory stays if it has somebody else's files.
-        let folder = self.path().join("snapshots").join(id);
-        let _ = std::fs::remove_dir(folder.join("state"));
-        let _ = std::fs::remove_dir(folder);
+        let folder = self.sessions.paths.snapshot(id);
+        if let Ok(mut machine) = self.sessions.open() {
+            let _ = machine.rmdir(&format!("{folder}/state"));
+            let _ = machine.rmdir(&folder);
+        }
         Ok(())
     }
 

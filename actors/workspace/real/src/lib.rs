@@ -10,6 +10,7 @@ pub mod append;
 #[cfg(feature = "cli")]
 pub mod cli;
 pub mod group;
+mod links;
 mod machine;
 mod open;
 #[cfg(feature = "projection")]

@@ -2,13 +2,16 @@
 //! and directories that are mounted or linked from another disk.
 
 use crate::access::Access;
+use crate::links::{self, Directory};
 use contract::disk::{Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
 use contract::{Disk, DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
 use host::Local;
 use host::local::Silent;
-use rustix::fs::OFlags;
+use host::storage::Resolver;
+use rustix::fd::OwnedFd;
+use rustix::fs::{AtFlags, Dir, Mode, OFlags};
 use rustix::io::Errno;
 use std::borrow::Cow;
 use std::io;
@@ -45,10 +48,14 @@ fn real_name(path: &str) -> Cow<'_, str> {
 impl Machine {
     pub(crate) fn new(parent: &Path, name: &str) -> io::Result<Machine> {
         let root = parent.join(name);
-        let (local, is_confined) = match open_local(parent) {
+        let (mut local, is_confined) = match open_local(parent) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => (open_local(&root)?, true),
             opened => (opened?, false),
         };
+        if rustix::process::geteuid().is_root() {
+            let prefix = if is_confined { String::new() } else { format!("{name}/") };
+            local.set_resolver(Box::new(CheckedLinks { root: root.clone(), prefix }));
+        }
         Ok(Machine { local, root, name: name.to_owned(), is_confined, source: None, saving: None })
     }
 
@@ -75,34 +82,31 @@ impl Machine {
         }
     }
 
-    /// Refuses if the workspace's owner has linked a directory of `path` to one of another user, and root would follow it.
-    /// Root would hand that user's files to the owner. Snapshots are exempt, because a backup disk may belong to root.
-    fn check_links(&self, path: &str) -> Result<(), DiskError> {
-        let below = self.below(path).filter(|below| below.contains('/') && !below.starts_with("snapshots/"));
-        let Some(below) = below.filter(|_| rustix::process::geteuid().is_root()) else { return Ok(()) };
-        match Access::inherited(&self.root, None).map(|access| access.open(&self.root, below.as_ref(), OFlags::PATH)) {
-            Some(Ok(None)) => Err(disk_error(Errno::ACCESS)),
-            _ => Ok(()),
-        }
+    /// Opens the directory that contains `below`, and returns it with the last component.
+    fn parent<'p>(&self, below: &'p str) -> Result<(Directory, &'p str), Errno> {
+        let (parent, name) = below.rsplit_once('/').unwrap_or(("", below));
+        Ok((links::open_directory(&self.root, parent.as_ref())?, name))
     }
 
     /// Creates a file with the attributes that it inherits.
     fn create(&self, below: &str) -> Result<(), Errno> {
         let access = Access::inherited(&self.root, self.template(below).as_deref()).ok_or(Errno::NOENT)?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-        let path = self.root.join(below);
-        match access.open(&self.root, below.as_ref(), flags)? {
+        let (directory, name) = self.parent(below)?;
+        let file = access.open(&directory.fd, name, flags)?;
+        if !directory.is_foreign {
             // A file with the wrong owner could lock the right one out.
-            Some(file) => access.apply(&file).map(drop).inspect_err(|_| _ = rustix::fs::unlink(&path)),
-            None => rustix::fs::open(&path, flags, access.initial_mode()).map(drop),
+            access.apply(&file).inspect_err(|_| _ = rustix::fs::unlinkat(&directory.fd, name, AtFlags::empty()))?;
         }
+        Ok(())
     }
 
     /// Gives the draft `from` the attributes of the file that it is about to replace, durably.
     fn keep_access(&self, from: &str, to: &str) -> Result<(), Errno> {
         let (Some(from), Some(to)) = (self.below(from), self.below(to)) else { return Ok(()) };
         let Some(access) = Access::of(&self.root.join(to)) else { return Ok(()) };
-        let Some(draft) = access.open(&self.root, from.as_ref(), OFlags::RDONLY)? else { return Ok(()) };
+        let (Directory { fd, is_foreign: false }, name) = self.parent(from)? else { return Ok(()) };
+        let draft = access.open(&fd, name, OFlags::RDONLY)?;
         // A file with a second name is no draft, but a ticket that takes over a lock.
         if rustix::fs::fstat(&draft)?.st_nlink == 1 && access.apply(&draft)? {
             rustix::fs::fsync(&draft)?;
@@ -135,22 +139,25 @@ impl Machine {
         Ok(())
     }
 
-    /// Makes a call on a directory, which may be a symbolic link.
-    fn in_directory<T>(
-        &mut self,
-        path: &str,
-        call: impl Fn(&mut dyn Storage, &str) -> Result<T, DiskError>,
-    ) -> Result<T, DiskError> {
-        let located = self.locate(path)?;
-        match (call(self.local.storage(), located), self.below(path)) {
-            (Err(DiskError::NotDirectory), Some(below)) if self.root.join(below).is_dir() => {
-                let linked = open_local(&self.root.join(below));
-                let mut linked =
-                    linked.map_err(|error| Errno::from_io_error(&error).map_or(DiskError::Io, disk_error))?;
-                call(linked.storage(), ".")
-            }
-            (done, _) => done,
-        }
+    /// Opens the directory `below`, which may be a symbolic link, in order to list or sync it.
+    fn open_directory(&self, below: &str) -> Result<OwnedFd, Errno> {
+        let directory = links::open_directory(&self.root, below.as_ref())?;
+        rustix::fs::openat(&directory.fd, ".", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())
+    }
+}
+
+/// Makes root's calls go through [`links`].
+#[derive(Debug)]
+struct CheckedLinks {
+    root: PathBuf,
+    /// The start of the paths that are in `root`.
+    prefix: String,
+}
+
+impl Resolver for CheckedLinks {
+    fn open_directory(&self, path: &str) -> Result<Option<OwnedFd>, Errno> {
+        let Some(below) = path.strip_prefix(&self.prefix) else { return Ok(None) };
+        Ok(Some(links::open_directory(&self.root, below.as_ref())?.fd))
     }
 }
 
@@ -159,7 +166,6 @@ impl Storage for Machine {
         let path = &*real_name(path);
         let located = self.locate(path)?;
         let Some(below) = self.below(path) else { return self.local.storage().open(located, mode) };
-        self.check_links(path)?;
         if mode != Open::CreateNew {
             let existing = self.local.storage().open(located, if mode == Open::Read { mode } else { Open::Write });
             if let (Ok(file), Open::Read) = (existing, mode) {
@@ -182,7 +188,6 @@ impl Storage for Machine {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.check_links(to)?;
         self.keep_access(from, to).map_err(disk_error)?;
         let (old, new) = (self.locate(from)?, self.locate(to)?);
         let renamed = self.local.storage().rename(old, new);
@@ -197,25 +202,43 @@ impl Storage for Machine {
         let located = self.locate(path)?;
         self.local.storage().mkdir(located)?;
         if let (Some(below), Some(access)) = (self.below(path), Access::inherited(&self.root, None))
-            && let Some(made) = access.open(&self.root, below.as_ref(), OFlags::DIRECTORY).map_err(disk_error)?
+            && let (Directory { fd, is_foreign: false }, name) = self.parent(below).map_err(disk_error)?
         {
-            access.apply(&made).map_err(disk_error)?;
+            access.open(&fd, name, OFlags::DIRECTORY).and_then(|made| access.apply(&made)).map_err(disk_error)?;
         }
         Ok(())
     }
 
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.in_directory(path, |storage, path| storage.sync_dir(path))
+        let located = self.locate(path)?;
+        match (self.local.storage().sync_dir(located), self.below(path)) {
+            (Err(DiskError::NotDirectory), Some(link)) => {
+                self.open_directory(link).and_then(rustix::fs::fsync).map_err(disk_error)
+            }
+            (synced, _) => synced,
+        }
     }
+
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        self.in_directory(path, |storage, path| storage.list(path))
+        let located = self.locate(path)?;
+        let Some(below) = self.below(path) else { return self.local.storage().list(located) };
+        let mut names = Vec::new();
+        for entry in self.open_directory(below).and_then(Dir::new).map_err(disk_error)? {
+            names.push(entry.map_err(disk_error)?.file_name().to_string_lossy().into_owned());
+        }
+        names.retain(|name| name != "." && name != "..");
+        names.sort();
+        Ok(names)
+    }
+
+    fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
+        self.locate(path).and_then(|path| self.local.storage().rmdir(path))
     }
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
         let (existing, to) = (self.locate(existing)?, self.locate(to)?);
         self.local.storage().link(existing, to)
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        self.check_links(path)?;
         self.locate(&real_name(path)).and_then(|path| self.local.storage().unlink(path))
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
@@ -284,6 +307,8 @@ fn disk_error(errno: Errno) -> DiskError {
         Errno::ROFS => DiskError::ReadOnly,
         Errno::NOENT => DiskError::NotFound,
         Errno::EXIST => DiskError::Exists,
+        Errno::INVAL => DiskError::Invalid,
+        Errno::ISDIR => DiskError::IsDirectory,
         Errno::NOTDIR => DiskError::NotDirectory,
         Errno::MFILE | Errno::NFILE => DiskError::TooManyOpen,
         other => DiskError::Other(other.raw_os_error()),

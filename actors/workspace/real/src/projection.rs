@@ -104,13 +104,19 @@ impl Workspace {
         if path.is_symlink() {
             return;
         }
-        let _ = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)
+        let _ = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE | self.link_flags())
             .and_then(|sqlite| sqlite.execute_batch(&format!("BEGIN IMMEDIATE; {CLEAR} COMMIT;")));
+    }
+
+    /// Keeps root from following a link in another user's workspace, where it could lead to any database.
+    fn link_flags(&self) -> OpenFlags {
+        let is_guest = rustix::process::geteuid().is_root() && !crate::links::owners(self.path()).is_empty();
+        if is_guest { OpenFlags::SQLITE_OPEN_NOFOLLOW } else { OpenFlags::empty() }
     }
 
     /// Applies the missing events, or all with `from_start`; returns the last event's number, and how many were added.
     fn advance(&self, path: &Path, from_start: bool) -> Result<(u64, u64), Unfit> {
-        let mut sqlite = Connection::open(path)?;
+        let mut sqlite = Connection::open_with_flags(path, OpenFlags::default() | self.link_flags())?;
         sqlite.busy_timeout(BUSY_TIMEOUT)?;
         sqlite.execute_batch("PRAGMA synchronous = NORMAL;")?;
         let transaction = sqlite.transaction_with_behavior(TransactionBehavior::Immediate)?;

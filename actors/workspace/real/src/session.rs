@@ -53,7 +53,7 @@ impl Hands {
         Hands { parent: parent.to_owned(), paths, limits, idle: Mutex::default(), is_prepared: AtomicBool::new(false) }
     }
 
-    fn open(&self) -> Result<Machine, Error> {
+    pub(crate) fn open(&self) -> Result<Machine, Error> {
         let opened = Machine::new(&self.parent, &self.paths.root);
         opened.map_err(|error| {
             Error::Directory(self.parent.join(&self.paths.root).display().to_string(), error.to_string())

@@ -14,6 +14,11 @@ pub fn remedies(error: &Error, dir: &Path, again: &[String]) -> Vec<String> {
     let here = quoted(&dir.display().to_string());
     let ask_again = command_line(again);
     match error {
+        Error::Disk(failed) if failed.is_denied() && rustix::process::geteuid().is_root() => vec![
+            "root follows a link only to a directory of the workspace's owner, or its own link to snapshots".to_owned(),
+            format!("check permissions:   namei -l {}", quoted(&shown(dir, &failed.path))),
+            format!("ask as the owner:    sudo -u \"$(stat -c %U {here}/.)\" {ask_again}"),
+        ],
         Error::Disk(failed) if failed.is_denied() => vec![
             format!("check permissions:   id; namei -l {}", quoted(&shown(dir, &failed.path))),
             format!("ask again:           {ask_again}"),
