@@ -15,6 +15,7 @@ use rustix::fs::{AtFlags, Dir, Mode, OFlags};
 use rustix::io::Errno;
 use std::borrow::Cow;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The maximum number of files that one session has open: its ticket, two of the ledger, and those being copied.
@@ -29,10 +30,18 @@ pub(crate) struct Machine {
     name: String,
     /// Whether `local` has opened `root` itself, because this user may not read the directory above.
     is_confined: bool,
+    /// The device and inode of the directory above `root`, if `local` has opened that.
+    parent_id: Option<(u64, u64)>,
+    /// The number of files that are open.
+    open_files: usize,
     /// The file that is open for reading. A file that is created meanwhile is its copy, and gets its permissions.
     source: Option<(File, PathBuf)>,
     /// The file that is being saved, whose permissions its draft gets.
     pub(crate) saving: Option<PathBuf>,
+}
+
+fn file_id(path: &Path) -> Option<(u64, u64)> {
+    path.metadata().ok().map(|found| (found.dev(), found.ino()))
 }
 
 fn open_local(directory: &Path) -> io::Result<Local> {
@@ -48,6 +57,7 @@ fn real_name(path: &str) -> Cow<'_, str> {
 impl Machine {
     pub(crate) fn new(parent: &Path, name: &str) -> io::Result<Machine> {
         let root = parent.join(name);
+        let parent_id = file_id(parent);
         let (mut local, is_confined) = match open_local(parent) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => (open_local(&root)?, true),
             opened => (opened?, false),
@@ -56,7 +66,25 @@ impl Machine {
             let prefix = if is_confined { String::new() } else { format!("{name}/") };
             local.set_resolver(Box::new(CheckedLinks { root: root.clone(), prefix }));
         }
-        Ok(Machine { local, root, name: name.to_owned(), is_confined, source: None, saving: None })
+        Ok(Machine {
+            local,
+            root,
+            name: name.to_owned(),
+            is_confined,
+            parent_id: parent_id.filter(|_| !is_confined),
+            open_files: 0,
+            source: None,
+            saving: None,
+        })
+    }
+
+    /// Whether this is as good as a new machine: it has no open file, and nobody has replaced its directory.
+    pub(crate) fn is_reusable(&self) -> bool {
+        self.open_files == 0 && self.parent_id.is_some() && self.parent_id == self.root.parent().and_then(file_id)
+    }
+
+    fn open_located(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
+        self.local.storage().open(path, mode).inspect(|_| self.open_files += 1)
     }
 
     /// The part of `path` below the workspace's directory; `None` if it is not in there.
@@ -165,9 +193,9 @@ impl Storage for Machine {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         let path = &*real_name(path);
         let located = self.locate(path)?;
-        let Some(below) = self.below(path) else { return self.local.storage().open(located, mode) };
+        let Some(below) = self.below(path) else { return self.open_located(located, mode) };
         if mode != Open::CreateNew {
-            let existing = self.local.storage().open(located, if mode == Open::Read { mode } else { Open::Write });
+            let existing = self.open_located(located, if mode == Open::Read { mode } else { Open::Write });
             if let (Ok(file), Open::Read) = (existing, mode) {
                 self.source = Some((file, self.root.join(below)));
             }
@@ -179,10 +207,11 @@ impl Storage for Machine {
             Err(Errno::EXIST) if mode == Open::Create => {}
             created => created.map_err(disk_error)?,
         }
-        self.local.storage().open(located, Open::Create)
+        self.open_located(located, Open::Create)
     }
 
     fn close(&mut self, file: File) {
+        self.open_files = self.open_files.saturating_sub(1);
         self.source.take_if(|(source, _)| *source == file);
         self.local.storage().close(file);
     }

@@ -43,6 +43,8 @@ pub struct Hands {
     pub paths: Paths,
     pub(crate) limits: Limits,
     idle: Mutex<Vec<Session>>,
+    /// The machine of the latest look. Opening one syncs every directory above the workspace, so it is used again.
+    spare: Mutex<Option<Machine>>,
     /// Whether the directories exist and are durable.
     is_prepared: AtomicBool,
 }
@@ -50,10 +52,21 @@ pub struct Hands {
 impl Hands {
     /// Starts without any sessions.
     pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Hands {
-        Hands { parent: parent.to_owned(), paths, limits, idle: Mutex::default(), is_prepared: AtomicBool::new(false) }
+        Hands {
+            parent: parent.to_owned(),
+            paths,
+            limits,
+            idle: Mutex::default(),
+            spare: Mutex::default(),
+            is_prepared: AtomicBool::new(false),
+        }
     }
 
     pub(crate) fn open(&self) -> Result<Machine, Error> {
+        let spare = locked(&self.spare).take();
+        if let Some(machine) = spare.filter(Machine::is_reusable) {
+            return Ok(machine);
+        }
         let opened = Machine::new(&self.parent, &self.paths.root);
         opened.map_err(|error| {
             Error::Directory(self.parent.join(&self.paths.root).display().to_string(), error.to_string())
@@ -62,7 +75,10 @@ impl Hands {
 
     /// Runs an operation that takes no lock and so needs no ticket.
     pub fn look<T>(&self, operation: impl FnOnce(&mut Turn<'_>, &Paths) -> Step<T>) -> Result<T, Error> {
-        run(&mut self.open()?, |turn| operation(turn, &self.paths))
+        let mut machine = self.open()?;
+        let done = run(&mut machine, |turn| operation(turn, &self.paths));
+        *locked(&self.spare) = Some(machine);
+        done
     }
 
     /// Creates the directories and makes them durable, unless that has been done.
