@@ -55,6 +55,23 @@ fn a_workspace_stores_a_slow_stream() {
 }
 
 #[test]
+fn a_signal_that_also_ends_the_input_is_no_success() {
+    let setup = Running::prepare("outcome-pipeline", &[], "");
+    setup.expect("workspace init w", 0, "");
+    for rest in ["", "torn", "", "torn"] {
+        let mut child = stream(&setup, "workspace append w --batches", r#"{"domain":"tx","payload":1}"#);
+        // The shell holds the only writing end of the pipe, so the command wakes up to both events at once.
+        let script = format!("kill -STOP $0; printf '{rest}'; kill $0; exec >&-; kill -CONT $0");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("read go; {script}"), &child.id().to_string()]);
+        let mut feeder = shell.stdin(Stdio::piped()).stdout(child.stdin.take().unwrap()).spawn().unwrap();
+        drop(shell);
+        assert!(feeder.wait().unwrap().success());
+        assert_eq!(child.wait().unwrap().code(), Some(143));
+    }
+}
+
+#[test]
 fn a_log_gets_each_line_once_and_in_order() {
     let setup = Running::start("outcome-log", &["rcs-0", "bookie-0", "bookie-1", "bookie-2", "rls-0"], "");
     let said = setup.feed(&["log", "append", "--input", "text"], &format!("a\n\n{}\nlate\n", "x".repeat(70_000)), 5);

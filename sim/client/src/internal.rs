@@ -59,6 +59,24 @@ pub fn on_stop_signal(stop: impl FnOnce(Stop) + Send + 'static) {
     });
 }
 
+/// The stop signal that has arrived, or 0. The handler itself sets it, so no input can overtake it.
+#[derive(Debug, Default)]
+pub struct StopFlag(Arc<AtomicUsize>);
+
+impl StopFlag {
+    /// Starts to record SIGINT and SIGTERM.
+    pub fn watch(&self) {
+        for number in stop_signals() {
+            let _ = signal_hook::flag::register_usize(number, Arc::clone(&self.0), number.unsigned_abs() as usize);
+        }
+    }
+
+    /// Call this after each read, because Ctrl-C also ends the program that feeds the pipe, perhaps within a line.
+    pub fn get(&self) -> Option<Stop> {
+        i32::try_from(self.0.load(Ordering::SeqCst)).ok().filter(|signal| *signal > 0).map(Stop::Signal)
+    }
+}
+
 fn stop_signals() -> impl Iterator<Item = i32> {
     let ignored = ignored_signals().unwrap_or(0);
     [SIGINT, SIGTERM].into_iter().filter(move |signal| ignored & (1 << (signal - 1)) == 0)
@@ -76,8 +94,7 @@ pub(crate) fn ignored_signals() -> io::Result<u128> {
 pub struct Input {
     records: Receiver<Result<(u64, Vec<u8>), Stop>>,
     stop: Option<Stop>,
-    /// The signal that has arrived, or 0. The handler sets it, so no record can overtake it.
-    signal: Arc<AtomicUsize>,
+    signal: StopFlag,
     /// The word for a position: `line`, or `record` for arguments.
     unit: &'static str,
     last_stored: u64,
@@ -89,11 +106,9 @@ impl Input {
     pub fn read(records: &Records, window: usize, longest: usize, json: bool) -> Input {
         let (sender, receiver) = mpsc::channel(window);
         let unit = if records.are_arguments() { "record" } else { "line" };
-        let signal = Arc::default();
+        let signal = StopFlag::default();
         if !records.are_arguments() {
-            for number in stop_signals() {
-                let _ = signal_hook::flag::register_usize(number, Arc::clone(&signal), number.unsigned_abs() as usize);
-            }
+            signal.watch();
             // A strong sender would hide the end of the input.
             let weak = sender.downgrade();
             on_stop_signal(move |stop| _ = weak.upgrade().map(|sender| sender.blocking_send(Err(stop)).is_ok()));
@@ -114,9 +129,8 @@ impl Input {
             return None;
         }
         let next = if wait { self.records.recv().await } else { self.records.try_recv().ok() };
-        // Ctrl-C also ends the program that feeds the pipe, perhaps in the middle of a line.
-        if let Ok(signal @ 1..) = i32::try_from(self.signal.load(Ordering::SeqCst)) {
-            self.stop = Some(Stop::Signal(signal));
+        if let Some(stop) = self.signal.get() {
+            self.stop = Some(stop);
             return None;
         }
         next?.map_err(|stop| self.stop = Some(stop)).ok()

@@ -7,7 +7,7 @@ use ::workspace::ledger::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{NewEvent, Unfit};
 use clap::Args;
 use client::cli::{USAGE, warn};
-use client::internal::{Stop, on_stop_signal};
+use client::internal::{Stop, StopFlag, on_stop_signal};
 use input::{FILE_BYTES_MAX, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -140,6 +140,8 @@ impl Appender<'_> {
     /// Appends every event before the end of the input, a bad line or a signal.
     fn append_stream(&mut self) -> Result<(), Failure> {
         let (sender, input) = mpsc::sync_channel(READ_AHEAD);
+        let signal = StopFlag::default();
+        signal.watch();
         read_in_background(sender, self.args.common.how.json);
         let mut due = Instant::now();
         loop {
@@ -147,6 +149,7 @@ impl Appender<'_> {
                 true => Ok(input.recv().expect("the reader says how the input has ended")),
                 false => input.recv_timeout(due.saturating_duration_since(Instant::now())),
             };
+            let next = signal.get().map_or(next, |stop| Ok(Err(stop)));
             // Sizes are estimates, so a batch that we choose stays well below the limit.
             let joins_batch = matches!(&next, Ok(Ok(Some(parsed))) if self.has_room(parsed, BATCH_BYTES_MAX / 2));
             if !joins_batch && !self.batch.is_empty() {
