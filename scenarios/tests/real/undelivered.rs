@@ -61,3 +61,40 @@ fn an_edge_that_runs_through_a_restore_rejoins_and_can_get_the_records_of_the_ba
     run(&setup, &["up"]);
     assert_delivered(&setup, &saved);
 }
+
+#[test]
+fn a_restore_does_not_carry_over_the_records_of_a_wrong_volume() {
+    let [ours, theirs] = [(); 2].map(|()| Running::start("wrong-volume", &["edge-0", "primary-0"], SETTINGS));
+    ours.expect("edge put ours", 0, "");
+    run(&ours, &["down", "backup monday"]);
+    run(&theirs, &["down primary-0"]);
+    let foreign = theirs.expect("edge put theirs", 0, "");
+    run(&theirs, &["down"]);
+    let disk = "data/edge-0/disk";
+    std::fs::remove_dir_all(ours.folder.join(disk)).unwrap();
+    std::fs::rename(theirs.folder.join(disk), ours.folder.join(disk)).unwrap();
+    run(&ours, &["restore monday", "up"]);
+    ours.expect(&format!("edge status {}", foreign.trim()), 1, "not found");
+}
+
+#[test]
+fn an_old_copy_of_an_edge_does_not_join_a_restore() {
+    let setup = Running::start("outdated-edge", &["edge-0", "primary-0"], SETTINGS);
+    let shell = |line: &str| {
+        let status = std::process::Command::new("sh").args(["-ec", line]).current_dir(&setup.folder).status();
+        assert!(status.unwrap().success(), "{line}");
+    };
+    setup.expect("edge put monday", 0, "");
+    run(&setup, &["down", "backup monday"]);
+    shell("cp -a data/edge-0 old");
+    run(&setup, &["up edge-0"]);
+    setup.expect("edge put tuesday", 0, "");
+    run(&setup, &["down"]);
+    // The edge moves to a machine of its own, where only the roster of the last run knows of its latest start.
+    shell("mkdir -p far/data; cp cluster.toml data.roster far; mv old far/data/edge-0; rm -r data/edge-0");
+    let at = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    run(&setup, &[&format!("restore monday primary-0 --without edge-0 --at {at}"), "up primary-0"]);
+    let started = setup.command(&["cluster", "up", "far/cluster.toml", "edge-0"]).output().unwrap();
+    run(&setup, &["down far/cluster.toml edge-0"]);
+    assert!(crate::program::printed(&started).contains("is an old copy"), "{started:?}");
+}
