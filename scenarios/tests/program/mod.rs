@@ -6,6 +6,13 @@ use std::process::{Child, Command, Output};
 use tempfile::TempDir;
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_stormproof");
+/// This variable names a folder with a copy of the program, for tests that run as a user without access to the checkout.
+pub const HOME_VARIABLE: &str = "STORMPROOF_TEST_HOME";
+
+/// The path by which this user starts the program.
+pub fn path() -> String {
+    std::env::var(HOME_VARIABLE).map_or(PROGRAM.to_owned(), |home| format!("{home}/stormproof"))
+}
 
 /// The project's root. Scenario paths are relative to it.
 pub fn root() -> &'static Path {
@@ -14,7 +21,7 @@ pub fn root() -> &'static Path {
 
 /// The program in `folder`, without the developer's own settings.
 pub fn command(folder: impl AsRef<Path>, args: &[&str]) -> Command {
-    let mut command = Command::new(PROGRAM);
+    let mut command = Command::new(path());
     command.current_dir(folder).args(args);
     for variable in ["RUST_LOG", "STORMPROOF_CLUSTER", "STORMPROOF_SEED", "STORMPROOF_WORKSPACE"] {
         command.env_remove(variable);
@@ -36,9 +43,10 @@ pub fn printed(output: &Output) -> String {
     [&*output.stdout, &*output.stderr].map(String::from_utf8_lossy).concat()
 }
 
-/// A new folder below `target/`.
+/// A new folder below `target/`, or in the folder of [`HOME_VARIABLE`].
 pub fn scratch(prefix: &str) -> TempDir {
-    TempDir::with_prefix_in(prefix, env!("CARGO_TARGET_TMPDIR")).unwrap()
+    TempDir::with_prefix_in(prefix, std::env::var_os(HOME_VARIABLE).unwrap_or(env!("CARGO_TARGET_TMPDIR").into()))
+        .unwrap()
 }
 
 /// A new folder for the data of nodes. `STORMPROOF_RUN_IN` selects another disk.

@@ -24,6 +24,7 @@ mod snapshot;
 mod territory;
 mod trusted;
 mod undelivered;
+mod unprivileged;
 mod workspace;
 
 use running::program;

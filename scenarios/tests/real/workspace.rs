@@ -1,6 +1,6 @@
 //! Tests `stormproof workspace` as users see it: a whole session, and the message and advice for each failure.
 
-use crate::program::{self, PROGRAM};
+use crate::program;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
@@ -21,7 +21,7 @@ impl Scratch {
     fn run(&self, line: &str) -> String {
         let ended = self.command(line).stdin(Stdio::null()).output().unwrap();
         let printed = program::printed(&ended).replace(&self.0.path().display().to_string(), "DIR");
-        let printed = printed.replace(PROGRAM, "stormproof");
+        let printed = printed.replace(&program::path(), "stormproof");
         format!("{printed}exit {}", ended.status.code().unwrap())
     }
 
@@ -84,7 +84,7 @@ fn a_lock_is_held_while_its_command_runs_and_its_code_is_passed_on() {
     let here = Scratch::new();
     here.run("init w");
     here.expect("lock report w -- sh -c exit\t7", "exit 7");
-    let inner = format!("{} workspace lock report w --patience 0 -- true", PROGRAM);
+    let inner = format!("{} workspace lock report w --patience 0 -- true", program::path());
     let outer = here.command("lock report w -- sh -c").arg(inner).output().unwrap();
     let said = String::from_utf8_lossy(&outer.stderr);
     assert_eq!(outer.status.code(), Some(3), "{said}");
