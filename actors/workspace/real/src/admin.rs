@@ -152,7 +152,7 @@ impl Workspace {
     /// Takes a snapshot while nothing else can change the workspace; without a name it is named after the date.
     ///
     /// # Errors
-    /// When the name is invalid or taken, a lock is held, or the disk refuses; then there is no snapshot.
+    /// When the name is invalid or taken, a lock is held, or the disk refuses; then no incomplete snapshot is listed.
     pub fn snapshot(&self, name: Option<&str>) -> Result<(String, Manifest), Error> {
         let ready = self.format()? == Status::Ready;
         self.under_all_locks(|turn, locker| {

@@ -21,7 +21,7 @@ pub mod restore;
 
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic, date};
-use contract::{DiskError, Open};
+use contract::{DiskError, Open, mark};
 use manifest::{Entry, MANIFEST_BYTES_MAX, Manifest};
 use shared::{Failed, Tried};
 
@@ -41,7 +41,7 @@ pub fn domains(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
 /// Takes a snapshot. The caller holds the locks of [`domains`].
 ///
 /// # Errors
-/// When the name is invalid or taken, or the disk refuses; then only an empty directory is left.
+/// When the name is invalid or taken, or the disk refuses; then no incomplete snapshot is listed.
 pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manifest> {
     check_name(id)?;
     turn.mkdir(&paths.snapshots)?;
@@ -54,7 +54,7 @@ pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Ma
     }
     let taken = write(turn, paths, id, tool).tried()?;
     if taken.is_err() {
-        // Best effort: what remains has no manifest and is swept later.
+        // If this fails too, what remains is either a whole snapshot or swept later.
         let _ = empty(turn, paths, id).tried()?;
     }
     Ok(taken?)
@@ -124,7 +124,7 @@ pub fn verify(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     if problems.is_empty() { Ok(manifest) } else { Err(damaged(problems).into()) }
 }
 
-/// Removes a snapshot, manifest first, so that a partly removed one no longer counts. Its directory stays, with
+/// Removes a snapshot. A partly removed one no longer counts, unless the disk was full. Its directory stays, with
 /// any files that others have put there. The caller holds the lock `events`.
 ///
 /// # Errors
@@ -140,8 +140,14 @@ pub fn remove(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<()> {
     if !is_directory(turn, &paths.snapshot(id))? {
         return Err(Error::Directory(paths.snapshot(id), "it is a symbolic link; remove it with rm".to_owned()).into());
     }
-    empty(turn, paths, id)?;
-    Ok(())
+    let emptied = empty(turn, paths, id).tried()?;
+    let is_full = matches!(emptied, Err(Error::Disk(Failed { error: DiskError::NoSpace, .. })));
+    if is_full && turn.stat(&paths.manifest(id))?.is_some() {
+        // A removal must still free space. If it is interrupted, the snapshot stays listed, so it can be removed again.
+        turn.mark(mark!("workspace.removing_in_place"))?;
+        return remove_listed(turn, paths, id, &paths.manifest(id)).map(drop);
+    }
+    Ok(emptied.map(drop)?)
 }
 
 /// Removes the remains of unfinished snapshots; returns the number of files. The caller holds the lock
@@ -187,33 +193,36 @@ fn is_visible(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
 
 /// Removes the files that the workspace wrote for a snapshot; returns the number of copies among them.
 fn empty(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<u64> {
-    let directory = paths.snapshot(id);
-    let manifest = paths.manifest(id);
     let draft = paths.manifest_draft(id);
-    let is_complete = turn.stat(&manifest)?.is_some();
-    let listing = turn.load(if is_complete { &manifest } else { &draft }, MANIFEST_BYTES_MAX).tried()?;
+    // The manifest is renamed first: otherwise a crash would leave a snapshot with missing files.
+    if turn.stat(&paths.manifest(id))?.is_some() {
+        turn.rename(&paths.manifest(id), &draft)?;
+        // A rename does nothing if a power loss has left the file with both names.
+        turn.unlink(&paths.manifest(id))?;
+    }
+    turn.sync_names(&paths.snapshot(id))?;
+    remove_listed(turn, paths, id, &draft)
+}
+
+/// Removes a snapshot's copies and then its `manifest`, which may be a draft; returns the number of copies.
+fn remove_listed(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &str) -> Step<u64> {
+    let directory = paths.snapshot(id);
+    let listing = turn.load(manifest, MANIFEST_BYTES_MAX).tried()?;
     let copies: Vec<String> = match listing.ok().flatten().and_then(|bytes| Manifest::decode(&bytes).ok()) {
         Some(listed) => listed.files.into_iter().map(|entry| entry.path).collect(),
         None => sources(turn, &Paths::of(&directory))?,
     };
-    // The manifest goes first: otherwise a crash would leave a snapshot with missing files.
-    if is_complete {
-        // A full disk may refuse the new name, and a removal must still free space.
-        let _ = turn.rename(&manifest, &draft).tried()?;
-        turn.unlink(&manifest)?;
-    }
-    turn.sync_names(&directory)?;
     let mut removed = 0;
     for path in copies {
         removed += u64::from(turn.unlink(&format!("{directory}/{path}"))?);
     }
-    // The draft goes last, because a sweep leaves copies alone that a power loss brings back without it.
+    // The manifest goes last, because a sweep leaves copies alone that a power loss brings back without it.
     for folder in [format!("{directory}/state"), directory.clone()] {
         if is_directory(turn, &folder)? {
             turn.sync_names(&folder)?;
         }
     }
-    turn.unlink(&draft)?;
+    turn.unlink(manifest)?;
     turn.sync_names(&directory)?;
     Ok(removed)
 }
