@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// Everything that this build can run, in the order of `stormproof list`.
 pub fn registry() -> Registry {
     Registry {
-        roles: [roles(), spool::roles()].concat(),
+        roles: [roles(), spool::roles(), workspace::testing::administration_roles()].concat(),
         // If several oracles object to the same mark, the first in this list is reported. General ones come last.
         oracles: [
             edge::oracles(),

@@ -1,6 +1,7 @@
 //! The systems and clients that scenario files can use.
 
 use crate::program::Program;
+use crate::testing::author::Author;
 use crate::testing::workload::Editor;
 
 component::roles! {
@@ -9,5 +10,8 @@ component::roles! {
     }
     client "editor": "clients that have programs save files, append events and hold locks, and read everything in the end" {
         "client" => Editor,
+    }
+    client "workspace_author": "a client that saves the editors' files once, at the start" {
+        "client" => Author,
     }
 }

@@ -34,6 +34,7 @@ const NAMES: &[&str] = &[
     "ledger",
     "damage_reports",
     "ledger_repairs",
+    "administration",
     "snapshots",
     "renewals",
     "archives",
@@ -304,7 +305,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
         tell(client, Mark::new("workload.done").with("client", u64::from(client)));
     }
     assert_eq!(facts, 520_003);
-    let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs renewals erasure replays accounts repositories limits bounded_growth alarms";
+    let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs administration renewals erasure replays accounts repositories limits bounded_growth alarms";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
     assert_eq!(idle.join(" "), expected, "add the marks of an idle oracle above, or its name to `expected`");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));

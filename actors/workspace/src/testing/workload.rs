@@ -261,7 +261,7 @@ fn sum(key: &str, payload: &str) -> u32 {
     (xxh3_64(key.as_bytes()) ^ xxh3_64(payload.as_bytes()).rotate_left(1)) as u32
 }
 
-fn file(number: u64) -> String {
+pub(super) fn file(number: u64) -> String {
     format!("file-{number}")
 }
 

@@ -4,6 +4,7 @@ use component::oracle;
 use component::oracle::OracleKind;
 use rewind::Rewinding;
 
+mod administration;
 pub(crate) mod damage;
 pub mod files;
 pub mod ledger;
@@ -21,5 +22,6 @@ pub fn oracles() -> Vec<OracleKind> {
         oracle::<Rewinding<ledger::Ledger>>(),
         oracle::<damage::Damage>(),
         oracle::<Rewinding<repairs::Repairs>>(),
+        oracle::<administration::Administration>(),
     ]
 }

@@ -3,6 +3,7 @@
 // Mutations may add or remove facts, so all of them take the vector.
 #![allow(clippy::ptr_arg)]
 
+mod administration;
 mod damage;
 mod files;
 mod ledger;
