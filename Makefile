@@ -36,7 +36,7 @@ MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The programs from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released
-RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6)
+RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6 1ecfe18)
 PROCEDURES := idle load
 # Where the servers that Debian lacks are installed.
 SERVERS := $(TARGET)/servers
@@ -185,7 +185,7 @@ guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and re
 hosted: ## Sweeps tokio programs, ours among them, over HOSTED_SEEDS (0..1000).
 	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
-programs: ## Sweeps SQLite, Redis, NATS, etcd and our own node over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
+programs: ## Sweeps SQLite, Redis, NATS, etcd and our own nodes and commands over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
 	cargo build --release --locked
 	python3 -B tests/programs/check.py $(TARGET)/release/stormproof $(HOSTED_SEEDS) $(CASES)
 

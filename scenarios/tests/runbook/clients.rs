@@ -68,6 +68,15 @@ impl Clients {
         self.set_load(loaded);
     }
 
+    /// Hands one record in, as a new client that reads the cluster file `file`.
+    pub(super) fn put_through(&self, file: &Path) {
+        let cluster = Cluster::read(file).unwrap();
+        let number = self.shared.next.fetch_add(1, Ordering::Relaxed);
+        let put = async || Writer::new(&cluster).write(Service::Edge, number).await;
+        let write = eventually("handing a record in", || self.runtime.block_on(put()));
+        self.acknowledged().push(write);
+    }
+
     pub(super) fn send_again(&self, number: u32) {
         let send = async || Writer::new(&self.shared.cluster).write(Service::Edge, number).await;
         eventually("sending again", || self.runtime.block_on(send()));

@@ -26,6 +26,8 @@ const PROCEDURES: &[Procedure] = &[
     Procedure { name: "restart", follow: routines::restart },
     Procedure { name: "upgrade_a085d81", follow: routines::upgrade },
     Procedure { name: "upgrade_6e590f6", follow: routines::upgrade_slowly },
+    Procedure { name: "upgrade_1ecfe18", follow: routines::upgrade_slowly },
+    Procedure { name: "add_edge", follow: routines::add_edge },
     Procedure { name: "settings", follow: routines::change_settings },
     Procedure { name: "trim", follow: routines::trim },
     Procedure { name: "snapshots", follow: routines::snapshots },

@@ -32,6 +32,21 @@ pub(super) fn upgrade_slowly(site: &mut Site) {
     super::repairs::missing_volumes(site);
 }
 
+/// Only the primary restarts with the new cluster file. The first edge and its clients keep the old one.
+pub(super) fn add_edge(site: &mut Site) {
+    site.running.add_node("edge-1");
+    for step in ["down primary-0", "up primary-0", "up edge-1"] {
+        site.run(&format!("cluster {step}"));
+    }
+    site.clients.write();
+    site.clients.read_back();
+    site.wait_for("cluster status", 0, "edge-1");
+    // A client with the new file has to use the new edge while the first one is down.
+    site.run("cluster down edge-0");
+    site.clients.put_through(&site.path("cluster.toml"));
+    site.run("cluster up edge-0");
+}
+
 /// Lowers limits, and then raises them beyond their defaults.
 pub(super) fn change_settings(site: &mut Site) {
     let original = fs::read_to_string(site.path("cluster.toml")).unwrap();

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 pub struct Running {
     pub folder: PathBuf,
     pub nodes: Vec<String>,
-    _ports: Vec<ReservedPort>,
+    ports: Vec<ReservedPort>,
     _scratch: TempDir,
 }
 
@@ -31,7 +31,7 @@ impl Running {
         let text = format!("name = \"{test}\"\n[nodes]\n{}{more}", lines.collect::<String>());
         std::fs::write(folder.join("cluster.toml"), text).unwrap();
         let nodes = nodes.iter().map(|node| (*node).to_owned()).collect();
-        Running { folder, nodes, _ports: ports, _scratch: scratch }
+        Running { folder, nodes, ports, _scratch: scratch }
     }
 
     /// The same, and starts the nodes.
@@ -39,6 +39,16 @@ impl Running {
         let running = Running::prepare(test, nodes, more);
         running.check(&["cluster", "up"], 0);
         running
+    }
+
+    /// Adds a node to the cluster file, on a free port.
+    pub fn add_node(&mut self, node: &str) {
+        let port = ReservedPort::on_loopback().unwrap();
+        let file = self.folder.join("cluster.toml");
+        let with_node = format!("[nodes]\n{node} = \"{}\"\n", port.address());
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("[nodes]\n", &with_node)).unwrap();
+        self.nodes.push(node.to_owned());
+        self.ports.push(port);
     }
 
     pub fn command(&self, args: &[&str]) -> Command {
