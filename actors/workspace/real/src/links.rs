@@ -73,6 +73,10 @@ impl Walk<'_> {
             return Err(Errno::LOOP);
         }
         self.is_foreign |= !owners.is_empty();
+        // Only the kernel can follow a link such as `/proc/PID/root`, and no user can replace one.
+        if fs::fstatfs(parent)?.f_type == fs::PROC_SUPER_MAGIC {
+            return Ok(target);
+        }
         // The link's path may lead through another user's link, so each of its components is checked too.
         let path = fs::readlinkat(&link, "", Vec::new())?;
         let start = fs::openat(parent, ".", SEARCH, Mode::empty())?;
