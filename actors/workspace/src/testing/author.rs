@@ -20,7 +20,7 @@ const ID_BIT: u64 = 1 << 31;
 
 component::config! {
     /// Configuration of an author.
-    pub struct Config {
+    pub(crate) struct Config {
         index: u32 = index(),
         programs: Vec<To<Ask>> = near("workspace", "program"),
         names: u64 = count(2, 1..=16, "files that are saved"),
@@ -29,7 +29,7 @@ component::config! {
 
 /// One author.
 #[derive(Clone, Debug)]
-pub struct Author {
+pub(crate) struct Author {
     index: u32,
     /// The number of saves that have not ended.
     open: u64,

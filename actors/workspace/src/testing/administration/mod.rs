@@ -31,7 +31,7 @@ component::roles! {
 
 /// Asks for an inspection of the workspace, which a random change may follow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Command {
+pub(crate) struct Command {
     changes: bool,
 }
 
@@ -42,7 +42,7 @@ mod config {
 
     component::config! {
         /// Configuration of a shell.
-        pub struct Shell {
+        pub(crate) struct Shell {
             paths: Paths = node(),
             limits: Limits = part(),
             planted: Planted = planted(),
@@ -51,7 +51,7 @@ mod config {
 
     component::config! {
         /// Configuration of an administrator.
-        pub struct Administrator {
+        pub(crate) struct Administrator {
             index: u32 = index(),
             shell: To<Command> = near("workspace_shell", "shell"),
             requests: u32 = share(),
