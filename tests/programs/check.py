@@ -8,7 +8,8 @@ import shutil
 import subprocess
 import sys
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from re import findall
 from resource import RUSAGE_CHILDREN, getrusage
@@ -17,6 +18,8 @@ HERE = Path("tests/programs")
 # As deep as HERE, so that the relative paths in a copy of a scenario stay valid.
 OUT = Path("target/programs-check")
 STORMPROOF = sys.argv[1]
+# These scenarios run our own program.
+OURS = ["stormproof", "starts", "restores", "commands", "workspace"]
 
 
 @dataclass(frozen=True)
@@ -36,6 +39,7 @@ def demand(condition: bool, complaint: str) -> None:
         sys.exit(f"check.py: {complaint}")
 
 
+@cache
 def install_ours() -> None:
     folder = Path("target/programs/stormproof")
     shutil.rmtree(folder, ignore_errors=True)
@@ -45,12 +49,19 @@ def install_ours() -> None:
     demand(made.returncode == 0, made.stderr)
 
 
-def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
-    """Copies a scenario with these texts replaced, and installs its programs."""
+def changed(source: Path, changes: dict[str, str]) -> str:
     text = source.read_text()
     for old, new in changes.items():
         demand(old in text, f"{source} has no {old!r}")
         text = text.replace(old, new)
+    return text
+
+
+def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
+    """Copies a scenario with these texts replaced, and installs its programs."""
+    text = changed(source, changes)
+    if source.stem in OURS:
+        install_ours()
     subprocess.run([HERE / "install.sh", *findall(r"target/programs/(\w+-[\w.]+)", text)], check=True)
     path = OUT / f"{name}.toml"
     path.write_text(text)
@@ -101,8 +112,6 @@ def failures(scenario: Path, seeds: str) -> dict[str, int]:
 
 
 def repeats(name: str, seeds: str) -> None:
-    if name == "stormproof":
-        install_ours()
     scenario = variant(name, HERE / f"{name}.toml", {})
     runs = sweep(scenario, seeds, 1)
     different = set(runs) ^ set(sweep(scenario, seeds, 4))
@@ -119,11 +128,18 @@ class Loss:
     example: str
     seeds: str
     oracle: str
-    changes: dict[str, str]
+    changes: dict[str, str] = field(default_factory=dict)
+    script: dict[str, str] | None = None
     fix: dict[str, str] | None = None
 
     def find(self, name: str) -> None:
-        bad = variant(name, HERE / f"{self.example}.toml", self.changes)
+        changes = dict(self.changes)
+        if self.script:
+            script = OUT / f"{name}.sh"
+            script.write_text(changed(HERE / f"{self.example}.sh", self.script))
+            script.chmod(0o755)
+            changes[f"./{self.example}.sh"] = f"./{script.name}"
+        bad = variant(name, HERE / f"{self.example}.toml", changes)
         found = [seed for signature, seed in failures(bad, self.seeds).items() if signature.startswith(self.oracle)]
         demand(bool(found), f"{self.oracle} finds nothing in {bad}")
         small = OUT / f"{name}-shrunk.toml"
@@ -139,7 +155,7 @@ class Loss:
 def main() -> None:
     shutil.copytree(HERE, OUT, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.toml"))
     losses = tomllib.loads((HERE / "losses.toml").read_text())
-    known = ["sqlite", "redis", "nats", "etcd", "stormproof", *losses]
+    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses]
     for name in sys.argv[3:] or known:
         demand(name in known, f"there is no case {name}: name one of {', '.join(known)}")
         if name in losses:
