@@ -69,25 +69,7 @@ impl Directory {
     /// # Errors
     /// The first page that cannot be used.
     pub fn read(rows: &[Row]) -> Result<Directory, Unreadable> {
-        let mut all = Directory::default();
-        for row in rows {
-            if row.key[..] == *FOUNDED.as_bytes() {
-                all.is_founded = true;
-                continue;
-            }
-            let page = all.end.pages;
-            let decoded = codec::decode(&row.value).ok().filter(|_| row.key == key(page));
-            let Page::V1(bindings) = decoded.ok_or(Unreadable { page })?;
-            for Binding { vertex, name } in bindings {
-                let name = Arc::<str>::from(name);
-                if all.names.insert(vertex, Arc::clone(&name)).is_some() || all.vertices.insert(name, vertex).is_some()
-                {
-                    return Err(Unreadable { page });
-                }
-            }
-            all.end = all.end.appended(row.modified);
-        }
-        Ok(all)
+        internal::read_some(rows, 0..)
     }
 
     /// The vertex with this stored name.
@@ -153,6 +135,52 @@ impl End {
 /// The step that marks a new graph: see [`Directory::is_legacy`].
 pub fn founding() -> Step {
     Step::Put { key: FOUNDED.as_bytes().into(), value: "1".as_bytes().into(), lease: 0 }
+}
+
+/// What the clients' index of pages needs.
+#[doc(hidden)]
+pub mod internal {
+    use super::{Arc, Binding, Blob, Directory, End, FOUNDED, Keys, PREFIX, Page, Row, Unreadable, codec, key};
+
+    /// Like [`Directory::read`], for rows that have only `pages`. The list's last page must be among them.
+    ///
+    /// # Errors
+    /// The first page that cannot be used.
+    pub fn read_some(rows: &[Row], pages: impl Iterator<Item = u32>) -> Result<Directory, Unreadable> {
+        let is_marker = |row: &Row| row.key[..] == *FOUNDED.as_bytes();
+        let mut all = Directory { is_founded: rows.iter().any(is_marker), ..Directory::default() };
+        for (row, page) in rows.iter().filter(|row| !is_marker(row)).zip(pages) {
+            for Binding { vertex, name } in bindings(row).filter(|_| row.key == key(page)).ok_or(Unreadable { page })? {
+                let name = Arc::<str>::from(name);
+                if all.names.insert(vertex, Arc::clone(&name)).is_some() || all.vertices.insert(name, vertex).is_some()
+                {
+                    return Err(Unreadable { page });
+                }
+            }
+            all.end = End { pages: page + 1, revision: row.modified };
+        }
+        Ok(all)
+    }
+
+    /// Decodes a page.
+    pub fn bindings(row: &Row) -> Option<Vec<Binding>> {
+        codec::decode(&row.value).ok().map(|Page::V1(bindings)| bindings)
+    }
+
+    /// The key of a page.
+    pub fn page_key(page: u32) -> Blob {
+        key(page)
+    }
+
+    /// The keys of the directory from a page on.
+    pub fn pages_from(page: u32) -> Keys {
+        Keys::Between(key(page), [PREFIX.as_bytes(), &[u8::MAX]].concat().into())
+    }
+
+    /// The number of pages before `end`.
+    pub fn page_count(end: End) -> u32 {
+        end.pages
+    }
 }
 
 fn key(page: u32) -> Blob {

@@ -21,7 +21,7 @@ struct Reserved {
 
 static RESERVED: [Reserved; 5] = [
     Reserved {
-        prefixes: &["posts/", "routes/subgraphs/", "migrations/", "policies/", "vertex-names/"],
+        prefixes: &["posts/", "routes/subgraphs/", "migrations/", "policies/", "vertex-names/", "vertex-index/"],
         pattern: None,
         roles: &["manager", "territory"],
         owner: "the graph's territories",

@@ -20,7 +20,7 @@ pub(super) async fn query(args: &QueryArgs) -> Result<ExitCode, Failure> {
     let graph = connect(&args.common)?;
     let Some(from) = &args.vertex else {
         let summary = summary(&graph.all().await?, HUBS);
-        let names = graph.names(&hints).await?;
+        let names = graph.names_of(&Vec::from_iter(summary.hubs.iter().map(|hub| hub.0)), &hints).await?;
         let hub_names: Vec<String> = summary.hubs.iter().map(|(vertex, _)| names.of(*vertex)).collect();
         let hubs = hub_names.iter().zip(&summary.hubs).map(|(name, (_, edges))| format!("{name} ({edges})"));
         let text = format!(
@@ -44,7 +44,7 @@ pub(super) async fn query(args: &QueryArgs) -> Result<ExitCode, Failure> {
         let edges = graph.all().await?;
         let ends = graph.find(from).await?.zip(graph.find(to).await?);
         let path = ends.and_then(|(from, to)| strongest_path(&edges, from, to));
-        let names = graph.names(&hints).await?;
+        let names = graph.names_of(path.as_deref().unwrap_or_default(), &hints).await?;
         let path: Option<Vec<String>> = path.map(|path| path.iter().map(|it| names.of(*it)).collect());
         let text = path.as_ref().map_or("there is no path".to_owned(), |path| path.join(" -> "));
         let _ = args.common.print(text.as_bytes(), &json!({ "path": path }));
@@ -54,7 +54,7 @@ pub(super) async fn query(args: &QueryArgs) -> Result<ExitCode, Failure> {
         Some(vertex) => graph.edges_from(vertex).await?,
         None => Vec::new(),
     };
-    let names = graph.names(&hints).await?;
+    let names = graph.names_of(&Vec::from_iter(edges.iter().map(|edge| edge.to)), &hints).await?;
     edges.sort_by_key(|edge| std::cmp::Reverse(edge.weight));
     if edges.is_empty() && !args.common.is_json() {
         let _ = args.common.print(b"no edges begin there", &Value::Null);

@@ -98,7 +98,7 @@ async fn picture(graph: &Graph, hubs: &mut BTreeMap<u32, String>) -> Result<Stri
     let kept = graph.kept().await;
     let shown = || kept.iter().flat_map(|(_, vertices)| vertices).flatten().map(|it| it.hub);
     if shown().any(|hub| !hubs.contains_key(&hub)) {
-        let names = graph.names(&[]).await?;
+        let names = graph.names_of(&Vec::from_iter(shown()), &[]).await?;
         *hubs = shown().map(|hub| (hub, names.of(hub))).collect();
     }
     if !kept.is_empty() {

@@ -1,5 +1,6 @@
 //! Vertices by name. Hosts know only numbers, so clients translate: they store names before edges, and read them after.
 
+mod index;
 mod protocol;
 mod rules;
 #[cfg(test)]
@@ -8,7 +9,7 @@ mod tests;
 use crate::{Edge, Error, Graph, Loaded, Reason, table};
 use protocol::Backend;
 pub(crate) use protocol::confirm;
-use rcs::{Row, Transaction};
+use rcs::{Keys, Row, Transaction};
 pub(crate) use rules::NAMED;
 use rules::Purpose;
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,8 +123,18 @@ impl Graph {
         Ok(Names::new(protocol::directory(self).await?, hints))
     }
 
-    /// The number under which to read a named vertex. An unknown name gives `None`, or a number without edges. Each call
-    /// reads all names.
+    /// Like [`Graph::names`], but the result is valid only for `vertices`. For a few vertices, it reads only a few names.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn names_of(&self, vertices: &[u32], hints: &[String]) -> Result<Names, Error> {
+        if !hints.is_empty() {
+            return self.names(hints).await;
+        }
+        Ok(Names::new(protocol::directory_of(self, vertices).await?, hints))
+    }
+
+    /// The number under which to read a named vertex. An unknown name gives `None`, or a number without edges.
     ///
     /// # Errors
     /// See [`Error`].
@@ -133,12 +144,12 @@ impl Graph {
 }
 
 impl Backend for Graph {
-    async fn rows(&self) -> Result<Vec<Row>, Error> {
+    async fn list(&self, keys: Keys) -> Result<Vec<Row>, Error> {
         // Until the manager has created the graph, it would look like one of 0.1.0.
         self.subgraphs().await?;
         let expires = tokio::time::Instant::now() + self.deadline;
         loop {
-            match self.service.list(Directory::keys()).await {
+            match self.service.list(keys.clone()).await {
                 // With a short `history`, another import can outrun the listing.
                 Err(rcs::Error::Compacted(_)) if tokio::time::Instant::now() < expires => {}
                 listed => return Ok(listed?.rows),

@@ -1,15 +1,16 @@
 //! Reads and stores names, against a cluster or against the model of the tests.
 
+use super::index;
 use super::rules::{Plan, Purpose, Rules, Undecided};
 use crate::Error;
-use rcs::{Row, Transaction};
+use rcs::{Keys, Row, Transaction};
 use std::collections::BTreeSet;
-use territory::directory::{Directory, End, NAME_BYTES_MAX};
+use territory::directory::{Directory, End, NAME_BYTES_MAX, Unreadable};
 
 /// The operations that naming needs of a cluster.
 pub(crate) trait Backend {
-    /// The rows of [`Directory::keys`].
-    async fn rows(&self) -> Result<Vec<Row>, Error>;
+    /// The rows of one revision, in key order.
+    async fn list(&self, keys: Keys) -> Result<Vec<Row>, Error>;
     /// Returns the revision after the transaction, if its comparisons held.
     async fn transact(&self, transaction: Transaction) -> Result<Option<u64>, Error>;
     /// The vertices with edges.
@@ -49,18 +50,39 @@ fn restored() -> Error {
 }
 
 pub(super) async fn directory(backend: &impl Backend) -> Result<Directory, Error> {
-    Directory::read(&backend.rows().await?)
-        .map_err(|why| Error::Invalid(format!("{why}: upgrade this program, or restore a backup")))
+    Directory::read(&backend.list(Directory::keys()).await?).map_err(|why| unreadable(&why))
 }
 
-/// Makes a decision on the current directory, after a scan if it needs one.
+pub(super) fn unreadable(why: &Unreadable) -> Error {
+    Error::Invalid(format!("{why}: upgrade this program, or restore a backup"))
+}
+
+/// A directory that has all that is needed to print these vertices.
+pub(super) async fn directory_of(backend: &impl Backend, vertices: &[u32]) -> Result<Directory, Error> {
+    let mut tokens = BTreeSet::from_iter(vertices.iter().copied());
+    let mut known = index::read(backend, &tokens).await?;
+    // A vertex without a name is printed as its number, unless that is the name of another vertex.
+    let numerals = Vec::from_iter(vertices.iter().filter(|it| known.name(**it).is_none()).map(u32::to_string));
+    let count = tokens.len();
+    tokens.extend(numerals.iter().flat_map(|numeral| index::tokens(numeral)));
+    if tokens.len() > count {
+        known = index::read(backend, &tokens).await?;
+    }
+    if numerals.iter().any(|numeral| known.vertex(numeral).is_some()) { directory(backend).await } else { Ok(known) }
+}
+
+/// Makes a decision about `names` on the current directory, after a scan if it needs one.
 async fn decide<T>(
     backend: &impl Backend,
+    names: &[String],
     scanned: &mut Option<BTreeSet<u32>>,
     decision: impl Fn(&Rules<'_>) -> Result<T, Undecided>,
 ) -> Result<(T, End), Error> {
+    let tokens = names.iter().flat_map(|name| index::tokens(name)).collect();
     loop {
-        let directory = directory(backend).await?;
+        // The rules look beyond the names' own tokens only to find a free number, which they never do without a scan.
+        let directory =
+            if scanned.is_some() { directory(backend).await? } else { index::read(backend, &tokens).await? };
         match decision(&Rules { directory: &directory, scanned: scanned.as_ref() }) {
             Ok(decided) => return Ok((decided, directory.end())),
             Err(Undecided::NeedsScan) => *scanned = Some(backend.scan().await?),
@@ -70,7 +92,7 @@ async fn decide<T>(
 }
 
 pub(super) async fn find(backend: &impl Backend, name: &str) -> Result<Option<u32>, Error> {
-    Ok(decide(backend, &mut None, |rules| rules.find(name)).await?.0)
+    Ok(decide(backend, &[name.to_owned()], &mut None, |rules| rules.find(name)).await?.0)
 }
 
 /// Stores those of `names` that are new. It starts over only if another client has made progress, or after a restore.
@@ -78,12 +100,15 @@ pub(super) async fn assign(backend: &impl Backend, names: &[String], purpose: Pu
     check(names)?;
     let mut scanned = None;
     'plan: loop {
-        let (Plan { vertices, new }, mut end) = decide(backend, &mut scanned, |it| it.plan(names, purpose)).await?;
+        let (Plan { vertices, new }, mut end) =
+            decide(backend, names, &mut scanned, |it| it.plan(names, purpose)).await?;
         let mut rest = &new[..];
         while !rest.is_empty() {
             let Some(revision) = backend.transact(end.append(&mut rest)).await? else { continue 'plan };
             end = end.appended(revision);
         }
+        // The names are stored even if this fails, and the next writer completes the index.
+        let _ = index::extend(backend, end).await;
         return Ok(Assigned { vertices, end });
     }
 }

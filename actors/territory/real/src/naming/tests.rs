@@ -1,7 +1,8 @@
 //! Runs the protocol on the routing service's own store, with clients that interleave at every request.
 
 use super::Names;
-use super::protocol::{Backend, assign, directory, find};
+use super::index::GROUP_PAGES;
+use super::protocol::{Backend, assign, directory, directory_of, find};
 use super::rules::Purpose;
 use crate::{Error, NAME_BYTES_MAX, table};
 use consensus::planted::Planted;
@@ -10,11 +11,11 @@ use consensus::rcs::limits::Limits;
 use consensus::rcs::message::{Answer, Done, Operation, OperationId, Read};
 use consensus::rcs::store::Store;
 use rcs::{Keys, Row, Step, Transaction};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
-use territory::directory::{Directory, founding};
+use territory::directory::{Binding, Directory, founding};
 use territory::graph::mix;
 
 /// Two names with the same 31-bit hash.
@@ -23,6 +24,7 @@ const COLLIDING: [&str; 2] = ["720575940626477020", "720575940645454726"];
 struct Model {
     store: RefCell<Store>,
     with_edges: RefCell<BTreeSet<u32>>,
+    rows_read: Cell<usize>,
     /// A defect for the oracle to find.
     ignores_comparisons: bool,
 }
@@ -32,7 +34,7 @@ impl Model {
     fn legacy(names: &[&str]) -> Model {
         let store = Store::new(Limits { value_bytes: 8_192, ..Limits::default() }, Planted::default());
         let with_edges = RefCell::new(names.iter().map(|name| table::vertex(name)).collect());
-        Model { store: store.into(), with_edges, ignores_comparisons: false }
+        Model { store: store.into(), with_edges, rows_read: Cell::new(0), ignores_comparisons: false }
     }
 
     fn new() -> Model {
@@ -62,6 +64,7 @@ impl Model {
     fn restore(&self, pages: u64) {
         let first = format!("vertex-names/{pages:010}");
         self.step(Step::Delete(Keys::Between(first.as_bytes().into(), "vertex-names/:".as_bytes().into())));
+        self.step(Step::Delete(Keys::Prefix("vertex-index/".as_bytes().into())));
         self.with_edges.take();
     }
 
@@ -87,11 +90,12 @@ impl Model {
 }
 
 impl Backend for Model {
-    async fn rows(&self) -> Result<Vec<Row>, Error> {
+    async fn list(&self, keys: Keys) -> Result<Vec<Row>, Error> {
         pause().await;
-        let read = Read { keys: Directory::keys(), revision: 0, limit: 0, linearizable: true, traced: 0 };
+        let read = Read { keys, revision: 0, limit: 0, linearizable: true, traced: 0 };
         let Answer::Range(range) = self.store.borrow().read(&read) else { panic!() };
         assert!(!range.more);
+        self.rows_read.set(self.rows_read.get() + range.rows.len());
         Ok(range.rows)
     }
 
@@ -240,7 +244,7 @@ fn a_bad_name_is_refused_before_any_is_stored() {
 fn pages_keep_their_format_and_damage_never_yields_a_collision() {
     let model = Model::legacy(&[]);
     model.import(&["1", "2"]).unwrap();
-    let page = finish(model.rows()).unwrap().remove(0);
+    let page = finish(model.list(Directory::keys())).unwrap().remove(0);
     assert_eq!(page.value[..], [0, 2, 1, 1, b'1', 2, 1, b'2']);
     let second = Row { key: "vertex-names/0000000001".as_bytes().into(), ..page.clone() };
     assert!(Directory::read(&[page.clone(), second.clone()]).is_err(), "repeated names");
@@ -251,5 +255,58 @@ fn pages_keep_their_format_and_damage_never_yields_a_collision() {
         if let Ok(read) = Directory::read(&[Row { value: value.into(), ..page.clone() }]) {
             assert!((0..4).all(|vertex| read.name(vertex).is_none_or(|name| read.vertex(name) == Some(vertex))));
         }
+    }
+}
+
+/// Appends a page for each name, as a client without an index does.
+fn append_pages(model: &Model, prefix: &str, count: u32) {
+    let mut end = model.names().directory.end();
+    for name in (0..count).map(|nth| format!("{prefix}{nth}")) {
+        let page = [Binding { vertex: table::vertex(&name), name }];
+        end = end.appended(model.apply(end.append(&mut &page[..])).unwrap());
+    }
+}
+
+#[test]
+fn a_lookup_reads_few_rows_and_agrees_with_the_whole_directory() {
+    let model = Model::new();
+    let special = [COLLIDING[0], COLLIDING[1], "007", "4000000000"];
+    for name in special {
+        model.import(&[name]).unwrap();
+    }
+    append_pages(&model, "old", 4 * GROUP_PAGES);
+    model.import(&["new"]).unwrap();
+    append_pages(&model, "late", 2);
+    let all = model.names();
+    let printed = |vertex| Names::new(finish(directory_of(&model, &[vertex])).unwrap(), &[]).of(vertex);
+    for name in special.into_iter().chain(["old0", "old28", "old123", "old124", "new", "late1"]) {
+        model.rows_read.set(0);
+        let vertex = model.import(&[name]).unwrap()[0];
+        assert!(model.rows_read.get() < 25, "{name}: {:?}", model.rows_read);
+        assert_eq!([model.find(name), all.directory.vertex(name)], [Some(vertex); 2]);
+        assert_eq!(printed(vertex), name);
+    }
+    assert_eq!([printed(7), printed(4_000_000_000)], ["7", "#4000000000"]);
+}
+
+#[test]
+fn a_restore_at_any_step_of_indexing_or_of_a_lookup_hides_no_name() {
+    for steps in 0..16 {
+        let model = Model::new();
+        append_pages(&model, "old", GROUP_PAGES);
+        let mut client = pin!(async {
+            let _ = model.write(vec!["new".to_owned()], Purpose::Import).await;
+            directory_of(&model, &[table::vertex("old3")]).await
+        });
+        if (0..steps).any(|_| client.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready()) {
+            break;
+        }
+        model.restore(5);
+        append_pages(&model, "other", GROUP_PAGES);
+        assert!(finish(client).unwrap().vertex("old3").is_some(), "{steps}");
+        assert!(
+            finish(directory_of(&model, &[table::vertex("other3")])).unwrap().vertex("other3").is_some(),
+            "{steps}"
+        );
     }
 }
