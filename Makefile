@@ -22,6 +22,8 @@ DECODERS := $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
+# The records that an offline edge takes in `log-kills`.
+EDGE_RECORDS := 1000000
 KEYS := 1024 100000
 IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
@@ -225,8 +227,9 @@ outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no clie
 workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
 	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
 
-log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
+log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append, then an edge with EDGE_RECORDS (1000000) and its primary: nothing lost or repeated.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
+	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --locked -p stormproof-scenarios --test real ledger:: -- --ignored --nocapture
 
 procedures: $(RELEASED_PROGRAMS) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
 	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture

@@ -20,6 +20,7 @@ pub fn defects() -> Vec<DefectInfo> {
         atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
         edge::planted::storage::Defect::ALL,
+        edge::ledger::planted::Defect::ALL,
         edge::outbound::planted::Defect::ALL,
         workspace::planted::Defect::ALL,
         workspace::planted::storage::Defect::ALL,

@@ -56,7 +56,11 @@ pub const METRICS: &[Role] = &[
         metrics: &[
             count("primary_records", "records that were added to the ledger", &["edge.ledger_applied"]),
             count("primary_duplicates", "records that were already in the ledger", &["edge.ledger_duplicate"]),
-            count("primary_damaged", "starts that found the ledger damaged", &["edge.ledger_rot"]),
+            count(
+                "primary_damaged",
+                "times that it found the ledger damaged",
+                &["edge.ledger_rot", "edge.ledger_index_rebuilt"],
+            ),
             count(
                 "primary_torn_tails",
                 "starts that found the last write incomplete or damaged",
@@ -91,7 +95,7 @@ fn records_in(end: &'static str) -> Level {
         };
         let place = || mark.text("place");
         match &*mark.kind {
-            "custody.found" => replace(place()?, records(mark)),
+            "custody.found" => replace(place()?, records(mark) + mark.number("unread").unwrap_or(0)),
             // A new staging file replaces the one before; the other places grow.
             "custody.stored" if place()?.ends_with("/staging") => replace(place()?, records(mark)),
             "custody.stored" => {

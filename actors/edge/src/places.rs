@@ -42,8 +42,13 @@ impl Places {
 
     /// Exactly these ids were found at boot and are durable in the place.
     pub fn found<'i, A: Actor>(&self, place: &str, ids: impl IntoIterator<Item = &'i u64>, ctx: &mut Context<'_, A>) {
-        let ids: Vec<u64> = ids.into_iter().copied().collect();
-        ctx.mark(mark!("custody.found", place = self.name(place), ids = ids));
+        self.found_in_part(place, ids.into_iter().copied().collect(), 0, ctx);
+    }
+
+    /// Like [`Places::found`], for a place that also has `unread` older records, whose ids the boot did not read.
+    pub(crate) fn found_in_part<A: Actor>(&self, place: &str, ids: Vec<u64>, unread: u64, ctx: &mut Context<'_, A>) {
+        let found = mark!("custody.found", place = self.name(place), ids = ids);
+        ctx.mark(if unread > 0 { found.with("unread", unread) } else { found });
     }
 
     /// All places of this node have been reported with [`Places::found`].

@@ -23,7 +23,7 @@ mod systems {
 }
 
 mod clients {
-    use crate::testing::commands::{Check, Empty, Put, Writer};
+    use crate::testing::commands::{Check, Empty, Put, Reader, Writer};
     use crate::testing::workload::Client;
 
     component::roles! {
@@ -34,5 +34,8 @@ mod clients {
         client "edge_empty": "a command: waits until the edges are empty, then reads the ledger" { "command" => Empty }
         client "edge_check": "a command: cordons the edges, and waits until their disks may go" { "command" => Check }
         client "edge_writer": "clients that hand in bursts of records, whatever the operator does" { "client" => Writer }
+        client "edge_reader": "a client that follows the ledger, trims it, and submits old records again" only 1 node, {
+            "client" => Reader,
+        }
     }
 }

@@ -10,7 +10,7 @@ pub const DIRECTORY: &str = ".";
 /// Payload limit of a batch, in bytes: a batch and its ids must fit one append.
 pub const BATCH_BYTES: usize = 256 * 1024;
 /// Payload limit of a batch in a sealed file. Damage costs a whole batch, so these are short.
-const SEALED_BATCH_BYTES: usize = 4_096;
+pub(crate) const SEALED_BATCH_BYTES: usize = 4_096;
 
 /// Splits `records` into slices that each fit one batch; none is empty.
 pub fn batches(records: &[Record]) -> impl Iterator<Item = &[Record]> {
@@ -169,10 +169,15 @@ pub(crate) fn sync_seals(log: &'static str, disk: &mut Disk<'_>) {
 /// Like [`sync_seals`], for files that are already listed.
 pub(crate) fn sync_seals_of(files: &[Name], disk: &mut Disk<'_>) {
     for name in files {
-        if let Ok(file) = disk.open(&name.to_string(), Open::Write) {
-            let _ = disk.sync(file);
-            disk.close(file);
-        }
+        sync_seal(&name.to_string(), disk);
+    }
+}
+
+/// Like [`sync_seals`], for one file.
+pub(crate) fn sync_seal(path: &str, disk: &mut Disk<'_>) {
+    if let Ok(file) = disk.open(path, Open::Write) {
+        let _ = disk.sync(file);
+        disk.close(file);
     }
 }
 

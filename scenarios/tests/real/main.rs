@@ -12,6 +12,7 @@ mod deployed;
 mod guards;
 mod identity;
 mod inputs;
+mod ledger;
 mod log;
 mod operating;
 mod outbound;

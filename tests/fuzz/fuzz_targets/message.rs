@@ -4,6 +4,7 @@
 use contract::codec;
 use edge::cursor::{Follow, Followed};
 use edge::message::{Cordon, CordonControl, Cordoned};
+use edge::trim::{Trim, Trimmed};
 use libfuzzer_sys::fuzz_target;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -20,6 +21,8 @@ enum Message {
     Cordon(Cordon),
     Cordoned(Cordoned),
     CordonControl(CordonControl),
+    Trim(Trim),
+    Trimmed(Trimmed),
 }
 
 fuzz_target!(|bytes: &[u8]| {

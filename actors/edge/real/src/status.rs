@@ -7,7 +7,7 @@ use contract::calls::Retry;
 use edge::message::{Locate, Located};
 
 /// The role of the node with the ledger.
-const PRIMARY: &str = "primary";
+pub(crate) const PRIMARY: &str = "primary";
 /// How long one node is asked.
 const DEADLINE: Duration = Duration::from_secs(1);
 /// Record ids in one request.

@@ -5,7 +5,11 @@
 //! neither a request nor a pass costs more with the length of the backlog.
 //!
 //! Boot can trust these files, because their content was synced before they got their names. If a name is not durable,
-//! the spill did not finish, so its source still exists. That is why a copy in staging takes precedence at boot.
+//! the spill did not finish, so its source still exists. That is why a copy in staging takes precedence.
+//!
+//! Boot reads only the newest files, which have the records that clients may still retry. The others are read when
+//! their turn comes, when somebody asks where a record is, or before a record is turned away. Until then a retry is
+//! stored again, and the ledger drops the duplicate.
 
 use super::drain::discard;
 use super::{Buffer, Config};
@@ -14,7 +18,7 @@ use crate::places::Places;
 use crate::storage::{DIRECTORY, Store, create_sealed, split};
 use component::Ctx;
 use contract::mark::Meaning;
-use contract::{Disk, DiskError, mark};
+use contract::{Disk, DiskError, limit, mark};
 use journal::{Contents, Failure, Name, Names, Segment};
 use std::collections::{BTreeSet, VecDeque};
 
@@ -24,12 +28,20 @@ pub(super) const LOG: &str = "backlog1.log";
 const SEGMENT_RECORDS: usize = 4_096;
 /// A backlog file, or a store at the start of a pass, holds at most this many segments.
 const FILE_SEGMENTS: usize = 2;
+/// The entries of each file are numbered to end before this one, so the first number, which is in its name, counts them.
+const END_ENTRY: u64 = 10_000;
+/// Boot reads this many files.
+const BOOT_FILES: usize = 16;
+const BOOT_FILES_LEAST: usize = 4;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backlog {
     /// The files in the order of delivery. None of them is kept open.
     files: VecDeque<BacklogFile>,
-    /// The undelivered records. Each is in at least one of the files.
+    /// The older files that are not read yet, oldest first.
+    unread: VecDeque<Name>,
+    unread_records: usize,
+    /// The undelivered records. Each is in at least one of `files`.
     ids: BTreeSet<u64>,
     /// The records that the latest pass took from the first file.
     yielded: Vec<u64>,
@@ -44,36 +56,62 @@ struct BacklogFile {
 }
 
 impl Backlog {
-    /// Reads the files one at a time, and reports their records. `staging` must be durable.
+    /// Reads the newest files, and reports the records of all. `staging` must be durable.
     pub(super) fn recover(
-        names: Vec<Name>,
+        mut names: Vec<Name>,
         staging: &Store,
         places: &Places,
         ctx: &mut Ctx<'_, Buffer>,
     ) -> Result<Backlog, DiskError> {
         let mut backlog = Backlog::default();
+        if names.len() > BOOT_FILES_LEAST {
+            let older = names.len().saturating_sub(limit!(ctx, BOOT_FILES, BOOT_FILES_LEAST));
+            backlog.unread.extend(names.drain(..older));
+        }
+        for name in &backlog.unread {
+            backlog.unread_records += count(*name);
+            places.found_in_part(&name.to_string(), Vec::new(), count(*name) as u64, ctx);
+        }
         for name in names {
-            let contents = read(name, &mut ctx.disk())?;
-            // The file was complete when it got its name, so a missing seal is damage and not a torn write.
-            if contents.lost.is_some() || contents.groups.last().is_none_or(|last| !last.entries.is_empty()) {
-                let rot = mark!("edge.rot", place = "backlog", kept_as = format!("{name}-damaged"));
-                ctx.mark(rot.with_meaning(Meaning::Damage));
-                name.set_aside(&mut ctx.disk())?;
-            }
-            let mut ids = Vec::from_iter(contents.into_entries().map(|record| record.id));
-            let file = BacklogFile { name, records: ids.len() };
-            ids.retain(|id| !staging.holds(*id));
-            if ids.is_empty() {
-                remove(name, places, ctx);
-            } else {
-                places.found(&name.to_string(), &ids, ctx);
-                backlog.files.push_back(file);
-                backlog.ids.extend(ids);
-            }
+            let file = backlog.load(name, &[staging], places, ctx)?;
+            backlog.files.extend(file);
         }
         Ok(backlog)
     }
 
+    /// Learns and reports the ids of a file, except those in `stores`. It removes a file that has no others.
+    fn load(
+        &mut self,
+        name: Name,
+        stores: &[&Store],
+        places: &Places,
+        ctx: &mut Ctx<'_, Buffer>,
+    ) -> Result<Option<BacklogFile>, DiskError> {
+        let contents = read(name, &mut ctx.disk())?;
+        // The file was complete when it got its name, so a missing seal is damage and not a torn write.
+        if contents.lost.is_some() || contents.groups.last().is_none_or(|last| !last.entries.is_empty()) {
+            let rot = mark!("edge.rot", place = "backlog", kept_as = format!("{name}-damaged"));
+            ctx.mark(rot.with_meaning(Meaning::Damage));
+            name.set_aside(&mut ctx.disk())?;
+        }
+        let mut ids = Vec::from_iter(contents.into_entries().map(|record| record.id));
+        let file = BacklogFile { name, records: ids.len() };
+        ids.retain(|id| !stores.iter().any(|store| store.holds(*id)));
+        places.found(&name.to_string(), &ids, ctx);
+        if ids.is_empty() {
+            remove(name, places, ctx);
+            return Ok(None);
+        }
+        self.ids.extend(ids);
+        Ok(Some(file))
+    }
+
+    /// The number of undelivered records. One that is also in an unread file counts twice.
+    pub(super) fn len(&self) -> usize {
+        self.ids.len() + self.unread_records
+    }
+
+    /// The undelivered records of the files that were read.
     pub(super) fn ids(&self) -> &BTreeSet<u64> {
         &self.ids
     }
@@ -144,7 +182,8 @@ impl Backlog {
         records.retain(|record| !self.ids.contains(&record.id));
         let file_bytes = (config.segment_bytes as usize).saturating_mul(FILE_SEGMENTS);
         for part in split(&records, file_bytes).flat_map(|part| part.chunks(FILE_SEGMENTS * SEGMENT_RECORDS)) {
-            let name = names.next(LOG);
+            let mut name = names.next(LOG);
+            name.first = END_ENTRY - part.len() as u64;
             create_sealed(name, part, &mut ctx.disk())?;
             config.places.stored(&name.to_string(), part, ctx);
             self.files.push_back(BacklogFile { name, records: part.len() });
@@ -161,6 +200,54 @@ impl BacklogFile {
 }
 
 impl Buffer {
+    /// Reads the backlog until it has found all of `ids`. Returns false if the disk refuses.
+    pub(super) fn search_backlog(&mut self, ids: &[u64], ctx: &mut Ctx<'_, Self>) -> Result<bool, Failure> {
+        for &id in ids {
+            while !self.backlog.unread.is_empty() && !self.is_durable(id) {
+                if !self.read_oldest_unread(ctx)? {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Reads another file for the next pass, unless an older one still waits.
+    pub(super) fn advance_backlog(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
+        if let Some(unread) = self.backlog.unread.front()
+            && self.backlog.files.front().is_none_or(|file| file.name.number > unread.number)
+        {
+            self.read_oldest_unread(ctx)?;
+        }
+        Ok(())
+    }
+
+    /// Returns false if the disk refuses.
+    fn read_oldest_unread(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<bool, Failure> {
+        let Buffer { backlog, config, staging, active, quarantine, .. } = self;
+        let Some(name) = backlog.unread.pop_front() else { return Ok(true) };
+        match backlog.load(name, &[staging, active, quarantine], &config.places, ctx) {
+            Ok(None) => {}
+            Ok(Some(file)) => {
+                // The first file must stay first while a pass delivers it.
+                let busy = usize::from(!backlog.yielded.is_empty());
+                let older = backlog.files.partition_point(|other| other.name.number < name.number);
+                backlog.files.insert(older.max(busy), file);
+            }
+            Err(DiskError::NotFound) => return Err(Failure::Damaged { file: name.to_string(), entry: name.first }),
+            Err(error) => {
+                // An unreadable file must not block the others.
+                ctx.mark(mark!("edge.drain_refused", error = error.to_string()));
+                backlog.unread.push_back(name);
+                return Ok(false);
+            }
+        }
+        backlog.unread_records -= count(name);
+        ctx.mark(mark!("edge.backlog_read", records = count(name)));
+        config.places.recovered(ctx);
+        Ok(true)
+    }
+
     pub(super) fn is_segment_full(&self) -> bool {
         self.active.bytes() + self.quarantine.bytes() >= self.config.segment_bytes
             || self.active.ids().len() + self.quarantine.ids().len() >= SEGMENT_RECORDS
@@ -185,6 +272,11 @@ impl Buffer {
             }
         }
     }
+}
+
+/// The number of records that a file was written with.
+fn count(name: Name) -> usize {
+    END_ENTRY.saturating_sub(name.first).max(1) as usize
 }
 
 fn read(name: Name, disk: &mut Disk<'_>) -> Result<Contents<Record>, DiskError> {

@@ -89,6 +89,7 @@ impl Buffer {
         };
         let staged = records.len();
         records.extend(self.stranded.records.values().take(STRANDED_PER_PASS).cloned());
+        self.advance_backlog(ctx)?;
         records.extend(self.backlog.next_records(&self.config.places, ctx)?);
         if self.is_cordoned {
             let room = self.config.records_max.saturating_sub(records.len());

@@ -113,19 +113,29 @@ impl Service for Buffer {
         self.check();
         self.waiting.expire(ctx.now());
         match heard {
-            Heard::Ingest(component::Request { call, question: Ingest(record) }) => self.on_ingest(call, record, ctx),
+            Heard::Ingest(component::Request { call, question: Ingest(record) }) => {
+                // Before it turns a record away, the buffer must be sure that it has not accepted that record earlier.
+                let is_unwelcome = self.is_too_long(&record, ctx) || self.held() >= self.config.records_max;
+                if !is_unwelcome || self.search_backlog(&[record.id], ctx)? {
+                    self.on_ingest(call, record, ctx);
+                }
+            }
             Heard::Drain(component::Request { call, question }) => call.reply(self.on_drain(call, question, ctx)?, ctx),
             Heard::Commit(component::Request { call, question }) => {
                 let ended = self.on_commit(call.from, &question, ctx);
                 call.reply(ended, ctx);
                 // A nudge during the pass had no effect. After a pass without progress, the workers' timers back off.
-                let has_more = !self.waiting.is_empty() || !self.backlog.ids().is_empty();
+                let has_more = !self.waiting.is_empty() || self.backlog.len() > 0;
                 if ended == Ended::Committed && !question.delivered.is_empty() && has_more {
                     self.nudged = false;
                     self.nudge(ctx);
                 }
             }
-            Heard::Locate(component::Request { call, question }) => call.reply(self.locate(&question), ctx),
+            Heard::Locate(component::Request { call, question }) => {
+                if self.search_backlog(&question.0, ctx)? {
+                    call.reply(self.locate(&question), ctx);
+                }
+            }
         }
         self.admit_waiting(ctx);
         self.check();
@@ -137,11 +147,9 @@ impl Buffer {
     /// Answers once the record is durable. Otherwise it stays silent, and the client retries.
     fn on_ingest(&mut self, call: Call<Ingest>, mut record: Record, ctx: &mut Ctx<'_, Self>) {
         let id = record.id;
-        // A record that cannot be submitted or read back would stay in custody forever.
-        let sendable = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES + ROW_BYTES);
         // A retry may be for a record that was stored under a higher limit.
         let is_known = self.is_durable(id) || self.stranded.records.contains_key(&id);
-        if record.payload.len() > self.config.record_bytes_max.min(sendable) && !is_known {
+        if self.is_too_long(&record, ctx) && !is_known {
             ctx.mark(mark!("edge.record_too_long", id = id, bytes = record.payload.len()));
             return call.reply(Ingested::TooLong, ctx);
         }
@@ -165,6 +173,12 @@ impl Buffer {
         }
         assert!(self.is_durable(id), "a promise is made only for what a file holds");
         self.accept(id, call, ctx);
+    }
+
+    fn is_too_long(&self, record: &Record, ctx: &Ctx<'_, Self>) -> bool {
+        // A record that cannot be submitted or read back would stay in custody forever.
+        let sendable = ctx.message_bytes_max().saturating_sub(ENVELOPE_BYTES + ROW_BYTES);
+        record.payload.len() > self.config.record_bytes_max.min(sendable)
     }
 
     fn wait(&mut self, call: Call<Ingest>, record: Record, ctx: &mut Ctx<'_, Self>) {
@@ -191,7 +205,7 @@ impl Buffer {
     /// The number of records in custody. A record in two places counts twice.
     fn held(&self) -> usize {
         let stored = self.active.ids().len() + self.quarantine.ids().len() + self.staging.ids().len();
-        stored + self.backlog.ids().len() + self.stranded.records.len() + self.volatile.len()
+        stored + self.backlog.len() + self.stranded.records.len() + self.volatile.len()
     }
 
     /// The limit that makes a new record of `bytes` wait for a drain, if any. Spills a full segment to make room.
@@ -229,7 +243,7 @@ impl Buffer {
         let without_space = if is_disk_failing && !self.is_cordoned { self.waiting.records().len() } else { 0 };
         let places = [
             (Place::Staged, self.staging.ids().len() + self.stranded.records.len()),
-            (Place::Buffered, self.active.ids().len() + self.backlog.ids().len()),
+            (Place::Buffered, self.active.ids().len() + self.backlog.len()),
             (Place::Quarantined, self.quarantine.ids().len()),
             (Place::Memory, self.volatile.len() + without_space),
         ];

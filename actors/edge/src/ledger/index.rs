@@ -1,9 +1,10 @@
-//! The ledger's index in memory: where each record is, and the digests that identify its history.
+//! The index of the records that are not sealed yet: where each one is, and the digests that identify their history.
 
 use crate::cursor::Cursor;
 use crate::message::Record;
+use crate::storage::weight;
 use contract::Wall;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// No clock shows this time.
 const NEVER: Wall = Wall(i64::MIN);
@@ -22,19 +23,25 @@ pub(super) struct Index {
     pub(super) lsn_of: BTreeMap<u64, u64>,
     /// The log sequence numbers of fillers.
     pub(super) lost: BTreeSet<u64>,
-    /// By log sequence number, from 0 to the first lost record.
-    digests: Vec<u64>,
+    /// The total weight of the records.
+    pub(super) bytes: usize,
+    /// The log sequence number of the last sealed record.
+    base: u64,
+    /// The digests go from `base` up to the first lost record.
+    digests: VecDeque<u64>,
     end: Cursor,
 }
 
 impl Index {
-    pub(super) fn new() -> Index {
-        let end = Cursor::START;
-        Index { lsn_of: BTreeMap::new(), lost: BTreeSet::new(), digests: Vec::from_iter(end.digest), end }
+    /// An empty index for the records behind `end`.
+    pub(super) fn after(end: Cursor) -> Index {
+        let digests = VecDeque::from_iter(end.digest);
+        Index { lsn_of: BTreeMap::new(), lost: BTreeSet::new(), bytes: 0, base: end.lsn, digests, end }
     }
 
     /// Adds the next entry of the log. Returns whether it is new.
     pub(super) fn add(&mut self, lsn: u64, record: &Record) -> bool {
+        self.bytes += weight(record);
         if is_filler(record) {
             return self.lost.insert(lsn);
         }
@@ -43,20 +50,33 @@ impl Index {
         self.lsn_of.insert(record.id, lsn).is_none()
     }
 
-    /// The log sequence number of the next record.
-    pub(super) fn next(&self) -> u64 {
-        (self.lsn_of.len() + self.lost.len()) as u64 + 1
+    /// Drops the oldest entry, which is now sealed.
+    pub(super) fn remove_oldest(&mut self, record: &Record) {
+        self.base += 1;
+        self.bytes -= weight(record);
+        self.digests.pop_front();
+        let was_oldest = self.lost.remove(&self.base) || self.lsn_of.remove(&record.id) == Some(self.base);
+        assert!(was_oldest, "records are sealed in order");
     }
 
-    /// Identifies the ledger by its first record.
-    pub(super) fn origin(&self) -> u64 {
-        self.digests.get(1).copied().unwrap_or(0)
+    /// The number of entries, including fillers.
+    pub(super) fn len(&self) -> usize {
+        self.lsn_of.len() + self.lost.len()
+    }
+
+    /// The log sequence number of the next record.
+    pub(super) fn next(&self) -> u64 {
+        self.base + self.len() as u64 + 1
+    }
+
+    pub(super) fn digest(&self, lsn: u64) -> Option<u64> {
+        self.digests.get(usize::try_from(lsn.checked_sub(self.base)?).ok()?).copied()
     }
 
     /// The same position with this ledger's digest; `None` if the cursor is from another history.
     pub(super) fn check(&self, cursor: Cursor) -> Option<Cursor> {
         let Cursor { lsn, record, .. } = cursor;
-        let digest = self.digests.get(usize::try_from(lsn).ok()?).copied();
+        let digest = self.digest(lsn);
         let matches = if digest.is_some() && cursor.digest.is_some() {
             digest == cursor.digest
         } else {
@@ -72,7 +92,7 @@ mod tests {
 
     /// The id 0 stands for a lost record.
     fn ledger(ids: &[u64]) -> Index {
-        let mut index = Index::new();
+        let mut index = Index::after(Cursor::START);
         for (lsn, &id) in (1..).zip(ids) {
             index.add(lsn, &Record { id, ..filler() });
         }

@@ -7,24 +7,33 @@
 //! Without `group_wait`, each submission is synced at once, except in a long burst: then those
 //! that are already queued share a sync. Otherwise the ledger would be no faster than a single edge, which would fill up.
 //!
-//! The ids of all records stay in memory (about 100 bytes each): deduplication without a time limit needs all of them.
+//! Only recent records are in the log, with their ids in memory. Older ones are *sealed*: they move to immutable files
+//! with an index on the disk, so neither a start nor the memory grows with their number.
 
 mod index;
+pub mod planted;
 mod primary;
+mod reading;
 mod recovery;
+mod sealed;
+#[cfg(test)]
+mod tests;
 mod timelines;
+mod upkeep;
 
 pub(crate) use primary::Primary;
 
-use crate::message::{ENVELOPE_BYTES, Fetch, Locate, Located, Place, ROW_BYTES, Record, Rows, Scan, Submit, Submitted};
+use crate::message::{Fetch, Locate, Record, Scan, Submit, Submitted};
 use crate::places::Places;
 use crate::planted::Planted;
 use crate::storage::{BATCH_BYTES, weight};
 use component::{Call, Ctx, Request, Service};
 use contract::{Duration, Halt, Time, limit, mark};
-use index::{Index, is_filler};
+use index::Index;
 use journal::{Failure, Log, Reserve};
+use sealed::Sealed;
 use std::sync::Arc;
+use upkeep::Unserved;
 
 /// The name of the ledger's log.
 pub const LOG: &str = "ledger.log";
@@ -69,6 +78,9 @@ pub struct Ledger {
     config: Arc<Config>,
     log: Log<Record>,
     index: Index,
+    sealed: Sealed,
+    /// Sealing, merging and repairs wait until this time.
+    paused_until: Time,
     reserve: Reserve,
     /// Submissions waiting for the next append, in order of arrival.
     group: Vec<(Record, Call<Submit>)>,
@@ -84,32 +96,12 @@ impl Service for Ledger {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        recovery::recover(config, 0, ctx)
+        recovery::recover(config, 0, planted::Planted::default(), ctx)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match heard {
-            Heard::Submit(Request { call, question: Submit(record) }) => self.on_submit(call, record, ctx),
-            Heard::Scan(Request { call, question }) => {
-                if let Some(rows) = self.scan(question, ctx)? {
-                    call.reply(rows, ctx);
-                }
-                Ok(())
-            }
-            Heard::Fetch(Request { call, question: Fetch(id) }) => {
-                let from = self.index.lsn_of.get(&id).copied().unwrap_or(u64::MAX);
-                if let Some(mut page) = self.scan(Scan { from, limit: 1 }, ctx)? {
-                    call.reply(page.rows.pop(), ctx);
-                }
-                Ok(())
-            }
-            Heard::Locate(Request { call, question }) => {
-                let places = [(Place::Delivered, self.index.lsn_of.len())];
-                let find = |id| self.index.lsn_of.contains_key(&id).then_some(Place::Delivered);
-                call.reply(Located::answer(&question, &places, find), ctx);
-                Ok(())
-            }
-        }
+        let served = self.serve(heard, ctx);
+        conclude(served, ctx)
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -117,9 +109,29 @@ impl Service for Ledger {
     }
 }
 
+/// Ends a request. If the disk has refused a read, the sender gets no reply and retries.
+fn conclude(served: Result<(), Unserved>, ctx: &mut Ctx<'_, Ledger>) -> Result<(), Halt> {
+    match served {
+        Ok(()) => {}
+        Err(Unserved::Refused(_)) => ctx.mark(mark!("edge.ledger_read_failed")),
+        Err(Unserved::Halt(halt)) => return Err(halt),
+    }
+    Ok(())
+}
+
 impl Ledger {
-    fn on_submit(&mut self, call: Call<Submit>, record: Record, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let lsn = self.index.lsn_of.get(&record.id).copied();
+    fn serve(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
+        match heard {
+            Heard::Submit(Request { call, question: Submit(record) }) => self.on_submit(call, record, ctx)?,
+            Heard::Scan(Request { call, question }) => call.reply(self.scan(question, ctx)?, ctx),
+            Heard::Fetch(Request { call, question: Fetch(id) }) => call.reply(self.fetch(id, ctx)?, ctx),
+            Heard::Locate(Request { call, question: Locate(ids) }) => call.reply(self.locate(&ids, ctx)?, ctx),
+        }
+        Ok(())
+    }
+
+    fn on_submit(&mut self, call: Call<Submit>, record: Record, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
+        let lsn = self.lsn_of(record.id, ctx)?;
         if record.payload.len() > self.config.record_bytes_max {
             ctx.mark(mark!("edge.ledger_record_too_long", id = record.id, bytes = record.payload.len()));
             call.reply(Submitted::TooLong, ctx);
@@ -136,7 +148,7 @@ impl Ledger {
             self.burst = if ctx.now().since(self.submitted_at) > BURST_GAP { 1 } else { self.burst + 1 };
             self.submitted_at = ctx.now();
             if full || (self.config.group_wait.is_zero() && self.burst <= limit!(ctx, BURST_RECORDS, 1)) {
-                return self.flush(ctx);
+                return Ok(self.flush(ctx)?);
             }
             if !ctx.timer_is_set(()) {
                 ctx.set_timer((), self.config.group_wait);
@@ -160,7 +172,7 @@ impl Ledger {
             call.reply(Submitted::Applied(lsn), ctx);
         }
         assert!(self.index.next() == self.log.next(), "sequence numbers are dense");
-        Ok(())
+        self.upkeep(ctx).map(drop)
     }
 
     /// Appends the records durably and returns the first sequence number; on `None` nothing has changed.
@@ -177,39 +189,5 @@ impl Ledger {
             Err(Failure::TooLong) => Err(Halt::new("a group does not fit one append: group_records is too large")),
             Err(failure) => Err(failure.into()),
         }
-    }
-
-    /// Reads rows in order, up to the limits; `None` if the disk refuses.
-    fn scan(&mut self, Scan { from, limit }: Scan, ctx: &mut Ctx<'_, Self>) -> Result<Option<Rows>, Halt> {
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, self.config.scan_records);
-        let mut rows = Vec::new();
-        let mut bytes = 0;
-        let mut encoded = ENVELOPE_BYTES;
-        let mut next = from.max(1);
-        while next < self.log.next() {
-            let found = match self.log.read(next, &mut ctx.disk()) {
-                Ok(found) => found,
-                Err(Failure::Refused(_)) => {
-                    ctx.mark(mark!("edge.ledger_read_failed"));
-                    return Ok(None);
-                }
-                Err(failure) => return Err(failure.into()),
-            };
-            assert!(found.first().is_some_and(|(lsn, _)| *lsn == next), "rows are dense");
-            for (lsn, record) in found {
-                next = lsn + 1;
-                if is_filler(&record) {
-                    continue;
-                }
-                bytes += weight(&record);
-                encoded += ROW_BYTES + record.payload.len();
-                let is_too_long = bytes > self.config.scan_bytes || encoded > ctx.message_bytes_max();
-                if rows.len() == limit || (is_too_long && !rows.is_empty()) {
-                    return Ok(Some(Rows { rows, next: Some(lsn) }));
-                }
-                rows.push((lsn, record));
-            }
-        }
-        Ok(Some(Rows { rows, next: None }))
     }
 }

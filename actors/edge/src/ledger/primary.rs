@@ -1,15 +1,18 @@
-//! The ledger as the primary runs it: it also checks cursors, and can go on after damage.
+//! The ledger as the primary runs it: it also checks cursors, can be trimmed, and can go on after damage.
 
 use super::timelines::Timelines;
-use super::{Config, Heard, Ledger, recovery};
+use super::upkeep::Unserved;
+use super::{Config, Heard, Ledger, conclude, planted, recovery};
 use crate::cursor::{Follow, Followed};
 use crate::message::{Fetch, Locate, Scan, Submit};
 use crate::planted::storage::{Defect, Planted};
+use crate::trim::{Trim, Trimmed};
 use component::config::Place;
 use component::{Call, Ctx, Request, Service};
 use contract::knobs::Knob;
+use contract::mark::Meaning;
 use contract::plan::PlanError;
-use contract::{Halt, mark};
+use contract::{DiskError, Halt, ProcessId, mark};
 use std::sync::Arc;
 
 component::config! {
@@ -18,14 +21,18 @@ component::config! {
         ledger: Arc<Config> = part(),
         skip_damage_at: u64 = count(0, 0..=1 << 40, "gives up the unreadable records of a ledger that is damaged at this LSN; 0 for never"),
         defects: Planted = planted(),
+        trim_defects: planted::Planted = planted(),
         readers: Readers = part(),
     }
 }
 
 /// Who follows the ledger. Only an intake needs timelines, which cost a file for each start.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Readers {
-    has_intake: bool,
+    pub(super) has_intake: bool,
+    /// The intake's process is unknown if a program's own role gives it another name.
+    pub(super) intake: Option<ProcessId>,
+    pub(super) has_gateway: bool,
 }
 
 impl component::Settings for Readers {
@@ -34,7 +41,12 @@ impl component::Settings for Readers {
     }
 
     fn read(place: &Place<'_>) -> Result<Self, PlanError> {
-        Ok(Readers { has_intake: place.site.directory.count("intake") > 0 })
+        let directory = place.site.directory;
+        Ok(Readers {
+            has_intake: directory.count("intake") > 0,
+            intake: directory.entries().iter().find(|it| it.role == "intake" && it.process == "intake").map(|it| it.id),
+            has_gateway: directory.count("boundary") > 0,
+        })
     }
 }
 
@@ -46,13 +58,16 @@ component::hears! {
         Fetch(Request<Fetch>),
         Locate(Request<Locate>),
         Follow(Request<Follow>),
+        Trim(Request<Trim>),
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Primary {
     ledger: Ledger,
-    defects: Planted,
+    config: Arc<NodeConfig>,
+    /// The intake has brought all records up to this one into the graph.
+    intake_lsn: u64,
     timelines: Timelines,
     /// Whether this start must still begin its timeline.
     needs_timeline: bool,
@@ -64,16 +79,27 @@ impl Service for Primary {
     type Timer = ();
 
     fn boot(config: &Arc<NodeConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let ledger = recovery::recover(&config.ledger, config.skip_damage_at, &mut ctx.lend())?;
+        let ledger = recovery::recover(&config.ledger, config.skip_damage_at, config.trim_defects, &mut ctx.lend())?;
         let needs_timeline = config.readers.has_intake;
         let timelines = if needs_timeline { Timelines::read(&mut ctx.disk())? } else { Timelines::default() };
-        Ok(Primary { ledger, defects: config.defects, timelines, needs_timeline })
+        Ok(Primary { ledger, config: Arc::clone(config), intake_lsn: 0, timelines, needs_timeline })
     }
 
     fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let served = self.serve(input, ctx);
+        conclude(served, &mut ctx.lend())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.ledger.wake((), &mut ctx.lend())
+    }
+}
+
+impl Primary {
+    fn serve(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
         let heard = match input {
             Input::Submit(ask) => {
-                if self.needs_timeline && !self.ledger.index.lsn_of.contains_key(&ask.question.0.id) {
+                if self.needs_timeline && self.ledger.lsn_of(ask.question.0.id, &mut ctx.lend())?.is_none() {
                     let id = ctx.random();
                     if let Err(error) = self.timelines.begin(self.ledger.index.next(), id, &mut ctx.disk()) {
                         // The edge retries.
@@ -88,30 +114,73 @@ impl Service for Primary {
             Input::Fetch(ask) => Heard::Fetch(ask),
             Input::Locate(ask) => Heard::Locate(ask),
             Input::Follow(Request { call, question }) => return self.on_follow(call, question, ctx),
+            Input::Trim(Request { call, question }) => {
+                if let Some(trimmed) = self.on_trim(question, ctx)? {
+                    call.reply(trimmed, ctx);
+                }
+                return Ok(());
+            }
         };
-        self.ledger.hear(heard, &mut ctx.lend())
+        self.ledger.serve(heard, &mut ctx.lend())
     }
 
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.ledger.wake((), &mut ctx.lend())
+    /// Returns `None` if the disk has refused a write, so that the sender retries.
+    fn on_trim(&mut self, trim: Trim, ctx: &mut Ctx<'_, Self>) -> Result<Option<Trimmed>, Unserved> {
+        let Some(keep_from) = self.ledger.check(trim.keep_from, &mut ctx.lend())? else {
+            return Ok(Some(Trimmed::Replaced));
+        };
+        if !trim.is_forced
+            && let Some(refusal) = self.objection(keep_from.lsn)
+        {
+            ctx.mark(mark!("edge.ledger_trim_declined", lsn = keep_from.lsn));
+            return Ok(Some(refusal));
+        }
+        match self.ledger.trim(keep_from.lsn, &mut ctx.lend()) {
+            Err(Unserved::Refused(error)) => {
+                self.ledger.pause_upkeep(error, &mut ctx.lend());
+                return Ok((error == DiskError::NoSpace).then_some(Trimmed::NoSpace));
+            }
+            trimmed => trimmed?,
+        }
+        let first = self.ledger.sealed.manifest().first;
+        ctx.mark(mark!("edge.ledger_trimmed", first_lsn = first).with_meaning(Meaning::Notice));
+        Ok(Some(Trimmed::BeginsAt(first)))
     }
-}
 
-impl Primary {
-    fn on_follow(&mut self, call: Call<Follow>, follow: Follow, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let trusted = self.defects.has(Defect::TrustsCursor).then_some(follow.cursor);
-        let Some(cursor) = trusted.or(self.ledger.index.check(follow.cursor)) else {
+    /// Says who still needs a record before `lsn`. The intake's last record stays too, since it proves its cursor.
+    fn objection(&self, lsn: u64) -> Option<Trimmed> {
+        let Readers { has_intake, has_gateway, .. } = self.config.readers;
+        if lsn <= self.ledger.sealed.manifest().first {
+            None
+        } else if has_intake
+            && self.intake_lsn < lsn
+            && !self.config.trim_defects.has(planted::Defect::TrimIgnoresIntake)
+        {
+            Some(Trimmed::IntakeIsAt(self.intake_lsn))
+        } else {
+            has_gateway.then_some(Trimmed::HoldsEvidence)
+        }
+    }
+
+    fn on_follow(&mut self, call: Call<Follow>, follow: Follow, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
+        let trusted = self.config.defects.has(Defect::TrustsCursor).then_some(follow.cursor);
+        let checked = trusted.or(self.ledger.check(follow.cursor, &mut ctx.lend())?);
+        if self.config.readers.intake == Some(call.from) {
+            // An intake asks for more only after the hosts have confirmed all that it has read.
+            self.intake_lsn = checked.map_or(0, |cursor| cursor.lsn);
+        }
+        let Some(cursor) = checked else {
             call.reply(Followed::Replaced, ctx);
             return Ok(());
         };
         let scan = Scan { from: cursor.lsn + 1, limit: follow.limit };
-        let Some(mut page) = self.ledger.scan(scan, &mut ctx.lend())? else { return Ok(()) };
+        let mut page = self.ledger.scan(scan, &mut ctx.lend())?;
         let timeline = page.rows.first().and_then(|(lsn, _)| self.timelines.of(*lsn));
         if let Some(end) = page.rows.iter().position(|(lsn, _)| self.timelines.of(*lsn) != timeline) {
             page.next = Some(page.rows[end].0);
             page.rows.truncate(end);
         }
-        let timeline = timeline.unwrap_or_else(|| self.ledger.index.origin());
+        let timeline = timeline.unwrap_or_else(|| self.ledger.origin());
         call.reply(Followed::Rows { cursor, page, timeline }, ctx);
         Ok(())
     }
@@ -127,9 +196,7 @@ mod tests {
     use kit::FakeDisk;
 
     fn boot(skip_damage_at: u64, disk: &mut FakeDisk) -> Result<Alone<Primary>, String> {
-        let ledger = Arc::new(crate::testing::crash_points::ledger::config());
-        let readers = Readers { has_intake: false };
-        Alone::boot(NodeConfig { ledger, readers, skip_damage_at, defects: Planted::default() }, &mut Disk::new(disk))
+        Alone::boot(NodeConfig { skip_damage_at, ..crate::ledger::tests::config() }, &mut Disk::new(disk))
     }
 
     fn submit(ledger: &mut Alone<Primary>, id: u8, disk: &mut FakeDisk) -> Option<Submitted> {

@@ -1,71 +1,144 @@
-//! Boot: reads the whole ledger, and refuses a damaged one until an operator has decided what to do.
+//! Boot reads the manifest and the log, and refuses a damaged log until an operator has decided what to do.
+//!
+//! A ledger of release 0.1.1 or earlier is just a long log, which its first boot seals file by file.
 
 use super::index::{Index, filler};
+use super::planted::Planted;
+use super::sealed::Sealed;
+use super::upkeep::{SEAL_RECORDS, Unserved};
 use super::{Config, LOG, Ledger, PLACE};
 use crate::message::Record;
 use crate::planted::Defect;
-use crate::storage::sync_seals;
+use crate::storage::{DIRECTORY, sync_seal};
 use component::Ctx;
 use contract::mark::Meaning;
-use contract::{Halt, Time, mark};
+use contract::{DiskError, Halt, Time, mark};
 use journal::{Failure, Log, Reserve};
 use std::sync::Arc;
 
 /// Gives up the unreadable records if the first of them has the number `skip_damage_at`.
-pub(super) fn recover(config: &Arc<Config>, skip_damage_at: u64, ctx: &mut Ctx<'_, Ledger>) -> Result<Ledger, Halt> {
+pub(super) fn recover(
+    config: &Arc<Config>,
+    skip_damage_at: u64,
+    planted: Planted,
+    ctx: &mut Ctx<'_, Ledger>,
+) -> Result<Ledger, Halt> {
     assert!(config.group_records > 0 && config.scan_records > 0, "knobs have their least values");
-    let mut opened = open(config, ctx);
+    let random = ctx.random();
+    let listing = list_and_sync_seals(config, ctx);
+    let mut sealed = Sealed::open(listing.as_deref().unwrap_or_default(), planted, &mut ctx.disk())?;
+    let mut opened = open_log(config, &sealed, random, ctx);
     if matches!(opened, Err(Failure::Damaged { entry, .. }) if entry == skip_damage_at) {
         journal::patch(LOG, &filler(), &mut ctx.disk())?;
-        opened = open(config, ctx);
+        opened = open_log(config, &sealed, ctx.random(), ctx);
     }
     if let Err(Failure::Damaged { file, entry: lsn }) = opened {
         // Without the lost ids the ledger cannot recognize their duplicates, so it answers nothing.
         ctx.mark(mark!("edge.ledger_rot", lsn = lsn).with_meaning(Meaning::Damage));
-        return Err(Halt::new(format!(
-            "the ledger is damaged at lsn {lsn}: an operator must restore it, or set skip_damage_at = {lsn} \
-             under [settings.primary] to go on without the unreadable records (file {file})"
-        )));
+        return Err(Halt::new(remedy(lsn, &file)));
     }
-    let ledger = opened?;
-    let Ledger { log, index, .. } = &ledger;
-    if log.torn() > 0 {
-        ctx.mark(mark!("edge.ledger_tail_repaired", bytes = log.torn()).with_meaning(Meaning::TornWrite));
+    let (log, index) = opened?;
+    let lsn = sealed.manifest().next();
+    if !(log.start()..=log.next()).contains(&lsn) {
+        listing?;
+        ctx.mark(mark!("edge.ledger_rot", lsn = lsn).with_meaning(Meaning::Damage));
+        let file = if lsn < log.start() { "ledger1.manifest" } else { LOG };
+        return Err(Halt::new(format!("the ledger's file {file}-* is missing or out of date: restore the ledger")));
     }
-    if let Some(&first) = index.lost.first() {
-        ctx.mark(
-            mark!("edge.ledger_records_damaged", records = index.lost.len(), first_lsn = first)
-                .with_meaning(Meaning::Damage),
-        );
-    }
-    config.places.found(PLACE, index.lsn_of.keys(), ctx);
-    config.places.recovered(ctx);
     assert!(index.next() == log.next(), "sequence numbers are dense");
+    sealed.remove_unused(&mut ctx.disk());
+    sealed.skip_damage_at(skip_damage_at, &mut ctx.disk())?;
+    let mut ledger = Ledger {
+        config: Arc::clone(config),
+        log,
+        index,
+        sealed,
+        paused_until: Time::ZERO,
+        reserve: Reserve::default(),
+        group: Vec::new(),
+        burst: 0,
+        submitted_at: Time::ZERO,
+    };
+    report(&mut ledger, ctx)?;
+    while ledger.is_seal_due(ctx) && ledger.upkeep(ctx)? {}
     Ok(ledger)
 }
 
-fn open(config: &Arc<Config>, ctx: &mut Ctx<'_, Ledger>) -> Result<Ledger, Failure> {
-    let random = ctx.random();
-    let mut index = Index::new();
+pub(super) fn remedy(lsn: u64, file: &str) -> String {
+    format!(
+        "the ledger is damaged at lsn {lsn}: an operator must restore it, or set skip_damage_at = {lsn} \
+         under [settings.primary] to go on without the unreadable records (file {file})"
+    )
+}
+
+/// Stored simulations depend on the number and order of these disk calls, so one listing serves both purposes, and a
+/// failed one is not repeated.
+fn list_and_sync_seals(config: &Config, ctx: &mut Ctx<'_, Ledger>) -> Result<Vec<String>, DiskError> {
+    if config.planted.has(Defect::TrustsPageCache) {
+        return Ok(Vec::new());
+    }
+    let listing = ctx.disk().list(DIRECTORY)?;
+    let number = |name: &str| match Vec::from_iter(name.split('-'))[..] {
+        [LOG, number, _, _, _, _] => number.parse::<u64>().ok(),
+        _ => None,
+    };
+    let mut files = Vec::from_iter(listing.iter().filter_map(|name| Some((number(name)?, name))));
+    files.sort_unstable();
+    for (_, file) in files {
+        sync_seal(file, &mut ctx.disk());
+    }
+    Ok(listing)
+}
+
+fn open_log(
+    config: &Config,
+    sealed: &Sealed,
+    random: u64,
+    ctx: &mut Ctx<'_, Ledger>,
+) -> Result<(Log<Record>, Index), Failure> {
+    let mut index = Index::after(sealed.manifest().end);
     let mut twice = None;
     let each = |lsn, record: Record| {
-        if !index.add(lsn, &record) {
+        // After a crash, the log may still have records that are sealed.
+        if lsn >= sealed.manifest().next() && !index.add(lsn, &record) {
             twice = Some(lsn);
         }
     };
     let log = (LOG, config.file_bytes);
-    let mut disk = ctx.disk();
     let log = if config.planted.has(Defect::TrustsPageCache) {
         #[expect(deprecated, reason = "this is the defect that it exists for")]
-        Log::recover_trusting(log, random, &mut disk, each)
+        Log::recover_trusting(log, random, &mut ctx.disk(), each)
     } else {
-        sync_seals(LOG, &mut disk);
-        Log::reopen(log, random, &mut disk, each)
+        Log::reopen(log, random, &mut ctx.disk(), each)
     }?;
-    if let Some(entry) = twice {
-        return Err(Failure::Damaged { file: LOG.to_owned(), entry });
+    twice.map_or(Ok((log, index)), |entry| Err(Failure::Damaged { file: LOG.to_owned(), entry }))
+}
+
+fn report(ledger: &mut Ledger, ctx: &mut Ctx<'_, Ledger>) -> Result<(), Halt> {
+    if ledger.log.torn() > 0 {
+        ctx.mark(mark!("edge.ledger_tail_repaired", bytes = ledger.log.torn()).with_meaning(Meaning::TornWrite));
     }
-    let config = Arc::clone(config);
-    let reserve = Reserve::default();
-    Ok(Ledger { config, log, index, reserve, group: Vec::new(), burst: 0, submitted_at: Time::ZERO })
+    let manifest = ledger.sealed.manifest();
+    let mut unread = manifest.records();
+    if let Some(first) = manifest.lost.first().map(|range| range.start).or(ledger.index.lost.first().copied()) {
+        let records = manifest.end.lsn - unread + ledger.index.lost.len() as u64;
+        ctx.mark(
+            mark!("edge.ledger_records_damaged", records = records, first_lsn = first).with_meaning(Meaning::Damage),
+        );
+    }
+    let mut ids = Vec::from_iter(ledger.index.lsn_of.keys().copied());
+    // A short index is as cheap to read as the log, and the oracles then see what is really on the disk.
+    if unread < SEAL_RECORDS as u64 {
+        match ledger.with_index(ctx, |sealed, ctx| sealed.ids(&mut ctx.disk())) {
+            Ok(sealed) => {
+                ids.extend(sealed);
+                unread = 0;
+            }
+            Err(Unserved::Refused(_)) => {}
+            Err(Unserved::Halt(halt)) => return Err(halt),
+        }
+    }
+    ledger.config.places.found_in_part(PLACE, ids, unread, ctx);
+    ledger.config.places.recovered(ctx);
+    Ok(())
 }

@@ -112,3 +112,17 @@ fn an_error_and_a_crash_at_every_effect_of_a_spill_lose_nothing() {
         }
     }
 }
+
+#[test]
+fn a_start_only_counts_the_older_files_and_a_query_still_finds_their_records() {
+    let mut rig = rig();
+    rig.accept_up_to(99);
+    rig.world.disk.calls.clear();
+    rig.boot().unwrap();
+    assert_eq!(rig.ask(A, 0, Locate(Vec::new())).unwrap().total(), 99);
+    assert_eq!(rig.world.disk.calls.iter().filter(|call| call.starts_with("read backlog")).count(), 16);
+    let located = rig.ask(A, 0, Locate(vec![21])).unwrap();
+    assert_eq!((located.total(), located.records[0].is_some()), (99, true));
+    assert_eq!(deliver(&mut rig), Vec::from_iter(1..=99));
+    rig.assert_unbroken();
+}

@@ -1,5 +1,6 @@
 //! `stormproof edge`: the commands, their flags and their help.
 
+mod ledger;
 mod put;
 mod show;
 
@@ -15,8 +16,8 @@ pub const ABOUT: &str = "Hands records in at a running edge, and shows where the
 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 some record is at no node that answered · 2 usage, or no such cluster
-  3 no edge could be reached · 4 sent, but not confirmed in time: go on with --retry
-  5 refused: the record is too long
+  3 no edge or primary could be reached · 4 sent, but not confirmed in time: go on with --retry, or trim again
+  5 refused: the record is too long, the trim is not possible, or the ledger was replaced
   7 standard output could not be written";
 
 #[derive(Subcommand)]
@@ -34,6 +35,41 @@ Without arguments, each line of the standard input is a record. It stops at the 
 If all nodes reply and a confirmed record is not found, a disk has lost it:
   stormproof cluster logs --grep damaged")]
     Status(StatusArgs),
+    /// Prints the primary's ledger: the log sequence number (LSN), id and content of each record.
+    #[command(after_help = "Examples:
+  stormproof edge ledger
+  stormproof edge ledger --from 5000 --limit 100 --json
+Control characters and binary data are escaped. Use --json for the exact bytes.")]
+    Ledger(LedgerArgs),
+    /// Deletes the oldest records of the ledger. Their duplicates are still dropped.
+    #[command(after_help = "Examples:
+  stormproof edge trim --before 5000
+It refuses to delete what an intake or an outbound gateway needs. It does not know how far your own readers are.")]
+    Trim(TrimArgs),
+}
+
+#[derive(Args)]
+struct LedgerArgs {
+    /// The first record to print; by default the oldest one.
+    #[arg(long, value_name = "LSN", value_parser = clap::value_parser!(u64).range(1..))]
+    from: Option<u64>,
+    /// Prints at most this many records.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Args)]
+struct TrimArgs {
+    /// The first record to keep.
+    #[arg(long, value_name = "LSN")]
+    before: u64,
+    /// Also deletes records that the intake has not read, and the evidence of an outbound gateway.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    common: Common,
 }
 
 #[derive(Args)]
@@ -65,6 +101,8 @@ pub fn main(args: &[OsString]) -> ExitCode {
     match parse(args, "stormproof edge", ABOUT, EXIT_CODES) {
         Ok(Command::Put(args)) => args.common.run(put::run(&args)),
         Ok(Command::Status(args)) => args.common.run(show::run(&args)),
+        Ok(Command::Ledger(args)) => args.common.run(ledger::print(&args)),
+        Ok(Command::Trim(args)) => args.common.run(ledger::trim(&args)),
         Err(code) => code,
     }
 }

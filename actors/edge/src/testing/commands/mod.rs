@@ -3,11 +3,13 @@
 mod check;
 mod empty;
 mod put;
+mod reader;
 mod writer;
 
 pub(crate) use check::Check;
 pub(crate) use empty::Empty;
 pub(crate) use put::Put;
+pub(crate) use reader::Reader;
 pub(crate) use writer::Writer;
 
 use contract::Duration;

@@ -24,6 +24,8 @@ impl Custody {
         let place = || mark.text("place").unwrap_or_default().to_owned();
         match &*mark.kind {
             "custody.stored" => self.places.entry(place()).or_default().extend(mark.numbers("ids")),
+            // A later mark reports the content of an unread file.
+            "custody.found" if mark.number("unread").is_some() => {}
             "custody.found" => {
                 self.places.insert(place(), mark.numbers("ids").into_iter().collect());
             }

@@ -29,7 +29,8 @@ component::facts! {
         Moved { from: String, to: String } = "custody.moved",
         /// The place is about to be unlinked; its content no longer counts.
         Removed { place: String } = "custody.removed",
-        /// At boot exactly these were read back and made durable again.
+        /// At boot exactly these were read back and made durable again. If the mark has the field `unread`, the place
+        /// also has that many older records.
         Found { place: String, ids: Vec<u64> } = "custody.found",
         /// Every place whose name starts with `node` has been reported by `custody.found`.
         Recovered { node: String } = "custody.recovered",
@@ -97,7 +98,9 @@ impl Custody {
         let place = self.places.touch(place, seen.process);
         // Only a booting process reads places back, even if the end of its predecessor was never reported.
         self.places.set_phase(place, Phase::Recovering { found: false });
-        let dropped = self.places.replace(place, ids.iter().copied(), seen.event);
+        // A later mark reports the unread records of a backlog, and `exactly_once` counts those of a ledger.
+        let unread = if seen.mark.number("unread").is_some() { self.places.ids(place) } else { Vec::new() };
+        let dropped = self.places.replace(place, ids.iter().copied().chain(unread), seen.event);
         self.places.set_phase(place, Phase::Recovering { found: true });
         for &id in ids {
             self.note_delivery(id);

@@ -29,9 +29,10 @@ impl Ledger {
         self.order.len()
     }
 
-    /// The record ids, in ascending order.
-    pub(super) fn ids(&self) -> impl Iterator<Item = u64> + '_ {
-        self.positions.keys().copied()
+    /// The ids of the records that are certainly at position `first` or later, in ascending order.
+    pub(super) fn ids_from(&self, first: usize) -> impl Iterator<Item = u64> + '_ {
+        let first_unknown = self.order.iter().position(Option::is_none);
+        self.positions.iter().filter(move |(_, at)| at.or(first_unknown) >= Some(first)).map(|(id, _)| *id)
     }
 
     /// Whether it holds the record.

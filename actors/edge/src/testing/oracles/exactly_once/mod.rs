@@ -5,7 +5,7 @@
 //! back (`custody.found` of a place named `ledger`).
 //!
 //! - A record is applied at most once, at the next LSN, and only after a client sent it.
-//! - Every later recovery finds what was applied.
+//! - Every later recovery finds what was applied. It may leave the oldest records unread, and only count them.
 //! - A completed scan shows the ledger from its start, in order, with at least what was applied when the scan began. So
 //!   scans never shrink, and each is a prefix of the next.
 //! - Scans return the records as their clients handed them in.
@@ -164,9 +164,10 @@ impl ExactlyOnce {
             let facts = format!("recovery read record {twice} twice from {place}");
             return Err(broken("record twice in the ledger", facts));
         }
+        let unread = seen.mark.number("unread").unwrap_or(0) as usize;
         let there: BTreeSet<u64> = ids.iter().copied().collect();
         let known = self.ledgers.entry(seen.process).or_default();
-        if let Some(lost) = known.ids().find(|id| !there.contains(id)) {
+        if let Some(lost) = known.ids_from(unread).find(|id| !there.contains(id)) {
             let held = self.records.get(&lost).and_then(|record| record.held).map_or(0, |held| held.event);
             let facts = format!("record {lost} was applied, and recovery did not find it in {place}");
             return Err(broken("applied record lost", facts).of_loss().seen_in(&[held]));

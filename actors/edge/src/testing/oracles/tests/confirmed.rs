@@ -56,3 +56,33 @@ fn a_restore_without_the_edges_takes_back_only_delivered_records() {
         reader put.read_back ids=[]   <- E2";
     check(oracle::<Confirmed>(), story);
 }
+
+#[test]
+fn a_restored_edge_owes_its_undelivered_records_and_those_of_the_backup() {
+    let restored = "
+        put put.confirmed id=1
+        edge operator.backed_up
+        put put.confirmed id=2
+        put put.confirmed id=3
+        primary edge.ledger_applied id=1 lsn=1
+        primary edge.ledger_applied id=2 lsn=2
+        edge operator.kept_records
+        edge operator.restored";
+    for read in ["[1 3]", "[1]   <- E2", "[3]   <- E2"] {
+        check(oracle::<Confirmed>(), &format!("{restored}\nreader put.read_back ids={read}"));
+    }
+}
+
+#[test]
+fn a_reader_gets_each_record_of_the_ledger_once() {
+    for read in ["[3]", "[]   <- E2", "[3 3]   <- E2"] {
+        after_a_restore(&format!("reader reader.following\nreader reader.followed ids={read}"));
+    }
+}
+
+#[test]
+fn a_recovery_must_count_the_records_that_it_does_not_read() {
+    let found = "primary edge.ledger_applied id=1 lsn=2\nprimary custody.found place=primary-0/ledger ids=[]";
+    after_a_restore(&format!("{found} unread=2\nfinish"));
+    after_a_restore(&format!("{found} unread=1   <- E2"));
+}

@@ -362,3 +362,10 @@ fn malformed_histories_are_reported() {
         check(oracle::<ExactlyOnce>(), story);
     }
 }
+
+#[test]
+fn a_recovery_may_leave_only_the_oldest_records_unread() {
+    for found in ["[18] unread=1", "[] unread=2", "[] unread=1   <- E2", "[17] unread=1   <- E2"] {
+        after_applied(&format!("primary custody.found place=primary-0/ledger ids={found}"));
+    }
+}
