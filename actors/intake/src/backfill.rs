@@ -33,15 +33,17 @@ impl Backfill {
         timeline: u64,
         subgraph: impl Fn(&Record) -> u32,
     ) -> bool {
+        let mut has_gap = cursor.digest.is_none();
         for (lsn, record) in &page.rows {
+            has_gap |= cursor.lsn < self.end.lsn && *lsn > cursor.lsn + 1;
             if *lsn <= self.end.lsn {
                 cursor = cursor.after(*lsn, record);
                 self.unsent.insert((subgraph(record), timeline), *lsn);
             }
         }
         self.cursor = page.next.is_some_and(|next| next <= self.end.lsn).then_some(cursor);
-        // Without a digest, damage may have taken the last record.
-        self.cursor.is_some() || cursor == self.end || self.end.digest.is_none()
+        // After a trim or damage, there is no digest to compare, and the last record may be missing.
+        self.cursor.is_some() || cursor == self.end || self.end.digest.is_none() || has_gap
     }
 
     pub(crate) fn next_feed(&self) -> Option<Feed> {

@@ -255,7 +255,10 @@ impl Feeder {
     fn add_row(&mut self, timeline: u64, lsn: u64, record: &Record, ctx: &mut Ctx<'_, Self>) {
         let expected = self.cursor.lsn + 1;
         assert!(lsn >= expected, "rows are in order");
-        if lsn > expected {
+        if lsn > expected && self.cursor.lsn == 0 {
+            // An intake with a new disk finds a trimmed ledger. If the cause is damage, the primary reports it.
+            ctx.mark(mark!("intake.ledger_begins_late", first_lsn = lsn).with_meaning(Meaning::Notice));
+        } else if lsn > expected {
             ctx.mark(
                 mark!("intake.ledger_damaged", first_lsn = expected, records = lsn - expected)
                     .with_meaning(Meaning::Damage),

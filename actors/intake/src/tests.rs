@@ -1,4 +1,4 @@
-//! Tests of the code that no scenario reaches: the deprecated type, and the disks that it and 0.1.0 leave behind.
+//! Tests of the deprecated type, and of the disks that it and 0.1.0 leave behind.
 #![expect(deprecated, reason = "it is under test")]
 
 use crate::feeder::{Feeder, NodeConfig};
@@ -143,5 +143,13 @@ fn any_sequence_of_headers_and_entries_resumes_with_the_last_note() {
         }
         let feed = Rig::current(host).host.take::<RequestMessage<Feed>>().pop();
         assert_eq!(feed.map(|(_, asked)| (asked.question.source, asked.question.sequence)), expected, "seed {seed}");
+    }
+}
+
+#[test]
+fn an_upgrade_ends_on_a_trimmed_ledger() {
+    let end = Cursor::START.after(1, &record(7)).after(2, &record(8));
+    for kept in [page(2, &[8, 9]), page(3, &[9])] {
+        assert!(crate::backfill::Backfill::new(end).add(Cursor::START, &kept, 50, |_| 0));
     }
 }

@@ -13,8 +13,8 @@ component::facts! {
         Began {} = "intake.began",
         /// The ledger has a record.
         Applied { id: u64, lsn: u64 } = "edge.ledger_applied",
-        /// At boot exactly these records were read back from the place.
-        Found { place: String, ids: Vec<u64> } = "custody.found",
+        /// At boot the place had these records, and `unread` older ones.
+        Found { place: String, ids: Vec<u64>, unread: Option<u64> } = "custody.found",
         /// The intake has come to this record.
         Sent { record: u64 } = "intake.sent",
         /// The intake sends a record with this position.
@@ -30,6 +30,8 @@ component::facts! {
 pub(crate) struct Cursors {
     is_reading: bool,
     ledger: BTreeSet<u64>,
+    /// The record that each log sequence number was last given to.
+    applied: BTreeMap<u64, u64>,
     /// Records that vanished when the ledger was replaced. The intake may have read them before.
     vanished: BTreeSet<u64>,
     sent: BTreeSet<u64>,
@@ -80,12 +82,14 @@ impl Oracle for Cursors {
             Fact::Began {} | Fact::Returned {} => self.is_reading = true,
             Fact::Applied { id, lsn } => {
                 self.ledger.insert(id);
+                self.applied.insert(lsn, id);
                 if !self.sent.contains(&id) {
                     self.unsent.insert(lsn, id);
                 }
             }
-            Fact::Found { place, ids } if place.ends_with("/ledger") => {
-                let found = BTreeSet::from_iter(ids);
+            Fact::Found { place, ids, unread } if place.ends_with("/ledger") => {
+                let older = self.applied.range(..=unread.unwrap_or(0)).map(|(_, id)| *id);
+                let found = BTreeSet::from_iter(older.chain(ids));
                 self.vanished.extend(self.ledger.difference(&found));
                 self.unsent.retain(|_, id| found.contains(id));
                 self.ledger = found;
