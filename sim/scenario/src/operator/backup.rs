@@ -2,12 +2,16 @@
 
 use super::identities::{Identities, true_date};
 use super::{Job, Operator};
-use contract::{DiskError, NodeId, Wall, mark};
+use contract::{DiskError, NodeId, Protocol, Wall, mark};
 use kernel::World;
+use kernel::internal::Behaviour;
 use kernel::operator::Files;
 use oracles::{RESTORED, restore_record};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The files of an edge's undelivered records begin with these names. `cluster restore` has the same list.
+const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-", "backlog1.log-"];
 
 /// The disks of some nodes at one moment.
 #[derive(Default)]
@@ -47,7 +51,12 @@ impl Operator {
         let backup = if is_covered { Arc::clone(&self.backup) } else { self.back_up(job, world) };
         let now = true_date(world);
         for node in nodes {
-            must_fit(world.replace_disk(*node, &backup.restored_disk(*node, now)));
+            let mut files = backup.restored_disk(*node, now);
+            if self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS && is_edge(*node, world) {
+                keep_records(world.copy_disk(*node), &mut files);
+                job.report_each(world, &[*node], &mark!("operator.kept_records"));
+            }
+            must_fit(world.replace_disk(*node, &files));
             if nodes.len() > 1 {
                 self.restored.insert(*node, now);
             }
@@ -55,6 +64,23 @@ impl Operator {
         self.identities.restore(nodes, &backup.identities, now);
         world.disconnect(nodes);
         job.report_each(world, nodes, &mark!("operator.restored"));
+    }
+}
+
+/// An edge is recognised by its protocol, because another program may have a role of its own named `edge`.
+fn is_edge(node: NodeId, world: &World) -> bool {
+    let mut processes = world.plan().processes.iter().filter(|process| process.node == node);
+    processes.any(|process| process.blueprint.accepts(Protocol::of("edge.drain/1")))
+}
+
+/// Adds an edge's present record files to its backup, as `cluster restore` does. The longer of two versions wins.
+fn keep_records(present: Files, restored: &mut Files) {
+    for (name, bytes) in present {
+        let mut suffixes = RECORD_FILES.iter().filter_map(|prefix| name.strip_prefix(prefix));
+        let has_records = suffixes.any(|suffix| suffix.chars().all(|it| it == '-' || it.is_ascii_hexdigit()));
+        if has_records && bytes.as_ref().map(Vec::len) > restored.get(&name).and_then(Option::as_ref).map(Vec::len) {
+            restored.insert(name, bytes);
+        }
     }
 }
 
