@@ -124,6 +124,7 @@ impl Node {
             let handle = local.door.clone();
             let mut host = process_host(local, identity, &network, &limits)?;
             host.storage.hook = hook.cloned().map(AssertUnwindSafe);
+            host.storage.reclaim_in_background();
             let vitals = Arc::clone(host.storage.vitals());
             all_vitals.insert(id, Arc::clone(&vitals));
             let exited = exited.clone();

@@ -4,11 +4,14 @@
 //! directory; `..` and absolute paths are refused before the kernel sees them, and symbolic links are
 //! not followed. A handle number is never used twice, so a stale handle is an error and never another file.
 
+mod reclaim;
+
 use crate::machine::{Call, MACHINE};
 use crate::unsynced::{Unsynced, open_dir_at};
 use crate::vitals::Vitals;
 use contract::disk::{Space, Stat, Storage};
 use contract::{DiskError, Duration, File, Open};
+use reclaim::Reclaimer;
 use rustix::fd::OwnedFd;
 use rustix::fs::{AtFlags, CWD, Dir, FileType, FlockOperation, Mode, OFlags};
 use rustix::io::{Errno, retry_on_intr};
@@ -30,6 +33,7 @@ pub struct DirStorage {
     root: OwnedFd,
     files: BTreeMap<u32, OpenFile>,
     unsynced: Unsynced,
+    reclaimer: Option<Reclaimer>,
     next: u32,
     open_files_max: usize,
     faults: BTreeMap<DiskError, u64>,
@@ -87,6 +91,7 @@ impl DirStorage {
             root,
             files,
             unsynced: Unsynced::default(),
+            reclaimer: None,
             next: 1,
             open_files_max,
             faults,
@@ -94,6 +99,12 @@ impl DirStorage {
             vitals,
             hook: None,
         })
+    }
+
+    /// Leaves the slow part of each `unlink` to another thread, so that the process goes on serving.
+    #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only nodes serve requests"))]
+    pub(crate) fn reclaim_in_background(&mut self) {
+        self.reclaimer = Some(Reclaimer::default());
     }
 
     /// Measures its syncs.
@@ -279,7 +290,12 @@ impl Storage for DirStorage {
 
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
         let path = self.changing(path)?;
-        self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::empty()))
+        let held = self.reclaimer.as_ref().and_then(|_| reclaim::hold(&self.root, &path));
+        self.device(Call::Change, |disk| rustix::fs::unlinkat(&disk.root, path.as_str(), AtFlags::empty()))?;
+        if let Some((reclaimer, file)) = self.reclaimer.as_mut().zip(held) {
+            reclaimer.close(file);
+        }
+        Ok(())
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
