@@ -74,6 +74,19 @@ impl Follower {
         self.phase = Phase::Loading(loading);
     }
 
+    /// Stops following the log, and starts again from the newest snapshot.
+    pub(crate) fn restart<S: Follows>(&mut self, ctx: &mut Ctx<'_, S>) {
+        if let Phase::Following(tail) = &self.phase {
+            tail.close(ctx);
+            self.start(ctx);
+        }
+    }
+
+    /// Starts a reader of the territory's log at this entry.
+    pub(crate) fn tail_from<S: Follows>(&self, lsn: u64, ctx: &mut Ctx<'_, S>) -> Tail {
+        Tail::follow_at(self.log_node, &self.config.log, self.territory, lsn, ctx)
+    }
+
     /// Handles a reply of the routing service: see [`Follower::hear_objects`].
     pub fn hear_service<S: Follows>(
         &mut self,
@@ -104,8 +117,7 @@ impl Follower {
             Some(Loaded::Until(lsn)) => {
                 // If the log after it is trimmed meanwhile, there is a newer snapshot.
                 loading.release(&mut self.access, ctx);
-                let tail = Tail::follow_at(self.log_node, &self.config.log, self.territory, lsn + 1, ctx);
-                self.phase = Phase::Following(tail);
+                self.phase = Phase::Following(self.tail_from(lsn + 1, ctx));
             }
         }
         Ok(loaded)

@@ -8,6 +8,7 @@
 //! The stream itself says how far it is: its last record names the entry. If the egress is lost, the next one reads the newest
 //! snapshot and goes on after that entry. If the snapshot is newer, the readers are told which versions they have missed.
 
+mod backlog;
 mod planted;
 
 use crate::decay::Rounding;
@@ -22,6 +23,7 @@ use crate::loading::Loaded;
 use crate::locator::HOST_TIMEOUT_MAX;
 use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
+use backlog::Backlog;
 use component::{Backoff, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Blob, Duration, Halt, Time, codec, limit};
@@ -32,6 +34,8 @@ use std::sync::Arc;
 const BATCH: usize = 100;
 /// Bytes after which a batch ends.
 const BATCH_BYTES: usize = 100_000;
+/// The memory of a queued record, apart from its encoding.
+const RECORD_OVERHEAD_BYTES: usize = 48;
 /// The time after which an idle egress repeats its release.
 const RELEASE_EVERY: Duration = Duration::from_secs(10);
 
@@ -79,6 +83,10 @@ pub struct Egress {
     queued_lsn: u64,
     /// Records that are to be published, with their entries.
     queue: VecDeque<QueuedRecord>,
+    /// The memory of those records.
+    queue_bytes: usize,
+    /// Set while the news of some entries that were read are not in the queue, because it was full.
+    backlog: Option<Backlog>,
     /// The number of the next record in the stream.
     next: u64,
     /// Batches on their way, by request: the last entry of each.
@@ -100,6 +108,12 @@ pub struct Egress {
 struct QueuedRecord {
     lsn: u64,
     bytes: Blob,
+}
+
+impl QueuedRecord {
+    fn weight(&self) -> usize {
+        RECORD_OVERHEAD_BYTES + self.bytes.len()
+    }
 }
 
 /// A request for a barrier, and the pulses that it serves.
@@ -138,6 +152,8 @@ impl Service for Egress {
             follower,
             queued_lsn: 0,
             queue: VecDeque::new(),
+            queue_bytes: 0,
+            backlog: None,
             next: 0,
             sending: BTreeMap::new(),
             host: 0,
@@ -170,6 +186,9 @@ impl Service for Egress {
                 self.ask_host(ctx);
             }
             Heard::Passed(answer) => self.on_passed(answer, ctx),
+            Heard::Log(answer) if self.backlog.as_ref().is_some_and(|backlog| backlog.asked(answer.id)) => {
+                self.on_backlog_read(answer, ctx)?;
+            }
             Heard::Log(answer) => {
                 for (lsn, entry) in self.follower.hear_entries(answer, ctx)? {
                     self.apply(lsn, entry, ctx);
@@ -205,6 +224,7 @@ impl Egress {
             None => {}
             Some(Loaded::Failed) => ctx.set_timer_about(Timer::Load, self.config.again_after),
             Some(Loaded::Until(lsn)) => {
+                self.end_backlog(ctx);
                 if lsn > self.queued_lsn {
                     let stands = |(subgraph, it): (&u32, &Subgraph)| (*subgraph, it.head.version, What::Stands);
                     let news = self.follower.state.subgraphs.iter().map(stands).collect();
@@ -219,8 +239,9 @@ impl Egress {
 
     fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Self>) {
         ctx.mark(entry.mark(self.config.territory, lsn));
+        self.begin_backlog_if_full(ctx);
         let news = follow(&mut self.follower.state, lsn, entry, self.config.planted);
-        if !news.is_empty() && lsn > self.queued_lsn {
+        if !news.is_empty() && lsn > self.queued_lsn && self.backlog.is_none() {
             self.enqueue(&Record { lsn, news });
         }
     }
@@ -228,7 +249,9 @@ impl Egress {
     fn enqueue(&mut self, record: &Record) {
         // Numbers have an encoding, and a record is not longer than its entry, apart from a few numbers for each subgraph.
         let bytes = codec::encode(record).unwrap_or_else(|why| unreachable!("a record is encoded: {why}"));
-        self.queue.push_back(QueuedRecord { lsn: record.lsn, bytes: bytes.into() });
+        let queued = QueuedRecord { lsn: record.lsn, bytes: bytes.into() };
+        self.queue_bytes += queued.weight();
+        self.queue.push_back(queued);
         self.queued_lsn = record.lsn;
     }
 
@@ -261,6 +284,7 @@ impl Egress {
             && let Some(record) = self.queue.pop_front()
         {
             bytes += record.bytes.len();
+            self.queue_bytes -= record.weight();
             last = record.lsn;
             records.push(record.bytes);
         }
@@ -278,6 +302,7 @@ impl Egress {
         }
         ctx.emit(Fact::Published { territory: self.config.territory, lsn });
         self.publish(ctx);
+        self.read_backlog(ctx);
         if self.sending.is_empty() {
             self.release(lsn, ctx);
         }
