@@ -8,7 +8,7 @@ use std::ops::Range;
 /// The interfaces have no such part below this depth. Each level parses its text again.
 const DEPTH: usize = 12;
 /// The fields whose values clients join from event to event.
-pub(super) const STREAMED: [&str; 13] = [
+pub(super) const STREAMED: [&str; 15] = [
     "content",
     "text",
     "delta",
@@ -18,6 +18,8 @@ pub(super) const STREAMED: [&str; 13] = [
     "thinking",
     "reasoning",
     "reasoning_content",
+    "reasoning_text",
+    "summary",
     "refusal",
     "transcript",
     "stdout",
@@ -34,7 +36,20 @@ const ENDINGS: [&str; 6] = ["stop", "done", "completed", "incomplete", "failed",
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Channel {
     pub(super) indexes: Vec<u64>,
-    pub(super) field: &'static str,
+    /// A hash of the names of the enclosing fields. Some services repeat a field under another parent.
+    parents: u64,
+    field: &'static str,
+}
+
+impl Channel {
+    /// Whether this text has ended, given the channels that the latest event of a chat has continued.
+    pub(super) fn is_ended_by(&self, continued: &[Channel]) -> bool {
+        // Tool calls have a second index, and may be interleaved.
+        let is_tool_call = self.indexes.len() > 1 && matches!(self.field, "arguments" | "input");
+        let is_same_choice =
+            |other: &Channel| !self.indexes.is_empty() && other.indexes.first() == self.indexes.first();
+        !is_tool_call && !continued.contains(self) && continued.iter().any(is_same_choice)
+    }
 }
 
 #[derive(Debug)]
@@ -45,14 +60,15 @@ pub(super) enum Part {
     Text { span: Range<usize>, escapes: usize, channel: Option<Channel> },
     /// The channels whose indexes begin with these have ended.
     End(Vec<u64>),
-    /// A chat choice has moved on to this field, so its other fields have ended.
-    Switch(Channel),
+    /// A chat choice continues this field. Those of its fields that the same event leaves out have ended.
+    Continues(Channel),
 }
 
 /// The context that a value inherits from its enclosing objects.
 #[derive(Clone, Default)]
 struct Scope {
     indexes: Vec<u64>,
+    parents: u64,
     depth: usize,
     is_streamed: bool,
     is_choice: bool,
@@ -112,12 +128,15 @@ impl Layout<'_> {
             if let Some(text) = string(name).filter(|text| !text.is_empty())
                 && let Some(field) = STREAMED.into_iter().find(|field| field == name)
             {
-                let channel = (self.is_event && is_streamed && !scope.is_batch)
-                    .then(|| Channel { indexes: scope.indexes.clone(), field });
+                let channel = (self.is_event && is_streamed && !scope.is_batch).then(|| Channel {
+                    indexes: scope.indexes.clone(),
+                    parents: scope.parents,
+                    field,
+                });
                 if scope.is_choice
                     && let Some(channel) = &channel
                 {
-                    found(Part::Switch(channel.clone()));
+                    found(Part::Continues(channel.clone()));
                 }
                 // The requests of a batch are not at hand, so only the text shows that it is structured output.
                 let is_json = self.contains_json(kind, field) || (scope.is_batch && contains_object(value));
@@ -126,7 +145,8 @@ impl Layout<'_> {
             // In a tool's input, the names of fields are the user's and mean nothing here.
             } else if value.get().starts_with(['{', '[']) && !matches!(&**name, "input" | "arguments" | "metadata") {
                 let is_choice = scope.is_choice || name == "choices";
-                self.walk(value.get(), Scope { is_streamed, is_choice, ..scope.clone() }, found);
+                let parents = xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), scope.parents);
+                self.walk(value.get(), Scope { parents, is_streamed, is_choice, ..scope.clone() }, found);
             }
         }
         let is_ending = scope.depth == 1 && ENDINGS.iter().any(|word| kind.ends_with(word));

@@ -291,6 +291,7 @@ impl Restorer {
 
     fn json(&mut self, line: &[u8]) {
         let mut handled = Vec::new();
+        let mut continued = Vec::new();
         let layout = Layout { line, is_event: self.form == Form::Lines, is_structured: self.is_structured };
         layout.parts(&mut |part| match part {
             Part::Signed(span) => handled.push(span),
@@ -299,9 +300,9 @@ impl Restorer {
                 self.text(line, span, escapes, channel);
             }
             Part::End(indexes) => self.tails.retain(|it, _| !it.indexes.starts_with(&indexes)),
-            // Tool calls have a second index, and may be interleaved.
-            Part::Switch(to) => self.tails.retain(|it, _| *it == to || Some(&*it.indexes) != to.indexes.get(..1)),
+            Part::Continues(channel) => continued.push(channel),
         });
+        self.tails.retain(|channel, _| !channel.is_ended_by(&continued));
         handled.push(line.len()..line.len());
         handled.sort_by_key(|span| span.start);
         let mut from = 0;

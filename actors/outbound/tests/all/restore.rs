@@ -267,3 +267,17 @@ fn structured_output_is_recognised_by_its_place_in_the_request() {
     assert!(asks(json!({ "text": format })) && asks(json!({ "output_config": format })));
     assert!(!asks(json!({ "tools": [format], "response_format": { "type": "text" } })));
 }
+
+#[test]
+fn fields_that_one_event_streams_side_by_side_are_all_restored() {
+    let event = |delta: Value| framed(&json!({ "choices": [{ "index": 0, "delta": delta }] }));
+    let mut body = String::new();
+    for letter in format!("{} p", replaced(naming(), ADA)).chars() {
+        let details = json!([{ "index": 0, "text": letter }, { "index": 1, "summary": letter }]);
+        body += &event(json!({ "reasoning": letter, "reasoning_details": details, "extra": { "reasoning": letter } }));
+    }
+    body += &event(json!({ "content": "Hello!" }));
+    let passed = String::from_utf8(later_reply(EVENTS).push(body.as_bytes())).unwrap();
+    assert_eq!(passed.matches(ADA).count(), 4, "{passed}");
+    assert!(passed.contains("Hello!"), "the end of the reasoning does not hold up the answer");
+}
