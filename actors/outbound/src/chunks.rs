@@ -27,6 +27,14 @@ impl Sample {
         chunks.dedup();
         Sample(chunks[..chunks.len().min(SAMPLED)].to_vec())
     }
+
+    /// The identity and the length of each chunk.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn chunks(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.0.iter().map(|chunk| (*chunk, chunk & LENGTH))
+    }
 }
 
 /// The chunks that one destination has been sent.

@@ -63,6 +63,8 @@ pub use testing::oracles::oracles;
 const BATCH: usize = 128;
 /// The wait before a write is repeated that the disk has refused.
 const WRITE_RETRY_DELAY: contract::Duration = contract::Duration::from_millis(200);
+/// How often a boundary repeats a reservation that waits in the purse's queue.
+const QUEUE_HEARTBEAT: contract::Duration = contract::Duration::from_millis(500);
 
 /// The value of [`BATCH`] in this run.
 fn batch_max<A: contract::Actor>(ctx: &mut contract::Context<'_, A>) -> usize {

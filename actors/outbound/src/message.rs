@@ -137,6 +137,29 @@ pub struct Reserve {
 }
 request!(Reserve => Grant = "outbound.reserve/2");
 
+/// A [`Reserve`] that gets no reply while only open reservations are in its way. It keeps its place in the purse's queue
+/// as long as it is repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveInTurn(pub(crate) Reserve);
+request!(ReserveInTurn => Grant = "outbound.reserve/3");
+
+impl From<Reserve> for ReserveInTurn {
+    fn from(reserve: Reserve) -> ReserveInTurn {
+        ReserveInTurn(reserve)
+    }
+}
+
+/// Tells a carrier that a transmission waits for room in a budget. The carrier replies when its sender gives up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Delayed {
+    /// The transmission.
+    pub transmission: u64,
+    /// The account that has too little left.
+    pub account: String,
+}
+request!(Delayed => () = "outbound.delayed/1");
+
 /// The reply to [`Reserve`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Grant {

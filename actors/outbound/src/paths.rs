@@ -1,7 +1,5 @@
 //! The paths of a policy's `drop`: dotted, or as in jq, JSONPath or JSON Pointer.
 
-use serde::{Deserialize, Deserializer};
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// A field, or the item of a list with this number.
@@ -12,14 +10,20 @@ pub(super) enum Step {
     Descend,
 }
 
-/// Reads `drop`, and refuses a path that it does not understand.
-pub(super) fn checked<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
-    let paths = Vec::<String>::deserialize(from)?;
-    if let Some(path) = paths.iter().find(|path| parse(path).is_none()) {
-        let remedy = "write one path to a string, as \"messages.name\", and quote an unusual name, as \"a['b,c']\"";
-        return Err(serde::de::Error::custom(format!("`{path}` in `drop` is not the path of a field: {remedy}")));
-    }
-    Ok(paths)
+/// Whether a path has one of the known spellings.
+pub(super) fn is_valid(path: &str) -> bool {
+    parse(path).is_some()
+}
+
+/// Whether the paths remove the field that these names lead to, or an object around it.
+pub(super) fn removes(paths: &[String], names: &[&str]) -> bool {
+    let readings = readings(paths);
+    let mut remaining = Remaining::default();
+    remaining.begin(&readings);
+    names.iter().any(|name| {
+        remaining = remaining.field(name);
+        remaining.is_match()
+    })
 }
 
 /// Every reading of the paths. Names may contain `/` or `$`, so the plain dotted reading always applies too.

@@ -4,9 +4,11 @@
 
 use super::cost::{Account, Amount, MONEY_UNIT, Price};
 use super::opaque::Opaque;
+use super::paths;
 use super::tariff::Tariff;
 use contract::Wall;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use toml::Spanned;
 
@@ -43,7 +45,7 @@ pub struct Destination {
     #[serde(default)]
     pub trust: Trust,
     /// Paths of JSON fields that are dropped. Items of a list have the path of the list.
-    #[serde(default, deserialize_with = "super::paths::checked")]
+    #[serde(default)]
     pub drop: Vec<String>,
     /// Headers that are passed on beside the usual ones.
     #[serde(default)]
@@ -190,6 +192,20 @@ pub struct PolicyError {
     pub message: String,
 }
 
+/// The positions of a policy's paths and prices in its file, which [`Destination`] does not keep.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Located {
+    destinations: BTreeMap<String, LocatedRules>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct LocatedRules {
+    drop: Vec<Spanned<String>>,
+    prices: BTreeMap<Spanned<String>, IgnoredAny>,
+}
+
 /// Why a budget can never apply. The text completes that sentence.
 #[derive(Debug, thiserror::Error)]
 enum Inapplicable<'p> {
@@ -209,12 +225,39 @@ impl Policy {
     /// # Errors
     /// The first error in it.
     pub fn read(text: &str) -> Result<Policy, PolicyError> {
+        let (policy, dead_rules) = Policy::read_with_dead_rules(text)?;
+        dead_rules.into_iter().next().map_or(Ok(policy), Err)
+    }
+
+    /// Reads a policy, and lists the paths, prices and budgets that can never apply. The first releases accepted them.
+    ///
+    /// # Errors
+    /// The first error of any other kind.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn read_with_dead_rules(text: &str) -> Result<(Policy, Vec<PolicyError>), PolicyError> {
         let error = |at: usize, message: String| PolicyError {
             line: 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count(),
             message,
         };
-        let policy: Policy = toml::from_str(text)
-            .map_err(|wrong| error(wrong.span().map_or(0, |span| span.start), wrong.message().to_owned()))?;
+        let malformed =
+            |wrong: toml::de::Error| error(wrong.span().map_or(0, |span| span.start), wrong.message().to_owned());
+        let policy: Policy = toml::from_str(text).map_err(malformed)?;
+        let mut dead_rules = Vec::new();
+        for rules in toml::from_str::<Located>(text).map_err(malformed)?.destinations.values() {
+            for path in rules.drop.iter().filter(|path| !paths::is_valid(path.get_ref())) {
+                let remedy =
+                    "write one path to a string, as \"messages.name\", and quote an unusual name, as \"a['b,c']\"";
+                let message = format!("`{}` in `drop` is not the path of a field: {remedy}", path.get_ref());
+                dead_rules.push(error(path.span().start, message));
+            }
+            for name in rules.prices.keys().filter(|name| name.get_ref().contains('*')) {
+                let remedy = "write the start of a name without `*`, or \"\" for all models";
+                let message = format!("the price of `{}` matches no model: {remedy}", name.get_ref());
+                dead_rules.push(error(name.span().start, message));
+            }
+        }
         for (Name(name), spanned) in &policy.budgets {
             let budget = spanned.get_ref();
             if budget.limit() == Amount::MAX {
@@ -228,10 +271,11 @@ impl Policy {
                 return Err(error(unknown.span().start, policy.unknown(&unknown.get_ref().0)));
             }
             if let Err(why) = policy.check_reach(budget) {
-                return Err(error(spanned.span().start, format!("the budget `{name}` can never apply {why}")));
+                dead_rules.push(error(spanned.span().start, format!("the budget `{name}` can never apply {why}")));
             }
         }
-        Ok(policy)
+        dead_rules.sort_by_key(|rule| rule.line);
+        Ok((policy, dead_rules))
     }
 
     /// Checks that each name in a budget can occur in a request that is charged to it.

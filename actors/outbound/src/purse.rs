@@ -6,14 +6,17 @@
 //! Every entry of the log replaces one value. So the log is compacted by appending all values again and cutting off
 //! what came before, and a crash in between does no harm. Replies wait until all changes before them are durable.
 
+mod queue;
+
 use super::cost::{Account, Amount};
 use super::evidence::Job;
-use super::message::{Balances, Cancel, Grant, Refusal, Reserve, Settle, SettleJobs, Settlement};
+use super::message::{Balances, Cancel, Grant, Refusal, Reserve, ReserveInTurn, Settle, SettleJobs, Settlement};
 use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Call, Ctx, Request, Service};
 use contract::mark::Meaning;
 use contract::{Duration, Halt, mark};
 use journal::{Failure, Log};
+use queue::Queue;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -43,6 +46,8 @@ component::hears! {
         Balances(Request<Balances>),
         /// After spending, if jobs are involved.
         SettleJobs(Request<SettleJobs>),
+        /// A boundary waits for room in a budget.
+        ReserveInTurn(Request<ReserveInTurn>),
     }
 }
 
@@ -81,6 +86,7 @@ struct JobState {
 #[derive(Clone, Debug)]
 enum Held {
     Reserve(Call<Reserve>, Grant),
+    ReserveInTurn(Call<ReserveInTurn>, Grant),
     Settle(Call<Settle>),
     SettleJobs(Call<SettleJobs>),
     Cancel(Call<Cancel>, bool),
@@ -106,6 +112,7 @@ pub struct PurseV2 {
     /// Where the log must end once all changes so far are written.
     due: u64,
     held: Vec<Held>,
+    queue: Queue,
 }
 
 impl Service for PurseV2 {
@@ -130,6 +137,7 @@ impl Service for PurseV2 {
             reported_jobs: BTreeMap::new(),
             unwritten: Vec::new(),
             held: Vec::new(),
+            queue: Queue::default(),
         };
         for entry in entries {
             purse.apply(entry);
@@ -146,19 +154,26 @@ impl Service for PurseV2 {
             }
         }
         let held = match heard {
-            Input::Reserve(Request { call, question }) => Held::Reserve(call, self.reserve(question)),
-            Input::Cancel(Request { call, question }) => Held::Cancel(call, self.cancel(question)),
+            Input::Reserve(Request { call, question }) => {
+                self.queue.note_holder(question.holder, ctx.now());
+                Some(Held::Reserve(call, self.reserve(question)))
+            }
+            Input::ReserveInTurn(request) => {
+                self.queue.join(request, ctx.now());
+                None
+            }
+            Input::Cancel(Request { call, question }) => Some(Held::Cancel(call, self.cancel(question))),
             Input::Settle(Request { call, question: Settle(costs) }) => {
                 for (transmission, cost) in costs {
                     self.settle(transmission, cost, State::Spent);
                 }
-                Held::Settle(call)
+                Some(Held::Settle(call))
             }
             Input::SettleJobs(Request { call, question: SettleJobs(all) }) => {
                 for settlement in all {
                     self.settle_job(settlement, ctx);
                 }
-                Held::SettleJobs(call)
+                Some(Held::SettleJobs(call))
             }
             Input::Balances(Request { call, .. }) => {
                 // Periods sort by date, so the latest one of each budget remains.
@@ -167,8 +182,9 @@ impl Service for PurseV2 {
                 return Ok(());
             }
         };
-        self.held.push(held);
-        if !ctx.timer_is_set(()) {
+        self.held.extend(held);
+        self.serve_queue(ctx);
+        if !self.held.is_empty() && !ctx.timer_is_set(()) {
             ctx.set_timer((), Duration::ZERO);
         }
         Ok(())
@@ -196,9 +212,10 @@ impl PurseV2 {
         self.balances.get(&account.name).map_or_else(Amount::default, |(_, spent)| *spent)
     }
 
-    fn left(&self, account: &Account) -> Amount {
+    /// What an account would have left after a `refund`.
+    fn left(&self, account: &Account, refund: Amount) -> Amount {
         let limit = account.limit;
-        let spent = self.spent(account);
+        let spent = self.spent(account) - refund;
         let left = |limit: u64, spent| if limit == u64::MAX { limit } else { limit.saturating_sub(spent) };
         Amount {
             bytes: left(limit.bytes, spent.bytes),
@@ -214,7 +231,7 @@ impl PurseV2 {
             Some(State::Barred) => return Grant::Refused(Refusal::Unrecorded),
             None => {
                 // An overdrawn unit has nothing left, which is enough for a request that needs none of it.
-                let is_short = |account: &&Account| !reserve.amount.fits(self.left(account));
+                let is_short = |account: &&Account| !reserve.amount.fits(self.left(account, Amount::default()));
                 if let Some(account) = reserve.accounts.iter().find(is_short) {
                     return Grant::Refused(Refusal::Budget(account.name.clone()));
                 }
@@ -312,6 +329,7 @@ impl PurseV2 {
                 if has_ended(&state) && !self.states.get(&transmission).is_some_and(has_ended) {
                     self.ended.push_back(transmission);
                 }
+                self.queue.set_open(transmission, !has_ended(&state));
                 self.states.insert(transmission, state);
                 if self.ended.len() > self.config.remembered
                     && let Some(oldest) = self.ended.pop_front()
@@ -332,6 +350,7 @@ impl PurseV2 {
         for held in self.held.drain(..) {
             match held {
                 Held::Reserve(call, grant) => call.reply(grant, ctx),
+                Held::ReserveInTurn(call, grant) => call.reply(grant, ctx),
                 Held::Settle(call) => call.reply((), ctx),
                 Held::SettleJobs(call) => call.reply((), ctx),
                 Held::Cancel(call, is_barred) => call.reply(is_barred, ctx),

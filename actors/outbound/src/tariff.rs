@@ -14,6 +14,11 @@ const LONG_TOKENS: u64 = 200_000;
 /// The tokens assumed for a second of speech, and for its transcript.
 pub(super) const AUDIO_TOKENS: u64 = 20;
 pub(super) const TRANSCRIPT_TOKENS: u64 = 10;
+/// The allowance for a generated image.
+pub(super) const GENERATED_IMAGE_TOKENS: u64 = 16_000;
+/// The service tiers, speeds and regions that have the basic prices.
+pub(super) const BASIC_TIERS: [&str; 7] =
+    ["", "auto", "default", "standard", "standard_only", "global", "not_available"];
 
 /// Billable quantities. No token is in two of them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,6 +48,10 @@ impl Counts {
     /// All other tokens.
     pub fn generated(self) -> u64 {
         sum([self.output, self.audio_output, self.unexplained])
+    }
+
+    pub fn tokens(self) -> u64 {
+        sum([self.context(), self.generated()])
     }
 }
 
@@ -174,7 +183,7 @@ impl Rates {
             item(counts.images, 1, self.image, None),
         ]);
         let fees = item(counts.searches, 1, self.search, None);
-        for tier in tiers.iter().filter(|tier| !["", "auto", "default", "standard", "standard_only"].contains(tier)) {
+        for tier in tiers.iter().filter(|tier| !BASIC_TIERS.contains(tier)) {
             money = item(money, FACTOR_ONE, self.tiers.get(*tier).copied(), Some(Money(FACTOR_ONE)));
         }
         let usage = Usage {
@@ -206,12 +215,7 @@ pub struct Tariff(Arc<BTreeMap<String, Rates>>);
 
 impl<'de> Deserialize<'de> for Tariff {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Tariff, D::Error> {
-        let rates = BTreeMap::<String, Rates>::deserialize(from)?;
-        if let Some(name) = rates.keys().find(|name| name.contains('*')) {
-            let remedy = "write the start of a name without `*`, or \"\" for all models";
-            return Err(serde::de::Error::custom(format!("the price of `{name}` matches no model: {remedy}")));
-        }
-        Ok(Tariff(Arc::new(rates)))
+        BTreeMap::deserialize(from).map(|rates| Tariff(Arc::new(rates)))
     }
 }
 
@@ -226,6 +230,11 @@ impl Tariff {
 
     pub(super) fn rates(&self, model: &str) -> Option<&Rates> {
         self.0.iter().rfind(|(start, _)| model.starts_with(start.as_str())).map(|(_, rates)| rates)
+    }
+
+    /// Whether an entry other than the one for all models applies to this model.
+    pub(super) fn names(&self, model: &str) -> bool {
+        self.0.keys().any(|start| !start.is_empty() && model.starts_with(start.as_str()))
     }
 
     /// If the model is unknown or has no price, the most expensive entry applies and the charge is rough.

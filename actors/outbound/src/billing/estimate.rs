@@ -3,6 +3,9 @@
 //! A token of streamed text has at least one byte. Reasoning is not streamed, so only the time limits it.
 
 use super::Quote;
+use super::fields::Hosted;
+use super::reading::Reading;
+use super::usage::Reported;
 use crate::cursor::Cursor;
 use crate::evidence::Details;
 use crate::layout::STREAMED;
@@ -20,18 +23,19 @@ const OVERRUN: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub(super) struct Bound {
     pub counts: Counts,
-    pub tiers: [String; 2],
+    /// The requested service tier, speed and region.
+    pub tiers: [String; 3],
     pub choices: u64,
-    /// Whether the vendor's tools may add input after the first report.
-    pub has_tools: bool,
+    /// The vendor's tools have fees, and may add input after the first report.
+    pub hosted: Hosted,
     pub is_stream: bool,
 }
 
 /// The usage that a reply has shown so far.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Progress {
-    pub reported: Counts,
-    /// The bytes of text since that report.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress<'r> {
+    pub shown: &'r Reported,
+    /// The bytes of text since the latest usage.
     pub text_bytes: u64,
     pub elapsed: Duration,
 }
@@ -42,32 +46,46 @@ impl Quote {
     /// Only a stream gets a part of its reservation back. A service may finish any other call without its client.
     pub fn unanswered(&self, elapsed: Duration) -> Receipt {
         let is_stream = self.bound.as_ref().is_some_and(|bound| bound.is_stream);
-        let charge = self.estimate(Progress { elapsed, ..Progress::default() }).filter(|_| is_stream);
+        let progress = Progress { shown: &Reported::default(), text_bytes: 0, elapsed };
+        let charge = self.estimate(progress).filter(|_| is_stream);
         let details = Details { is_rough: charge.is_some(), ..Details::default() };
         Receipt { outcome: Outcome::Unknown, cost: charge.map(|it| it.amount(self.bytes)), details }
     }
 
     /// `None` if the call can have used its whole reservation.
-    pub(super) fn estimate(&self, Progress { reported, text_bytes, elapsed }: Progress) -> Option<Charge> {
+    pub(super) fn estimate(&self, Progress { shown, text_bytes, elapsed }: Progress<'_>) -> Option<Charge> {
         // A job goes on without its stream.
         if self.starts_job || self.planted.has(Defect::KeepsReservation) {
             return None;
         }
         let bound = self.bound.as_ref()?;
+        let reported = Reading::of(&shown.usage).map(|reading| reading.counts).unwrap_or_default();
         let millis = u64::try_from(elapsed.saturating_add(OVERRUN).as_millis()).unwrap_or(u64::MAX);
         let unseen = (millis.saturating_mul(UNSEEN_RATE) / 1_000).saturating_mul(bound.choices);
         let room = bound.counts.generated().saturating_sub(reported.generated());
         let output = reported.generated() + text_bytes.saturating_add(unseen).min(room);
-        let knows_input = reported.context() > if bound.has_tools { bound.counts.context() } else { 0 };
+        let knows_input = reported.context() > if bound.hosted.is_used { bound.counts.context() } else { 0 };
         if !knows_input && output == bound.counts.generated() {
             return None;
         }
         let input = if knows_input { reported } else { bound.counts };
         let audio_output = output.min(bound.counts.audio_output);
-        let searches = bound.counts.searches;
-        let counts = Counts { output: output - audio_output, audio_output, unexplained: 0, searches, ..input };
-        let tiers = bound.tiers.each_ref().map(String::as_str);
-        Some(self.tariff.charge(self.model.as_deref(), counts, &tiers).rough_if(true))
+        Some(self.assume(Counts { output: output - audio_output, audio_output, unexplained: 0, ..input }, bound, shown))
+    }
+
+    /// The charge of a reply without usage, if it shows fees or tiers that its reservation does not cover.
+    pub(super) fn beyond_reservation(&self, shown: &Reported) -> Option<Charge> {
+        let bound = self.bound.as_ref().filter(|_| !self.starts_job)?;
+        let reserved = self.assume(bound.counts, bound, &Reported::default());
+        Some(self.assume(bound.counts, bound, shown)).filter(|charge| charge.money > reserved.money)
+    }
+
+    /// Prices assumed tokens, with the fees and tiers that the reply has shown.
+    fn assume(&self, tokens: Counts, bound: &Bound, shown: &Reported) -> Charge {
+        let counts =
+            Counts { searches: bound.counts.searches.max(shown.tools.searches_so_far(&shown.usage)), ..tokens };
+        let charge = self.tariff.charge(self.model.as_deref(), counts, &shown.tiers(Some(bound)));
+        charge.plus(shown.tools.image_fees(&self.tariff)).rough_if(true)
     }
 }
 

@@ -4,6 +4,7 @@ use super::contains;
 use crate::multipart::{self, Part};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
@@ -11,6 +12,8 @@ use std::collections::BTreeMap;
 const AUDIO_BYTES_MIN: u64 = 750;
 /// Lists around an image: messages, their content, a tool result's content.
 const IMAGE_DEPTH: usize = 3;
+/// Longer fields are ignored, because a parsed value takes many times its length in memory.
+const FIELD_BYTES: usize = 1 << 20;
 
 /// A value that is parsed on demand, so that an unexpected type spoils no other field. Empty if it is absent.
 #[derive(Clone, Copy, Default)]
@@ -32,6 +35,36 @@ impl<'j> Lazy<'j> {
     }
 }
 
+/// An object whose fields are parsed on demand.
+#[derive(Default, Deserialize)]
+#[serde(transparent, bound(deserialize = "'de: 'j"))]
+pub(super) struct Object<'j>(BTreeMap<String, Lazy<'j>>);
+
+impl<'j> Object<'j> {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn field(&self, name: &str) -> Lazy<'j> {
+        self.0.get(name).copied().unwrap_or_default()
+    }
+
+    /// Returns a field that is a string without escapes, or else the empty string.
+    pub fn word(&self, name: &str) -> &'j str {
+        self.field(name).get()
+    }
+
+    pub fn value(&self, name: &str) -> Value {
+        let field = self.field(name);
+        if field.0.len() <= FIELD_BYTES { field.get() } else { Value::Null }
+    }
+
+    /// Whether a field is a list that is not empty.
+    pub fn has_items(&self, name: &str) -> bool {
+        self.field(name).0.strip_prefix('[').is_some_and(|rest| !rest.trim_start().starts_with(']'))
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default, bound(deserialize = "'de: 'j"))]
 pub(super) struct Fields<'j> {
@@ -46,6 +79,8 @@ pub(super) struct Fields<'j> {
     pub background: Lazy<'j>,
     pub service_tier: Lazy<'j>,
     pub speed: Lazy<'j>,
+    pub inference_geo: Lazy<'j>,
+    max_tool_calls: Lazy<'j>,
     pub seconds: Lazy<'j>,
     pub audio: Lazy<'j>,
     pub input: Lazy<'j>,
@@ -79,10 +114,12 @@ struct Item<'j> {
 }
 
 /// A request's use of tools that the vendor runs.
-#[derive(Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Hosted {
     pub is_used: bool,
     pub searches: u64,
+    /// Whether a tool other than the web search has a fee.
+    pub has_other_fees: bool,
 }
 
 impl<'j> Fields<'j> {
@@ -146,13 +183,15 @@ impl<'j> Fields<'j> {
 
     pub fn hosted(&self) -> Hosted {
         let searches = u64::from(self.web_search_options.is_set());
-        let mut hosted =
-            Hosted { is_used: searches > 0 || self.fallbacks.is_set() || self.mcp_servers.is_set(), searches };
+        let is_used = searches > 0 || self.fallbacks.is_set() || self.mcp_servers.is_set();
+        let mut hosted = Hosted { is_used, searches, has_other_fees: false };
         for tool in self.tools.get::<Vec<Lazy<'_>>>().into_iter().map(Lazy::get::<Item<'_>>) {
-            let kinds = ["web_", "file_search", "code_", "image_generation", "mcp", "advisor", "tool_search"];
-            hosted.is_used |= kinds.iter().any(|kind| tool.r#type.starts_with(kind));
+            let is_any = |kinds: &[&str]| kinds.iter().any(|kind| tool.r#type.starts_with(kind));
+            hosted.has_other_fees |= is_any(&["file_search", "code_", "image_generation"]);
+            hosted.is_used |= hosted.has_other_fees || is_any(&["web_", "mcp", "advisor", "tool_search"]);
             if tool.r#type.starts_with("web_search") {
-                hosted.searches = hosted.searches.saturating_add(tool.max_uses.unwrap_or(1));
+                let uses = tool.max_uses.or(self.max_tool_calls.get());
+                hosted.searches = hosted.searches.saturating_add(uses.unwrap_or(1));
             }
         }
         hosted

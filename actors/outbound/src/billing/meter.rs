@@ -2,7 +2,9 @@
 
 use super::endpoint::Endpoint;
 use super::estimate::{Progress, text_bytes};
-use super::usage::{INPUT, OUTPUT, Reading, Reported, text};
+use super::failure::{EarlyFailure, TIMEOUTS};
+use super::reading::{INPUT, OUTPUT};
+use super::usage::{Reported, Terms, text};
 use super::{Quote, contains};
 use crate::evidence::{Details, Job};
 use crate::message::{Outcome, Receipt};
@@ -18,8 +20,6 @@ use std::mem::take;
 /// The longest body or line that is parsed whole. Of a longer one only the end is read, where vendors put the usage.
 const KEPT_BYTES: usize = 32 << 20;
 const TAIL_BYTES: usize = 64 << 10;
-/// A proxy in front of the service gave up waiting, so the service may have done the work.
-const TIMEOUTS: [u16; 2] = [504, 524];
 
 /// A filter on the body of a reply.
 #[derive(Debug)]
@@ -43,6 +43,7 @@ pub struct Meter {
     has_last_event: bool,
     /// Whether an error has come since the latest usage.
     has_failed: bool,
+    failure: EarlyFailure,
     /// Whether the latest usage came with a choice that had not finished.
     is_interim: bool,
     /// The generated text that no usage has counted.
@@ -53,10 +54,14 @@ impl Meter {
     pub fn new(quote: Quote, status: u16, content_type: &str) -> Meter {
         let is_results = matches!(quote.endpoint, Endpoint::BatchResults(_));
         let content_type = content_type.to_ascii_lowercase();
+        let has_lines =
+            is_results || ["event-stream", "ndjson", "jsonl"].iter().any(|kind| content_type.contains(kind));
+        // A stream with a fixed price may still hold only an error.
+        let is_open = quote.fixed.is_none() || has_lines;
         Meter {
             status,
-            has_lines: is_results || ["event-stream", "ndjson", "jsonl"].iter().any(|kind| content_type.contains(kind)),
-            is_read: quote.endpoint != Endpoint::Free && quote.fixed.is_none() && !content_type.starts_with("audio/"),
+            has_lines,
+            is_read: quote.endpoint != Endpoint::Free && is_open && !content_type.starts_with("audio/"),
             unread: Vec::new(),
             is_truncated: false,
             back: 0,
@@ -66,6 +71,7 @@ impl Meter {
             is_complete: false,
             has_last_event: false,
             has_failed: false,
+            failure: EarlyFailure::default(),
             is_interim: false,
             text_bytes: 0,
             quote,
@@ -128,8 +134,8 @@ impl Meter {
             None if endpoint.is_free() => (Some(free), None),
             None if self.status >= 300 => (reported.or(Some(free.rough_if(TIMEOUTS.contains(&self.status)))), None),
             None => {
-                let own =
-                    fixed.or(reported).or_else(|| self.estimate(elapsed?)).filter(|_| *endpoint != Endpoint::Session);
+                let known = self.early_failure().or(*fixed).or(reported);
+                let own = known.or_else(|| self.estimate(elapsed?)).filter(|_| *endpoint != Endpoint::Session);
                 (own, self.started.filter(|_| own.is_none()).map(|key| Job::Started { key }))
             }
         };
@@ -140,13 +146,18 @@ impl Meter {
         }
     }
 
+    /// The charge of a reply that has held only an error. A job that has started goes on without its stream.
+    fn early_failure(&self) -> Option<Charge> {
+        let free = self.failure.charge().filter(|_| self.started.is_none() && self.unread.trim_ascii().is_empty())?;
+        Some(self.charge.unwrap_or(free))
+    }
+
     fn estimate(&self, elapsed: Duration) -> Option<Charge> {
         let ended_early = self.has_lines && (self.has_failed || !self.has_last_event);
-        if !ended_early && self.charge.is_none() {
-            return None;
-        }
-        let reported = Reading::of(&self.latest.usage).map(|it| it.counts).unwrap_or_default();
-        self.quote.estimate(Progress { reported, text_bytes: self.text_bytes + self.unread.len() as u64, elapsed })
+        let progress =
+            Progress { shown: &self.latest, text_bytes: self.text_bytes + self.unread.len() as u64, elapsed };
+        let estimate = self.quote.estimate(progress).filter(|_| ended_early || self.charge.is_some());
+        estimate.or_else(|| self.quote.beyond_reservation(&self.latest))
     }
 
     fn key(&self, id: &str) -> u64 {
@@ -163,16 +174,15 @@ impl Meter {
             self.has_failed |= self.has_lines && is_error(json);
         }
         self.has_last_event |= json == b"[DONE]";
-        let needs_id = self.quote.starts_job && self.started.is_none();
+        self.failure.read(json);
         let is_result = matches!(self.quote.endpoint, Endpoint::BatchResults(_)) && !json.is_empty();
         let has_count = self.has_lines && has_usage(json);
         if has_count && !is_result {
             self.is_interim = contains(json, "\"finish_reason\":null") || contains(json, "\"finish_reason\": null");
         }
-        let is_relevant = !self.has_lines || needs_id || is_result || has_count || contains(json, "\"message_stop\"");
         let reported = match take(&mut self.is_truncated) {
             true => last_usage(json),
-            false => is_relevant.then(|| Reported::read(json)).flatten(),
+            false => Reported::read(json),
         };
         let is_only_usage =
             reported.as_ref().is_some_and(|it| it.usage.is_object() && it.choices.as_ref().is_none_or(Vec::is_empty));
@@ -183,7 +193,7 @@ impl Meter {
         }
         match &self.quote.gateway {
             Some(gateway) => redirect(&line, &self.quote.url, gateway),
-            None if self.edits() && !is_only_usage => line,
+            None if self.edits() && (!is_only_usage || is_error(json)) => line,
             None => Vec::new(),
         }
     }
@@ -191,14 +201,14 @@ impl Meter {
     /// Adds a line of a batch's results. If its cost is unknown the sum would be too low, so the reservation stays.
     fn add_result(&mut self, reported: Option<Reported>, json: &[u8]) {
         let is_free = || ["\"errored\"", "\"canceled\"", "\"expired\""].iter().any(|kind| contains(json, kind));
-        let charge = reported
-            .and_then(|it| it.charge(&self.quote.tariff, None, true).or_else(|| is_free().then(Charge::default)));
+        let terms = Terms { tariff: &self.quote.tariff, model: None, bound: None, is_batch: true };
+        let charge = reported.and_then(|it| it.charge(terms).or_else(|| is_free().then(Charge::default)));
         self.charge = self.charge.zip(charge).map(|(sum, charge)| sum.plus(charge));
     }
 
     fn note(&mut self, mut reported: Reported) {
         let kind = reported.r#type.take();
-        let Quote { endpoint, tariff, model, .. } = &self.quote;
+        let Quote { endpoint, tariff, model, bound, lacks_price, .. } = &self.quote;
         // The stream of an assistant's run also has its thread, messages and steps.
         if text(&reported.object).starts_with("thread") && reported.object != "thread.run" {
             return;
@@ -207,7 +217,11 @@ impl Meter {
             self.started = reported.id.as_str().map(|id| self.key(id));
         }
         self.has_last_event |= kind == "message_stop";
+        let terms = Terms { tariff, model: model.as_deref(), bound: bound.as_ref(), is_batch: false };
+        let price = |reported: &Reported| Some(reported.charge(terms)?.rough_if(*lacks_price));
         if self.has_lines && !reported.usage.is_object() {
+            self.latest.add_conditions(&mut reported);
+            self.charge = self.charge.and_then(|_| price(&self.latest));
             return;
         }
         if *endpoint != Endpoint::Transcription {
@@ -218,9 +232,9 @@ impl Meter {
         if let Some(usage) = reported.usage.as_object_mut().filter(|_| self.quote.planted.has(Defect::IgnoresTotal)) {
             usage.remove("total_tokens");
         }
-        self.latest = reported.after(take(&mut self.latest));
+        self.latest.add(reported);
         // The first event has no count of the output, and an error may end the stream before the next one.
-        self.charge = self.latest.charge(tariff, model.as_deref(), false).filter(|_| kind != "message_start");
+        self.charge = price(&self.latest).filter(|_| kind != "message_start");
         // Some compatible services report zeros or only the input, whatever they have generated.
         if self.charge.is_some_and(|charge| charge.amount(0).tokens > 0) && !self.latest.counts_only(INPUT, OUTPUT) {
             self.text_bytes = 0;
@@ -235,7 +249,7 @@ fn is_error(json: &[u8]) -> bool {
     contains(json, "\"error\"") && serde_json::from_slice(json).is_ok_and(is_set)
 }
 
-/// Every event of a chat stream has this field, but only the last one needs parsing.
+/// Every event of a chat stream has this field, but it is usually null.
 fn has_usage(json: &[u8]) -> bool {
     memmem::find_iter(json, b"\"usage\"").any(|at| !json[at..].starts_with(b"\"usage\":null"))
 }

@@ -5,9 +5,12 @@
 
 mod endpoint;
 mod estimate;
+mod failure;
 mod fields;
 mod meter;
 mod quote;
+mod reading;
+mod tools;
 mod usage;
 
 pub(super) use meter::Meter;

@@ -3,13 +3,14 @@
 use super::contains;
 use super::endpoint::Endpoint;
 use super::estimate::Bound;
-use super::fields::Fields;
+use super::fields::{Fields, Lazy};
 use crate::cost::Account;
 use crate::denial::Denial;
 use crate::evidence::Declaration;
+use crate::paths;
 use crate::planted::Planted;
 use crate::policy::{Destination, bounded_name};
-use crate::tariff::{AUDIO_TOKENS, Charge, Counts, Rates, TRANSCRIPT_TOKENS, Tariff};
+use crate::tariff::{AUDIO_TOKENS, Charge, Counts, GENERATED_IMAGE_TOKENS, Rates, TRANSCRIPT_TOKENS, Tariff};
 use serde::de::IgnoredAny;
 
 /// Output tokens that are reserved if neither the request nor the policy has a limit.
@@ -22,8 +23,6 @@ const ADDED_TOKENS: u64 = 1_000;
 const IMAGE_TOKENS: u64 = 5_000;
 /// The same for a large image at OpenAI, some of whose small models count many more tokens.
 const IMAGE_TOKENS_MAX: u64 = 50_000;
-/// The allowance for a generated image.
-const GENERATED_IMAGE_TOKENS: u64 = 16_000;
 /// The allowance for speaking one character.
 const SPEECH_TOKENS: u64 = 6;
 /// The length of a video whose request states none.
@@ -35,6 +34,8 @@ pub struct Quote {
     pub(super) endpoint: Endpoint,
     pub(super) tariff: Tariff,
     pub(super) model: Option<String>,
+    /// Whether the destination has prices, but none for this model.
+    pub(super) lacks_price: bool,
     /// The destination's name in the policy, and its address.
     pub(super) destination: String,
     pub(super) url: String,
@@ -69,7 +70,9 @@ impl Quote {
         let budget = accounts.iter().find(|account| account.limit.tokens.min(account.limit.money) < u64::MAX);
         let needs_usage =
             endpoint == Endpoint::Completions && fields.stream == Some(true) && (price.is_some() || budget.is_some());
-        let changed = needs_usage.then(|| fields.asking_for_usage(payload)).flatten();
+        // Strict services refuse the field, and a policy says so by dropping it.
+        let asks = needs_usage && !paths::removes(&rules.drop, &["stream_options", "include_usage"]);
+        let changed = asks.then(|| fields.asking_for_usage(payload)).flatten();
         let sent = changed.as_ref().unwrap_or(payload);
         declared.model = bounded_name(model.as_deref().unwrap_or_default());
         declared.price = price.unwrap_or_default();
@@ -95,6 +98,7 @@ impl Quote {
         declared.most = charge.amount(declared.most.bytes);
         let is_job = matches!(endpoint, Endpoint::Job | Endpoint::Session | Endpoint::MessageBatch);
         let is_response = path.split('?').next().is_some_and(|path| path.trim_end_matches('/').ends_with("/responses"));
+        let lacks_price = model.is_some() && price.is_none() && !rules.prices.is_empty() && !endpoint.is_free();
         let quote = Quote {
             is_stored: is_response || matches!(endpoint, Endpoint::Free | Endpoint::Continuation(_)),
             starts_job: is_job || (endpoint == Endpoint::Text && fields.background.get()),
@@ -102,6 +106,7 @@ impl Quote {
             // A model that the policy gives no price costs no money.
             tariff: if model.is_some() && price.is_none() { Tariff::default() } else { rules.prices.clone() },
             model,
+            lacks_price,
             destination: declared.destination.clone(),
             url: rules.url.0.clone(),
             bytes: declared.most.bytes,
@@ -109,7 +114,7 @@ impl Quote {
             bound,
             planted: Planted::default(),
             adds_usage: changed.is_some(),
-            is_rough: charge.is_rough,
+            is_rough: charge.is_rough || lacks_price,
             gateway: None,
         };
         if let Some(changed) = changed {
@@ -244,8 +249,8 @@ impl Estimator<'_> {
             true => Counts { audio_output: output, searches: hosted.searches, ..Counts::default() },
             false => Counts { output, searches: hosted.searches, ..Counts::default() },
         };
-        let (tier, speed): (String, String) = (fields.service_tier.get(), fields.speed.get());
-        let tiers = [if *self.endpoint == Endpoint::MessageBatch { "batch" } else { &tier }, &speed];
+        let [tier, speed, region] = [fields.service_tier, fields.speed, fields.inference_geo].map(Lazy::get::<String>);
+        let tiers = [if *self.endpoint == Endpoint::MessageBatch { "batch" } else { &tier }, &speed, &region];
         // Any of these may apply to all of the input. OpenAI writes to its cache unasked.
         let kinds = [
             (!is_anthropic || contains(payload, "\"cache_control\"")).then_some(Counts { cache_write: input, ..rest }),
@@ -266,7 +271,7 @@ impl Estimator<'_> {
             counts,
             tiers: tiers.map(str::to_owned),
             choices: fields.choices(),
-            has_tools: hosted.is_used,
+            hosted,
             is_stream: fields.stream == Some(true),
         };
         let is_rough = hosted.is_used || !images.is_empty() || (is_open && rates.context.is_none());

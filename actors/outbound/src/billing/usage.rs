@@ -1,25 +1,33 @@
 //! The vendors' usage fields.
 
-use super::fields::Lazy;
-use crate::tariff::{Charge, Counts, Tariff};
+use super::estimate::Bound;
+use super::fields::Object;
+use super::reading::{Reading, count, largest};
+use super::tools::Tools;
+use crate::cost::MONEY_UNIT;
+use crate::tariff::{BASIC_TIERS, Charge, Counts, Tariff};
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::mem::take;
 
 /// The statuses of a job whose usage is not final.
 const PENDING: &str = "queued pending validating validating_files in_progress running rescheduling paused \
     requires_action finalizing cancelling";
 /// The objects whose usage is the sum of several calls.
 const SUMS: [&str; 3] = ["batch", "thread.run", "eval.run"];
-/// Longer fields are ignored, because a parsed value takes many times its length in memory.
-const FIELD_BYTES: usize = 1 << 20;
 /// A line of batch results wraps a result, which wraps a message.
 const WRAPPERS: usize = 2;
-/// The entry of `prices` for the image tool of the Responses API, whose usage names no model.
-const IMAGE_TOOL: &str = "gpt-image";
-/// The names of the two main counts.
-pub(super) const INPUT: [&str; 2] = ["prompt_tokens", "input_tokens"];
-pub(super) const OUTPUT: [&str; 2] = ["completion_tokens", "output_tokens"];
+/// A cost that the service states may exceed the charge by this factor, because services round it.
+const ROUNDING: f64 = 1.01;
+
+/// What the request contributes to the charge.
+#[derive(Clone, Copy)]
+pub(super) struct Terms<'q> {
+    pub tariff: &'q Tariff,
+    pub model: Option<&'q str>,
+    pub bound: Option<&'q Bound>,
+    pub is_batch: bool,
+}
 
 /// The cost fields of a reply or an event. The types are loose, so that one odd field hides no other.
 #[derive(Debug, Default)]
@@ -33,8 +41,9 @@ pub(super) struct Reported {
     status: Value,
     model: Value,
     agent: Value,
-    service_tier: Value,
-    tool_usage: Value,
+    /// The service tier, the speed and the region.
+    tiers: [Value; 3],
+    pub tools: Tools,
     svg_usage: Value,
     per_model_usage: Value,
     trained_tokens: Value,
@@ -48,33 +57,31 @@ pub(super) fn text(value: &Value) -> &str {
 impl Reported {
     /// Reads an object. Of an event that wraps one, only the type is kept.
     pub fn read(json: &[u8]) -> Option<Reported> {
-        let parse =
-            |field: Option<&Lazy<'_>>| field.filter(|it| it.0.len() <= FIELD_BYTES).map_or(Value::Null, |it| it.get());
-        let mut fields: BTreeMap<String, Lazy<'_>> = serde_json::from_slice(json).ok()?;
-        let r#type = parse(fields.get("type"));
+        let mut fields: Object<'_> = serde_json::from_slice(json).ok()?;
+        let r#type = fields.value("type");
         for _ in 0..WRAPPERS {
-            let inner = ["message", "response", "result"]
-                .iter()
-                .find_map(|name| fields.get(*name).filter(|it| it.0.starts_with('{')));
-            if let Some(inner) = inner
-                && !fields.get("usage").is_some_and(|usage| usage.is_set())
+            let wrapped = ["message", "response", "result"].map(|name| fields.field(name));
+            if let Some(inner) = wrapped.into_iter().find(|inner| inner.0.starts_with('{'))
+                && !fields.field("usage").is_set()
             {
                 fields = inner.get();
             }
         }
-        let value = |name: &str| parse(fields.get(name));
+        let value = |name: &str| fields.value(name);
+        let usage = value("usage");
+        let tier = |name| Some(value(name)).filter(Value::is_string).unwrap_or_else(|| usage[name].clone());
         Some(Reported {
             r#type,
-            choices: fields.get("choices").and_then(|it| it.get()),
+            tiers: ["service_tier", "speed", "inference_geo"].map(tier),
+            tools: Tools::read(&fields),
+            choices: fields.field("choices").get(),
             id: value("id"),
             object: value("object"),
             background: value("background"),
-            usage: value("usage"),
+            usage,
             status: value("status"),
             model: value("model"),
             agent: value("agent"),
-            service_tier: value("service_tier"),
-            tool_usage: value("tool_usage"),
             svg_usage: value("svg_usage"),
             per_model_usage: value("per_model_usage"),
             trained_tokens: value("trained_tokens"),
@@ -82,9 +89,26 @@ impl Reported {
         })
     }
 
-    /// Counts are cumulative, and an event may have only some of them.
-    pub fn after(mut self, earlier: Reported) -> Reported {
-        if let (Value::Object(usage), Value::Object(before)) = (&mut self.usage, earlier.usage) {
+    /// Takes the model, the tiers and the tool calls from a later event. Any event may state them.
+    pub fn add_conditions(&mut self, later: &mut Reported) {
+        if later.is_pending() {
+            later.tools.discard_counts();
+        }
+        self.tools.add(take(&mut later.tools));
+        for (known, stated) in self.tiers.iter_mut().zip(&mut later.tiers).chain([(&mut self.model, &mut later.model)])
+        {
+            if !stated.is_null() && *stated != "" {
+                *known = stated.take();
+            }
+        }
+    }
+
+    /// Takes all of a later event. Counts are cumulative, and an event may have only some of them.
+    pub fn add(&mut self, mut later: Reported) {
+        self.add_conditions(&mut later);
+        let Reported { usage: before, model, tiers, tools, .. } = take(self);
+        *self = Reported { model, tiers, tools, ..later };
+        if let (Value::Object(usage), Value::Object(before)) = (&mut self.usage, before) {
             for (name, value) in before {
                 let latest = usage.entry(name).or_insert(Value::Null);
                 if latest.is_null() || count(latest) < count(&value) {
@@ -92,10 +116,6 @@ impl Reported {
                 }
             }
         }
-        if self.service_tier.is_null() {
-            self.service_tier = earlier.service_tier;
-        }
-        self
     }
 
     /// Whether the usage has one count, and neither the other nor a total that includes it.
@@ -104,22 +124,48 @@ impl Reported {
         read(one).is_some() && read(other).is_none() && count(&self.usage["total_tokens"]).is_none()
     }
 
-    /// `None` if there is no final usage. `requested` is the model that the request named.
-    pub fn charge(&self, tariff: &Tariff, requested: Option<&str>, is_batch: bool) -> Option<Charge> {
-        if PENDING.split(' ').any(|status| self.status == status) {
+    fn is_pending(&self) -> bool {
+        PENDING.split(' ').any(|status| self.status == status)
+    }
+
+    /// The tiers that the reply states, or else those that the request has asked for.
+    pub fn tiers<'t>(&'t self, bound: Option<&'t Bound>) -> [&'t str; 3] {
+        std::array::from_fn(|at| self.tiers[at].as_str().unwrap_or(bound.map_or("", |bound| &bound.tiers[at])))
+    }
+
+    /// Returns `None` if there is no final usage.
+    pub fn charge(&self, terms: Terms<'_>) -> Option<Charge> {
+        if self.is_pending() {
             return None;
         }
         let names = [&self.model, &self.model["id"], &self.agent["model"], &self.agent["model"]["id"]];
-        let model = requested.or_else(|| names.into_iter().find_map(Value::as_str));
-        let tier = self.service_tier.as_str().unwrap_or(text(&self.usage["service_tier"]));
-        let tiers = [if is_batch || self.object == "batch" { "batch" } else { tier }, text(&self.usage["speed"])];
+        let served = names.into_iter().find_map(Value::as_str);
+        let mut charge = self.charge_as(terms.model.or(served), terms)?;
+        // An alias or a router leads to another model. The policy may price the alias higher on purpose.
+        if served.is_some_and(|served| terms.tariff.names(served)) {
+            let actual = self.charge_as(served, terms)?;
+            charge = if actual.money >= charge.money { actual } else { charge.rough_if(true) };
+        }
+        // A stated cost has no currency, so it can only cast doubt on the charge.
+        let stated = self.usage["cost"].as_f64().or(self.usage["cost"]["total_cost"].as_f64());
+        let is_higher = stated.is_some_and(|cost| cost * MONEY_UNIT as f64 > charge.money as f64 * ROUNDING);
+        Some(charge.rough_if(is_higher && !terms.tariff.is_empty()))
+    }
+
+    fn charge_as(&self, model: Option<&str>, Terms { tariff, bound, is_batch, .. }: Terms<'_>) -> Option<Charge> {
+        let mut tiers = self.tiers(bound);
+        // A service may serve a request in another tier than the requested one.
+        let is_unconfirmed = self.tiers[0].is_null() && !BASIC_TIERS.contains(&tiers[0]) && !tariff.is_empty();
+        if is_batch || self.object == "batch" {
+            tiers[0] = "batch";
+        }
         let is_sum = SUMS.iter().any(|object| self.object == *object) || !self.agent.is_null();
         let price = |usage: &Value| {
             let model = usage["model"].as_str().or(usage["model_name"].as_str()).or(model);
-            let Reading { counts, is_consistent } = Reading::of(usage)?;
+            let Reading { counts, is_certain } = Reading::of(usage)?;
             let rates = model.and_then(|model| tariff.rates(model));
             let is_doubtful = rates.is_some_and(|rates| rates.is_doubtful(counts, is_sum));
-            Some(tariff.charge(model, counts, &tiers).rough_if(is_doubtful || !is_consistent))
+            Some(tariff.charge(model, counts, &tiers).rough_if(is_doubtful || !is_certain))
         };
         let plain = |counts| tariff.charge(model, counts, &[]);
         // Anthropic's totals leave out compaction, advisors and declined attempts; the iterations have everything.
@@ -138,89 +184,10 @@ impl Reported {
             let seconds = self.usage["seconds"].as_f64().or(self.duration.as_f64())?;
             Some(plain(Counts { millis: (seconds * 1e3).round() as u64, ..Counts::default() }))
         })?;
-        let searches =
-            [&self.usage["server_tool_use"]["web_search_requests"], &self.tool_usage["web_search"]["num_requests"]];
-        let searches = plain(Counts { searches: largest(searches).unwrap_or(0), ..Counts::default() });
-        let images = Reading::of(&self.tool_usage["image_gen"])
-            .map(|it| tariff.charge(Some(IMAGE_TOOL), it.counts, &[]).rough_if(!it.is_consistent));
+        let fees = self.tools.fees(&self.usage, bound.map(|bound| bound.hosted).unwrap_or_default(), tariff, model);
         // A session can continue, and an attempt that was declined before any output is only sometimes billed.
         let is_rough =
             !self.agent.is_null() || (has("fallback_message") && steps.iter().any(|step| step["output_tokens"] == 0));
-        Some(charge.plus(searches).plus(images.unwrap_or_default()).rough_if(is_rough))
+        Some(charge.plus(fees).rough_if(is_rough || is_unconfirmed))
     }
-}
-
-/// Some compatible services write counts as `50.0` or `"50"`.
-fn count(value: &Value) -> Option<u64> {
-    let loose = || value.as_f64().or_else(|| value.as_str()?.parse().ok()).filter(|number| *number >= 0.0);
-    value.as_u64().or_else(|| Some(loose()?.ceil() as u64))
-}
-
-fn largest<const N: usize>(values: [&Value; N]) -> Option<u64> {
-    values.into_iter().filter_map(count).max()
-}
-
-/// The larger reading of a usage object: by its fields, or by its total.
-pub(super) struct Reading {
-    pub counts: Counts,
-    is_consistent: bool,
-}
-
-impl Reading {
-    pub fn of(usage: &Value) -> Option<Reading> {
-        let total = count(&usage["total_tokens"]);
-        let mut counts = counts(usage).or(total.map(|_| Counts::default()))?;
-        let sum = counts.context().saturating_add(counts.generated());
-        // A detail that exceeds its whole was counted beside it.
-        let reasoning = ["completion_tokens_details", "output_tokens_details"].map(|it| &usage[it]["reasoning_tokens"]);
-        let reasoning = largest(reasoning).max(count(&usage["reasoning_tokens"])).filter(|it| *it > counts.generated());
-        let cached = ["prompt_tokens_details", "input_tokens_details"].map(|it| &usage[it]["cached_tokens"]);
-        if let Some(cached) = largest(cached).filter(|cached| *cached > counts.context()) {
-            counts.input = counts.input.saturating_add(counts.cached);
-            counts.cached = cached;
-        }
-        counts.output = counts.output.saturating_add(reasoning.unwrap_or(0));
-        let explained = counts.context().saturating_add(counts.generated());
-        counts.unexplained = total.unwrap_or(0).saturating_sub(explained);
-        Some(Reading { counts, is_consistent: explained == sum && total.is_none_or(|total| total == sum) })
-    }
-}
-
-/// OpenAI counts cache reads, cache writes and audio as part of the input; Anthropic counts them beside it.
-fn counts(usage: &Value) -> Option<Counts> {
-    let input = largest(INPUT.map(|name| &usage[name]));
-    let output = largest(OUTPUT.map(|name| &usage[name]));
-    input.or(output)?;
-    let mut input = input.unwrap_or(0);
-    let mut output = output.unwrap_or(0);
-    let number = |value: &Value| count(value).unwrap_or(0);
-    let take = |whole: &mut u64, part: &Value| {
-        let part = number(part).min(*whole);
-        *whole -= part;
-        part
-    };
-    let details = ["prompt_tokens_details", "input_tokens_details", "input_token_details"].map(|name| &usage[name]);
-    let details = details.into_iter().find(|details| details.is_object()).unwrap_or(usage);
-    let cached = take(&mut input, &details["cached_tokens"]).max(number(&usage["cache_read_input_tokens"]));
-    let [short, long] =
-        ["ephemeral_5m_input_tokens", "ephemeral_1h_input_tokens"].map(|name| &usage["cache_creation"][name]);
-    let beside = number(&usage["cache_creation_input_tokens"]).max(number(short).saturating_add(number(long)));
-    let mut cache_write = take(&mut input, &details["cache_write_tokens"]).max(beside);
-    let cache_write_long =
-        take(&mut cache_write, long) + take(&mut cache_write, &details["cache_write_tokens_details"]["ttl_12h_tokens"]);
-    let audio_input = take(&mut input, &details["audio_tokens"]);
-    // Only image models have a separate price for images, and only they use this field.
-    let image_input = take(&mut input, &usage["input_tokens_details"]["image_tokens"]);
-    let audio_output = take(&mut output, &usage["completion_tokens_details"]["audio_tokens"]);
-    Some(Counts {
-        input,
-        cached,
-        cache_write,
-        cache_write_long,
-        audio_input,
-        image_input,
-        output,
-        audio_output,
-        ..Counts::default()
-    })
 }

@@ -6,6 +6,8 @@
 //!       +--refused, no reply--+--disk refuses--> Cancelling --the purse has barred it--> sender is told
 //! ```
 //!
+//! A reservation that a budget refuses may wait in the purse's queue, until other calls end or its sender gives up.
+//!
 //! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
 //! become due together share one sync.
 
@@ -15,8 +17,8 @@ use super::cost::Amount;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
 use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
-use super::message::{Carry, Declare, Receipt, SettleJobs, Settlement, readdress};
-use super::{WRITE_RETRY_DELAY, batch_max, short};
+use super::message::{Carry, Declare, Delayed, Receipt, ReserveInTurn, SettleJobs, Settlement, readdress};
+use super::{QUEUE_HEARTBEAT, WRITE_RETRY_DELAY, batch_max, short};
 use component::{Call, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
@@ -32,6 +34,8 @@ pub use crate::compat::boundary::{Boundary, Heard};
 
 /// Retries a request until it gets a reply.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
+/// The longest wait for room in a budget. The gateway gives up sooner.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 component::config! {
     /// Configuration of a boundary.
@@ -75,6 +79,10 @@ component::hears! {
         Carried(Reply<Carry>),
         /// The purse knows of some costs and jobs.
         SettledJobs(Reply<SettleJobs>),
+        /// The purse grants or refuses a reservation that has waited.
+        ReservedInTurn(Reply<ReserveInTurn>),
+        /// A sender waits no longer for room in a budget.
+        GaveUp(Reply<Delayed>),
     }
 }
 
@@ -109,6 +117,13 @@ struct Open {
     refusal: Option<Refusal>,
 }
 
+/// The ids of the two requests of a transmission that waits for room in a budget. The first reply cancels the other.
+#[derive(Clone, Copy, Debug)]
+struct Wait {
+    reservation: u64,
+    notice: u64,
+}
+
 /// A payload, and the carrier that will send it.
 #[derive(Clone, Debug)]
 struct Cargo {
@@ -131,6 +146,8 @@ pub struct BoundaryV2 {
     /// Names this incarnation at the purse.
     holder: u64,
     open: BTreeMap<u64, Open>,
+    /// The open transmissions that are in the purse's queue.
+    waits: BTreeMap<u64, Wait>,
     /// Recent outcomes. For older transmissions, the purse prevents a second release.
     outcomes: BTreeMap<u64, Outcome>,
     /// The keys of `outcomes`, oldest first.
@@ -160,6 +177,7 @@ impl Service for BoundaryV2 {
             log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
             holder: ctx.random(),
             open: BTreeMap::new(),
+            waits: BTreeMap::new(),
             outcomes: BTreeMap::new(),
             ended: VecDeque::new(),
             unwritten: Vec::new(),
@@ -190,12 +208,16 @@ impl Service for BoundaryV2 {
             }
             Input::Declare(Request { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
             Input::Backlog(Request { call, .. }) => call.reply(self.backlog() as u64, ctx),
-            Input::Reserved(Reply { question: Reserve { transmission, .. }, answer, .. }) => match answer {
-                Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
-                Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
-                Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
-                None => self.refuse(transmission, Refusal::Unrecorded, ctx),
-            },
+            Input::Reserved(Reply { question, answer: Some(Grant::Refused(Refusal::Budget(account))), .. }) => {
+                self.wait_for_room(question, account, ctx);
+            }
+            Input::Reserved(Reply { question, answer, .. }) => self.on_reserved(question.transmission, answer, ctx),
+            Input::ReservedInTurn(Reply { question, answer, .. }) => {
+                self.end_wait(question.0.transmission, answer, ctx)
+            }
+            Input::GaveUp(Reply { question: Delayed { transmission, account }, .. }) => {
+                self.end_wait(transmission, Some(Grant::Refused(Refusal::Budget(account))), ctx);
+            }
             Input::Cancelled(Reply { question, answer, .. }) => {
                 self.on_cancelled(question.transmission, answer == Some(true), ctx);
             }
@@ -288,6 +310,38 @@ impl BoundaryV2 {
                     within,
                 );
             }
+        }
+    }
+
+    fn wait_for_room(&mut self, reserve: Reserve, account: String, ctx: &mut Ctx<'_, Self>) {
+        let transmission = reserve.transmission;
+        // Senders and purses of the first release know nothing of the queue.
+        let Open { call: Some(Caller::Declare(_)), cargo: Some(cargo), .. } = &self.open[&transmission] else {
+            return self.refuse(transmission, Refusal::Budget(account), ctx);
+        };
+        let heartbeat = Retry { first: QUEUE_HEARTBEAT, longest: QUEUE_HEARTBEAT, deadline: None };
+        let reservation = ctx.request(readdress(self.config.reserve), ReserveInTurn(reserve), heartbeat);
+        let timeout = once(QUEUE_TIMEOUT.min(self.config.answer_within));
+        let notice = ctx.request(readdress(cargo.via), Delayed { transmission, account }, timeout);
+        self.waits.insert(transmission, Wait { reservation, notice });
+    }
+
+    fn end_wait(&mut self, transmission: u64, grant: Option<Grant>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Wait { reservation, notice }) = self.waits.remove(&transmission) else { return };
+        ctx.forget::<ReserveInTurn>(reservation);
+        ctx.forget::<Delayed>(notice);
+        if matches!(grant, Some(Grant::Given(_))) {
+            ctx.mark(mark!("outbound.granted_in_turn"));
+        }
+        self.on_reserved(transmission, grant, ctx);
+    }
+
+    fn on_reserved(&mut self, transmission: u64, grant: Option<Grant>, ctx: &mut Ctx<'_, Self>) {
+        match grant {
+            Some(Grant::Given(left)) => self.on_granted(transmission, left, ctx),
+            Some(Grant::Refused(why)) => self.refuse(transmission, why, ctx),
+            Some(Grant::Taken) => self.finish(transmission, Outcome::Unknown, ctx),
+            None => self.refuse(transmission, Refusal::Unrecorded, ctx),
         }
     }
 

@@ -4,7 +4,7 @@ use super::exchange::{self, Exchange};
 use crate::cost::{Amount, Usage};
 use crate::evidence::Job;
 use crate::facts::Fact;
-use crate::message::{Carry, Outcome, Receipt, Refusal, Transmit};
+use crate::message::{Carry, Delayed, Outcome, Receipt, Refusal, Transmit};
 use crate::planted::Planted;
 use crate::policy::Policy;
 use crate::short;
@@ -29,6 +29,8 @@ component::hears! {
         Transmit(Request<Transmit>),
         /// A payload of a `Declare`.
         Carry(Request<Carry>),
+        /// A transmission waits for room in a budget.
+        Delayed(Request<Delayed>),
     }
 }
 
@@ -71,6 +73,9 @@ impl Service for WorldV2 {
                     call.reply(receipt, ctx);
                 }
             }
+            // Some senders give up at once, which races with the grant.
+            Input::Delayed(Request { call, .. }) if ctx.random_below(4) == 0 => call.reply((), ctx),
+            Input::Delayed(_) => {}
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use contract::Duration;
 use outbound::cost::{Account, Amount};
 use outbound::evidence::{EVIDENCE, Evidence, Job, Piece};
 use outbound::message::{Balances, Grant, Outcome, Receipt, Reserve, SettleJobs, Settlement};
+use outbound::message::{Cancel, Refusal, ReserveInTurn, Settle};
 use outbound::placeholder::Naming;
 use outbound::policy::Policy;
 use outbound::purse::PurseV2;
@@ -13,7 +14,7 @@ use outbound::request::{Examined, Request, examine};
 use proptest::prelude::{any, proptest};
 use serde_json::{Value, json};
 
-const POLICY: &str = "
+pub(crate) const POLICY: &str = "
 version = 1
 budgets.all.money = 5
 [destinations.up]
@@ -21,15 +22,15 @@ url = 'https://up.test'
 trust = 'own'
 prices.plain = { input = 2, output = 10 }
 prices.full = { input = 2, cached = 1, cache_write = 3, cache_write_long = 4, output = 10, search = 0.01, context = 9000 }
-prices.tiered = { input = 2, output = 10, tiers = { batch = 0.5, priority = 2 } }
+prices.tiered = { input = 2, output = 10, tiers = { batch = 0.5, priority = 2, us = 1.5 } }
 prices.gpt-image = { input = 5, image_input = 8, output = 40 }
 prices.voice = { input = 2, audio_input = 20, output = 10, audio_output = 30 }
 prices.unit = { minute = 0.006, characters = 15, image = 0.04 }
 ";
-const PLAIN: &str = r#"{"model":"plain"}"#;
-const FULL: &str = r#"{"model":"full"}"#;
+pub(crate) const PLAIN: &str = r#"{"model":"plain"}"#;
+pub(crate) const FULL: &str = r#"{"model":"full"}"#;
 
-fn under(policy: &str, call: &str, payload: &str) -> Examined {
+pub(crate) fn under(policy: &str, call: &str, payload: &str) -> Examined {
     let (method, path) = call.split_once(' ').unwrap_or(("POST", call));
     let (path, payload) = (&format!("/v1/{path}"), payload.as_bytes());
     let request = Request { destination: "up", method, path, payload, ..Request::default() };
@@ -42,7 +43,7 @@ fn admitted(call: &str, payload: &str) -> Examined {
     examined
 }
 
-fn reserved(call: &str, payload: &str) -> u64 {
+pub(crate) fn reserved(call: &str, payload: &str) -> u64 {
     admitted(call, payload).prepared.declaration.most.money / 1_000
 }
 
@@ -54,7 +55,7 @@ fn receipt(call: &str, payload: &str, body: &str) -> Receipt {
     reply.receipt()
 }
 
-fn stream(events: &[Value]) -> String {
+pub(crate) fn stream(events: &[Value]) -> String {
     events.iter().map(|event| format!("data: {event}\n\n")).collect()
 }
 
@@ -169,20 +170,29 @@ fn a_failed_stream_of_unknown_duration_keeps_its_reservation() {
     assert_eq!(receipt("messages", PLAIN, &stream(&[start, json!({ "type": "error" })])).cost, None);
 }
 
-fn summary(Receipt { cost, details, .. }: Receipt) -> String {
+pub(crate) fn summary(Receipt { cost, details, .. }: Receipt) -> String {
     let about = if details.is_rough { "about " } else { "" };
     cost.map_or("reserved".to_owned(), |cost| format!("{} for {about}{}", cost.tokens, cost.money / 1_000))
 }
 
 #[test]
-fn usage_that_contradicts_itself_is_charged_by_the_larger_reading() {
+fn usage_is_charged_by_the_reading_that_adds_up_or_else_by_the_larger_one() {
     for (rest, expected) in [
         (r#""total_tokens":15,"completion_tokens_details":{"reasoning_tokens":5}"#, "15 for 70"),
-        (r#""total_tokens":18,"completion_tokens_details":{"reasoning_tokens":3}"#, "18 for about 100"),
+        (r#""total_tokens":18,"completion_tokens_details":{"reasoning_tokens":3}"#, "18 for 100"),
         (r#""total_tokens":"18""#, "18 for about 100"),
         (r#""total_tokens":12"#, "15 for about 70"),
         (r#""completion_tokens_details":{"reasoning_tokens":40}"#, "55 for about 470"),
-        (r#""total_tokens":45,"prompt_tokens_details":{"cached_tokens":30}"#, "45 for about 100"),
+        (r#""total_tokens":45,"prompt_tokens_details":{"cached_tokens":30}"#, "45 for 100"),
+        (r#""total_tokens":15,"cache_creation_input_tokens":8"#, "15 for 78"),
+        (r#""total_tokens":23,"cache_creation_input_tokens":8"#, "23 for 94"),
+        (r#""cache_creation_input_tokens":8"#, "23 for about 94"),
+        (r#""total_tokens":15,"cache_read_input_tokens":2,"cache_creation_input_tokens":8"#, "15 for 76"),
+        (r#""total_tokens":23,"cache_read_input_tokens":2,"cache_creation_input_tokens":8"#, "23 for 92"),
+        (r#""total_tokens":15,"cache_creation":{"ephemeral_1h_input_tokens":8}"#, "15 for 86"),
+        (r#""total_tokens":15,"prompt_cache_hit_tokens":8"#, "15 for 62"),
+        (r#""total_tokens":18,"cached_tokens":3,"reasoning_tokens":3"#, "18 for about 97"),
+        (r#""total_tokens":15,"prompt_tokens_details":{"cache_write_tokens":30}"#, "45 for about 160"),
     ] {
         let body = format!(r#"{{"usage":{{"prompt_tokens":10,"completion_tokens":5.0,{rest}}}}}"#);
         assert_eq!(summary(receipt("chat/completions", FULL, &body)), expected, "{rest}");
@@ -261,6 +271,14 @@ fn usage_is_requested_whatever_the_stream_options_are() {
 }
 
 #[test]
+fn usage_is_not_requested_if_the_policy_drops_the_field() {
+    let payload = r#"{"model":"plain","stream":true}"#;
+    let adds = |path| under(&format!("{POLICY}drop = ['{path}']"), "chat/completions", payload).prepared.adds_usage;
+    assert_eq!(["stream_options", "/stream_options/include_usage", "$..include_usage"].map(adds), [false; 3]);
+    assert_eq!(["stream_options.other", "tools.stream_options"].map(adds), [true; 2]);
+}
+
+#[test]
 fn a_job_is_reported_under_the_key_of_its_start() {
     let usage = r#""model":"tiered","usage":{"input_tokens":10}"#;
     for (start, fetch, end, money) in [
@@ -313,6 +331,32 @@ fn the_purse_charges_a_job_once_in_any_order_and_admits_free_calls_when_overdraw
             }
         }
     }
+}
+
+#[test]
+fn a_reservation_waits_in_turn_only_while_open_calls_can_make_room() {
+    let tokens = |tokens| Amount { tokens, ..Amount::default() };
+    let accounts = || vec![Account { name: "all".to_owned(), limit: tokens(100) }];
+    let reserve =
+        |transmission, holder, count| Reserve { transmission, holder, amount: tokens(count), accounts: accounts() };
+    let refused = Some(Grant::Refused(Refusal::Budget("all".to_owned())));
+    let mut disk = kit::FakeDisk::default();
+    let disk = &mut contract::Disk::new(&mut disk);
+    let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+    purse.ask(reserve(0, 1, 60), disk).unwrap();
+    for transmission in 1..=3 {
+        assert_eq!(purse.ask(ReserveInTurn::from(reserve(transmission, 1, 60)), disk), Ok(None));
+    }
+    assert_eq!(purse.ask(Cancel { transmission: 1, holder: 1 }, disk), Ok(Some(true)));
+    purse.ask(Settle(vec![(0, tokens(10))]), disk).unwrap();
+    assert_eq!(purse.ask(reserve(4, 1, 60), disk).unwrap(), refused, "the queue has got the room first");
+    assert_eq!(purse.ask(ReserveInTurn::from(reserve(3, 1, 60)), disk), Ok(None));
+    assert_eq!(purse.ask(ReserveInTurn::from(reserve(2, 1, 60)), disk), Ok(Some(Grant::Given(tokens(30)))));
+    assert_eq!(purse.ask(ReserveInTurn::from(reserve(5, 1, 91)), disk).unwrap(), refused);
+
+    let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+    let after_crash = purse.ask(ReserveInTurn::from(reserve(6, 2, 60)), disk).unwrap();
+    assert_eq!(after_crash, refused, "nobody will settle the reservation of a dead boundary");
 }
 
 #[test]

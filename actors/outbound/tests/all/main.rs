@@ -4,6 +4,7 @@
 mod charges;
 mod content;
 mod detection;
+mod fees;
 mod jobs;
 mod policy;
 mod restore;

@@ -55,7 +55,7 @@ pub(super) fn answer(interface: Interface, payload: &[u8], draw: Draw<'_>) -> Op
         pieces,
     };
     let millis = made.output * MILLIS_PER_TOKEN;
-    let bill = made.bill();
+    let mut bill = made.bill();
     if request["stream"] != true {
         let body = made.whole().to_string().into_bytes();
         return Some(Answer { media_type: "application/json", body, is_cut: false, millis, bill });
@@ -65,6 +65,10 @@ pub(super) fn answer(interface: Interface, payload: &[u8], draw: Draw<'_>) -> Op
     if is_cut {
         events.truncate(draw(events.len() as u64) as usize);
         if draw(2) == 0 {
+            // A service that is overloaded from the start generates nothing.
+            if events.is_empty() {
+                bill = Amount::default();
+            }
             events.push(json!({ "error": { "type": "overloaded_error" }, "type": "error" }));
         }
     }
@@ -98,12 +102,17 @@ impl Generation {
             Interface::Chat => ["prompt_tokens", "completion_tokens"],
             _ => ["input_tokens", "output_tokens"],
         };
-        json!({
+        let mut usage = json!({
             sent: input + cached,
             format!("{sent}_details"): { "cached_tokens": cached },
             made: output - unlisted,
             "total_tokens": input + cached + output,
-        })
+        });
+        // Without this detail, the usage would be exactly that of a service that counts cache reads beside the input.
+        if unlisted == cached {
+            usage["reasoning_tokens"] = unlisted.into();
+        }
+        usage
     }
 
     fn whole(&self) -> Value {
