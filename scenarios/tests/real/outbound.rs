@@ -223,6 +223,38 @@ fn two_gateways_keep_to_one_budget_through_a_kill() {
 }
 
 #[test]
+fn parallel_calls_take_turns_until_the_budget_is_used_up() {
+    let site = Site::new("outbound-turns", &ONE, "[budgets.all]\ntokens = 200_000");
+    let gateway = site.gateway(&ONE);
+    let answers = [(); 3].map(|()| gateway.post("/model", "", r#"{"model":"m"}"#));
+    for _ in 0..2 {
+        let body = r#"{"usage":{"input_tokens":1,"output_tokens":50000}}"#;
+        let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}", body.len());
+        write!(site.next().1, "{head}\r\n\r\n{body}").unwrap();
+    }
+    let mut statuses = answers.map(|mut answer| until(&mut answer, "\n")[9..12].to_owned());
+    statuses.sort();
+    assert_eq!(statuses, ["200", "200", "402"]);
+}
+
+#[test]
+fn dead_rules_are_tolerated_at_the_start_but_cannot_be_added() {
+    let rules = "drop = ['a*']\nprices.'m*' = { input = 1, output = 1 }\n[budgets.b]\nbytes = 1\nsenders = []";
+    let site = Site::new("outbound-dead-rules", &ONE, rules);
+    site.running.feed(&["outbound", "check", "policy.toml"], "", 2);
+    let mut gateway = site.gateway(&ONE);
+    let _open = gateway.post("/model", "", "");
+    assert_eq!(header(&site.next().0, "content-length"), "0");
+    let path = site.running.folder.join("policy.toml");
+    let policy = std::fs::read_to_string(&path).unwrap().replace("version = 1", "version = 2");
+    std::fs::write(&path, policy.replace("a*", "b*")).unwrap();
+    assert!(until(&mut gateway.log, "policy.toml:4: `b*`").contains("stays in force"));
+    std::fs::write(&path, policy).unwrap();
+    let log = until(&mut gateway.log, "policy.toml:6: the budget");
+    assert!(log.contains("2 of the policy is in force") && log.contains("policy.toml:5: the price"), "{log}");
+}
+
+#[test]
 fn a_proxy_is_used_unless_the_destination_is_exempt() {
     let site = Site::new("outbound-proxy", &[&ONE[..], &["boundary-1"]].concat(), "");
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();

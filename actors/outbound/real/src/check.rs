@@ -1,7 +1,7 @@
 //! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
 
 use super::summary::{self, money, removed};
-use super::{UNNAMED, failure, now, read, read_policy, show, vault};
+use super::{PolicyFile, UNNAMED, failure, now, read, show, vault};
 use client::cli::{Failure, USAGE};
 use outbound::placeholder::Naming;
 use outbound::policy::Trust;
@@ -39,7 +39,9 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {
-    let policy = read_policy(&args.policy)?;
+    let file = PolicyFile::read(&args.policy)?;
+    file.check(&args.policy, &[])?;
+    let policy = file.policy;
     let destination = args.to.as_ref().or(policy.destinations.keys().next().map(|name| &name.0));
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;

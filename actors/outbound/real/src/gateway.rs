@@ -3,7 +3,7 @@
 use super::coding::{Arrived, Decoder};
 use super::headers::{self, ID};
 use super::now;
-use super::permits::{Permit, Permits};
+use super::permits::{NoPermit, Permit, Permits};
 use super::proxy::{Connector, with_tls};
 use super::reply_body::{Call, ReplyBody, Stage};
 use super::vault::{Owner, Vault};
@@ -11,7 +11,7 @@ use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
-use hyper::{Request, Response, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -39,6 +39,8 @@ const INLINE_BYTES: usize = 256 << 10;
 const PAYLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// A request on a connection that the destination is just closing has an unknown outcome, so we close idle ones first.
 const IDLE: Duration = Duration::from_secs(4);
+/// The pause that a client is asked to make while its budget is reserved.
+const RETRY_AFTER_SECONDS: u16 = 5;
 
 type Answer = Response<Either<Full<Bytes>, ReplyBody>>;
 
@@ -71,7 +73,7 @@ impl Rejection {
         Rejection { status, message: format!("nothing was sent: {why}") }
     }
 
-    /// In the form that the clients of OpenAI and Anthropic show. They retry after 5xx, and not after 402 or 403.
+    /// In the form that the clients of OpenAI and Anthropic show. They retry after 429 and 5xx, and not after 402 or 403.
     fn answer(self) -> Answer {
         let Rejection { status, message } = self;
         tracing::warn!(status = status.as_u16(), "{message}");
@@ -79,7 +81,23 @@ impl Rejection {
         let mut answer = Response::new(Either::Left(Full::from(format!("{json}\n"))));
         *answer.status_mut() = status;
         answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        if status == StatusCode::TOO_MANY_REQUESTS {
+            answer.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER_SECONDS.into());
+        }
         answer
+    }
+}
+
+impl From<NoPermit> for Rejection {
+    fn from(why: NoPermit) -> Rejection {
+        match why {
+            NoPermit::Refused(why) => why.into(),
+            NoPermit::Reserved(account) => {
+                let remedy = "try again, or reserve less with `max_tokens` or the policy's `output_tokens`";
+                let why = format!("open calls have reserved the budget `{account}`: {remedy}");
+                Rejection::new(StatusCode::TOO_MANY_REQUESTS, why)
+            }
+        }
     }
 }
 
@@ -143,14 +161,23 @@ impl Gateway {
             if !replacement.earlier.is_empty() {
                 outgoing.headers_mut().remove(header::RANGE);
             }
+            // hyper omits the length of an empty body, which strict servers refuse with 411 (RFC 9110, 8.6).
+            if prepared.payload.is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(&head.method) {
+                outgoing.headers_mut().insert(header::CONTENT_LENGTH, 0.into());
+            }
             *outgoing.method_mut() = head.method;
         }
+        let adds_usage = prepared.adds_usage;
         let quote = examined.quote.clone().reached_at(headers::text(&head.headers, "host"));
         let (id, permit) = self.permits.ask(examined).await;
         let id = HeaderValue::try_from(format!("{id:016x}")).unwrap_or_else(|_| unreachable!("digits are valid"));
         outgoing.headers_mut().insert(ID, id.clone());
         let answer = async { self.send(outgoing, permit?, replacement, quote, room).await };
         let mut answer = answer.await.unwrap_or_else(Rejection::answer);
+        if adds_usage && [StatusCode::BAD_REQUEST, StatusCode::UNPROCESSABLE_ENTITY].contains(&answer.status()) {
+            let remedy = "if it does not know that field, list it in the destination's `drop`";
+            tracing::warn!("a destination has refused a request to which the gateway added `stream_options`: {remedy}");
+        }
         answer.headers_mut().insert(ID, id);
         Ok(answer)
     }

@@ -13,6 +13,7 @@ mod check;
 mod coding;
 mod gateway;
 mod headers;
+mod history;
 mod page;
 mod permits;
 mod proxy;
@@ -20,15 +21,17 @@ mod reply_body;
 mod report;
 mod serve;
 mod show;
+mod sorter;
 mod summary;
 mod vault;
+mod write_timeout;
 
 use clap::Subcommand;
 use client::cli::{Common, Failure, USAGE, parse};
 use component::Question;
 use contract::calls::Retry;
 use contract::{Duration, Wall};
-use outbound::policy::Policy;
+use outbound::policy::{Policy, PolicyError};
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
@@ -43,7 +46,7 @@ pub const ABOUT: &str = "Controls what your tools send to outside services, and 
 const EXIT_CODES: &str = "Exit codes:
   0 done · 1 no such transmission, or another payload · 2 usage, or a wrong policy
   3 the ledger does not reply · 5 nothing would leave · 20 to 24 as for `stormproof node`
-  7 standard output could not be written";
+  7 standard output or a temporary file could not be written";
 /// The sender or purpose of a request that names none.
 const UNNAMED: &str = "unnamed";
 
@@ -103,23 +106,41 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|error| failure(USAGE, format!("{}: {error}", path.display()), "name a file that can be written"))
 }
 
-/// The line is not quoted, because it may hold the salt.
-fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    let bytes = input::bytes(path, input::FILE_BYTES_MAX).map_err(unreadable)?;
-    match input::Text::new(path.display(), &bytes[..]).whole() {
-        Ok(text) => Policy::read(&text).map_err(|error| {
-            let hint = text.lines().nth(error.line - 1).and_then(input::lookalike).unwrap_or_default();
-            failure(USAGE, format!("{}:{}: {}", path.display(), error.line, error.message), hint)
-        }),
-        Err(error) => policy_despite_encoding(&bytes).ok_or_else(|| failure(USAGE, error, "")),
+/// A policy, and those of its rules that can never apply.
+struct PolicyFile {
+    policy: Policy,
+    dead_rules: Vec<PolicyError>,
+    text: String,
+}
+
+impl PolicyFile {
+    fn read(path: &Path) -> Result<PolicyFile, Failure> {
+        let bytes = input::bytes(path, input::FILE_BYTES_MAX).map_err(unreadable)?;
+        let text = input::Text::new(path.display(), &bytes[..]).whole();
+        let text = text.or_else(|error| policy_despite_encoding(&bytes).ok_or_else(|| failure(USAGE, error, "")))?;
+        let (policy, dead_rules) =
+            Policy::read_with_dead_rules(&text).map_err(|error| wrong_policy(path, &text, &error))?;
+        Ok(PolicyFile { policy, dead_rules, text })
+    }
+
+    /// Refuses a rule that can never apply, unless it is one of the `tolerated` ones, on whichever line.
+    fn check(&self, path: &Path, tolerated: &[PolicyError]) -> Result<(), Failure> {
+        let new = self.dead_rules.iter().find(|rule| !tolerated.iter().any(|known| known.message == rule.message));
+        new.map_or(Ok(()), |rule| Err(wrong_policy(path, &self.text, rule)))
     }
 }
 
-/// The policy, if the bytes that are not UTF-8 have no effect on it, as in comments. 0.1.0 accepted such files.
-fn policy_despite_encoding(bytes: &[u8]) -> Option<Policy> {
-    let text = String::from_utf8_lossy(bytes);
-    let policy = Policy::read(&text).ok()?;
-    (policy == Policy::read(&text.replace(char::REPLACEMENT_CHARACTER, "???")).ok()?).then_some(policy)
+/// The line is not quoted, because it may hold the salt.
+fn wrong_policy(path: &Path, text: &str, error: &PolicyError) -> Failure {
+    let hint = text.lines().nth(error.line - 1).and_then(input::lookalike).unwrap_or_default();
+    failure(USAGE, format!("{}:{}: {}", path.display(), error.line, error.message), hint)
+}
+
+/// The text of a policy, if the bytes that are not UTF-8 have no effect on it, as in comments. 0.1.0 accepted such files.
+fn policy_despite_encoding(bytes: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    let read = |text: &str| Policy::read_with_dead_rules(text).ok();
+    (read(&text)? == read(&text.replace(char::REPLACEMENT_CHARACTER, "???"))?).then_some(text)
 }
 
 fn now() -> Wall {

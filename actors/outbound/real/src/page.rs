@@ -7,6 +7,7 @@ use contract::Wall;
 use outbound::message::Outcome;
 use output::escape_html as escape;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// The most rows in a table.
 const ROWS: usize = 10;
@@ -24,25 +25,70 @@ const STEPS: [(i64, &str); 8] = [
     (604_800, "week"),
 ];
 const NANOS: i64 = 1_000_000_000;
+const GROUPS: [(&str, By); 3] = [("Where to", By::Destination), ("Why", By::Purpose), ("Who", By::Sender)];
 
-pub(super) fn render(report: &Report) -> String {
-    let all = &report.transmissions[..];
-    let mut body: String = report.gaps.iter().map(|gap| format!("<p class=gap>{}.</p>", escape(gap))).collect();
-    if let [first, .., last] | [first @ last] = all {
-        let span = [first, last].map(|it| it.declaration.at);
-        body += &format!("<p class=dim>{} to {} UTC</p>", date(span[0]), date(span[1]));
-        body += &(figures(&Sum::of(all)) + &chart(all, span));
-        for (title, by) in [("Where to", By::Destination), ("Why", By::Purpose), ("Who", By::Sender)] {
-            body += &groups(title, by, all);
-        }
-    } else {
-        body += "<p>The ledger has no transmission from this period.</p>";
+/// The sums that a page shows.
+#[derive(Default)]
+pub(super) struct Page {
+    chart: Option<Chart>,
+    groups: [BTreeMap<String, Sum>; GROUPS.len()],
+    /// The number of refusals by sender and reason.
+    refusals: BTreeMap<[String; 2], u64>,
+    costliest: Vec<Transmission>,
+}
+
+struct Chart {
+    span: [Wall; 2],
+    /// One of [`STEPS`].
+    step: (i64, &'static str),
+    sums: BTreeMap<i64, Sum>,
+}
+
+impl Page {
+    /// `span` has the times of the first and the last transmission that will be added.
+    pub(super) fn new(span: Option<[Wall; 2]>) -> Page {
+        let chart = span.map(|span @ [first, last]| {
+            let fits = |(step, _): &(i64, _)| (last.0 / NANOS - first.0 / NANOS) / step < COLUMNS;
+            Chart { span, step: STEPS.into_iter().find(fits).unwrap_or(STEPS[STEPS.len() - 1]), sums: BTreeMap::new() }
+        });
+        Page { chart, ..Page::default() }
     }
-    let row = |budget: BudgetUse<'_>| vec![escape(budget.name), bar("width", budget.share.min(1.0), 1.0), budget.text];
-    let used = budgets(report).into_iter().map(row);
-    body += &table("Budgets", &["budget", "", "spent or reserved"], used.collect());
-    body += &(refusals(all) + &costliest(all));
-    include_str!("page.html").replace("{source}", &escape(&report.source)).replace("{body}", &body)
+
+    pub(super) fn add(&mut self, transmission: Transmission) {
+        if let Some(Chart { step: (seconds, _), sums, .. }) = &mut self.chart {
+            sums.entry(transmission.declaration.at.0 / NANOS / *seconds).or_default().add(&transmission);
+        }
+        for ((_, by), sums) in GROUPS.iter().zip(&mut self.groups) {
+            sums.entry(by.key(&transmission)).or_default().add(&transmission);
+        }
+        if let Some(Outcome::Refused(why)) = &transmission.outcome {
+            *self.refusals.entry([transmission.declaration.sender.clone(), why.to_string()]).or_default() += 1;
+        }
+        if transmission.cost().bytes > 0 {
+            self.costliest.push(transmission);
+            self.costliest.sort_by_key(|it| (Reverse((it.cost().money, it.cost().bytes)), it.declaration.at));
+            self.costliest.truncate(ROWS);
+        }
+    }
+
+    pub(super) fn render(self, report: &Report) -> String {
+        let mut body: String = report.gaps.iter().map(|gap| format!("<p class=gap>{}.</p>", escape(gap))).collect();
+        if let Some(columns) = self.chart {
+            body += &format!("<p class=dim>{} to {} UTC</p>", date(columns.span[0]), date(columns.span[1]));
+            body += &(figures(&report.total) + &chart(columns));
+            for ((title, by), sums) in GROUPS.into_iter().zip(self.groups) {
+                body += &groups(title, by, sums);
+            }
+        } else {
+            body += "<p>The ledger has no transmission from this period.</p>";
+        }
+        let row =
+            |budget: BudgetUse<'_>| vec![escape(budget.name), bar("width", budget.share.min(1.0), 1.0), budget.text];
+        let used = budgets(report).into_iter().map(row);
+        body += &table("Budgets", &["budget", "", "spent or reserved"], used.collect());
+        body += &(refusals(self.refusals) + &costliest(&self.costliest));
+        include_str!("page.html").replace("{source}", &escape(&report.source)).replace("{body}", &body)
+    }
 }
 
 fn figures(sum: &Sum) -> String {
@@ -83,11 +129,8 @@ fn bytes_bar(direction: &str, sum: &Sum, most: u64) -> String {
     bar(direction, sum.new as f64 / sum.cost.bytes.max(1) as f64, sum.cost.bytes as f64 / most.max(1) as f64)
 }
 
-fn chart(all: &[Transmission], [first, last]: [Wall; 2]) -> String {
-    let fits = |(step, _): &(i64, _)| (last.0 / NANOS - first.0 / NANOS) / step < COLUMNS;
-    let (step, name) = STEPS.into_iter().find(fits).unwrap_or(STEPS[STEPS.len() - 1]);
+fn chart(Chart { span: [first, last], step: (step, name), sums }: Chart) -> String {
     let column = |at: Wall| at.0 / NANOS / step;
-    let sums = Sum::by(all, |it| column(it.declaration.at));
     let most = sums.values().map(|sum| sum.cost.bytes).max().unwrap_or(0);
     let columns = (column(first)..=column(last)).map(|column| {
         let sum = sums.get(&column).copied().unwrap_or_default();
@@ -104,29 +147,23 @@ fn chart(all: &[Transmission], [first, last]: [Wall; 2]) -> String {
     )
 }
 
-fn groups(title: &str, by: By, all: &[Transmission]) -> String {
-    let mut sums: Vec<(String, Sum)> = Sum::by(all, |it| by.key(it)).into_iter().collect();
+fn groups(title: &str, by: By, sums: BTreeMap<String, Sum>) -> String {
+    let mut sums = Vec::from_iter(sums);
     sums.sort_by_key(|(_, sum)| Reverse(sum.cost.bytes));
     let most = sums.first().map_or(0, |(_, sum)| sum.cost.bytes);
     let rows = sums.iter().map(|(key, sum)| [vec![escape(key), bytes_bar("width", sum, most)], cells(sum)].concat());
     table(title, &[&[&*by.name(), ""], &HEADINGS[..]].concat(), rows.collect())
 }
 
-fn refusals(all: &[Transmission]) -> String {
-    let sums = Sum::by(all, |it| match &it.outcome {
-        Some(Outcome::Refused(why)) => Some((it.declaration.sender.clone(), why.to_string())),
-        _ => None,
-    });
-    let mut rows: Vec<_> = sums.into_iter().filter_map(|(key, sum)| Some((Reverse(sum.refused), key?))).collect();
+fn refusals(counts: BTreeMap<[String; 2], u64>) -> String {
+    let mut rows: Vec<_> = counts.into_iter().map(|(key, count)| (Reverse(count), key)).collect();
     rows.sort();
-    let rows = rows.iter().map(|(count, (sender, why))| vec![escape(sender), escape(why), count.0.to_string()]);
+    let rows = rows.iter().map(|(count, [sender, why])| vec![escape(sender), escape(why), count.0.to_string()]);
     table("What did not leave", &["sender", "reason", "requests"], rows.collect())
 }
 
 fn costliest(all: &[Transmission]) -> String {
-    let mut all: Vec<&Transmission> = all.iter().filter(|it| it.cost().bytes > 0).collect();
-    all.sort_by_key(|it| Reverse((it.cost().money, it.cost().bytes)));
-    let rows = all.iter().take(ROWS).map(|sent| {
+    let rows = all.iter().map(|sent| {
         let declared = &sent.declaration;
         let cost = sent.cost();
         let what = escape(&format!("{} to {} for {}", declared.sender, declared.destination, declared.purpose));

@@ -8,14 +8,17 @@ use contract::plan::Directory;
 use contract::{Blob, Duration, Payload};
 use host::ProcessHandle;
 use outbound::evidence::TRANSMISSIONS;
-use outbound::message::{Carry, Declare, Outcome, Receipt, Refusal, Transmit};
+use outbound::message::{Carry, Declare, Delayed, Outcome, Receipt, Refusal, Transmit};
 use outbound::request::Examined;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 /// How long a request waits for its permit.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How much longer it waits if other calls have reserved its budget. The sum is below the timeouts of common clients.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Asks the boundary for permits.
 #[derive(Default)]
@@ -26,7 +29,29 @@ struct State {
     handle: ProcessHandle,
     /// The last transmission; `None` if a session has to begin.
     last: Option<u64>,
-    waiting: BTreeMap<u64, oneshot::Sender<Result<Permit, Refusal>>>,
+    waiting: BTreeMap<u64, Waiter>,
+}
+
+impl State {
+    fn note_delay(&mut self, delay: RequestMessage<Delayed>) {
+        match self.waiting.get_mut(&delay.question.transmission) {
+            Some(waiter) => waiter.delay = Some(delay),
+            None => _ = self.handle.put(ReplyMessage::<Delayed> { id: delay.id, answer: () }),
+        }
+    }
+}
+
+struct Waiter {
+    tell: oneshot::Sender<Result<Permit, Refusal>>,
+    /// The boundary's notice that the request waits for room in a budget. A reply to it ends the wait.
+    delay: Option<RequestMessage<Delayed>>,
+}
+
+/// Why a request has no permit.
+pub(super) enum NoPermit {
+    Refused(Refusal),
+    /// Open calls have reserved this account, so the client should try again.
+    Reserved(String),
 }
 
 /// The right to send a payload once.
@@ -53,7 +78,17 @@ struct Waiting<'p> {
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.permits.lock().waiting.remove(&self.transmission);
+        let mut state = self.permits.lock();
+        if let Some(delay) = state.waiting.remove(&self.transmission).and_then(|waiter| waiter.delay) {
+            state.handle.put(ReplyMessage::<Delayed> { id: delay.id, answer: () });
+        }
+    }
+}
+
+impl Waiting<'_> {
+    /// The account in which the request waits for room, if it does.
+    fn account(&self) -> Option<String> {
+        Some(self.permits.lock().waiting.get(&self.transmission)?.delay.as_ref()?.question.account.clone())
     }
 }
 
@@ -71,27 +106,38 @@ impl Permits {
     }
 
     /// Returns the transmission's id, and its permit once the evidence is durable. After a refusal nothing leaves.
-    pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, Refusal>) {
+    pub(super) async fn ask(&self, examined: Examined) -> (u64, Result<Permit, NoPermit>) {
         let question = examined.declare(Directory::known(ProcessHandle::OUTSIDE));
-        let (tell, told) = oneshot::channel();
+        let (tell, mut told) = oneshot::channel();
         let waiting = {
             let mut state = self.lock();
             let id = state.last.filter(|last| *last as u32 != u32::MAX).map_or_else(session, |last| last + 1);
             state.last = Some(id);
             if state.handle.put(RequestMessage { id, reply_to: Directory::known(ProcessHandle::OUTSIDE), question }) {
-                state.waiting.insert(id, tell);
+                state.waiting.insert(id, Waiter { tell, delay: None });
             } else {
-                return (id, Err(Refusal::Unrecorded));
+                return (id, Err(NoPermit::Refused(Refusal::Unrecorded)));
             }
             Waiting { permits: self, transmission: id }
         };
-        let told = tokio::time::timeout(PERMIT_TIMEOUT, told).await.ok().and_then(Result::ok);
-        (waiting.transmission, told.unwrap_or(Err(Refusal::Unrecorded)))
+        let mut answer = timeout(PERMIT_TIMEOUT, &mut told).await;
+        if answer.is_err() && waiting.account().is_some() {
+            answer = timeout(QUEUE_TIMEOUT, &mut told).await;
+        }
+        let permit = match answer {
+            Ok(Ok(told)) => told.map_err(NoPermit::Refused),
+            _ => Err(waiting.account().map_or(NoPermit::Refused(Refusal::Unrecorded), NoPermit::Reserved)),
+        };
+        (waiting.transmission, permit)
     }
 
     fn hear(&self, message: Box<dyn Payload>) {
         let mut state = self.lock();
-        let (transmission, told) = match message.into_any().downcast::<RequestMessage<Carry>>() {
+        let message = match message.into_any().downcast::<RequestMessage<Delayed>>() {
+            Ok(delay) => return state.note_delay(*delay),
+            Err(other) => other,
+        };
+        let (transmission, told) = match message.downcast::<RequestMessage<Carry>>() {
             Ok(asked) => {
                 let RequestMessage { id: question, question: Carry(Transmit { transmission, payload }), .. } = *asked;
                 let receipt = Outcome::Refused(Refusal::Unsent).into();
@@ -108,7 +154,7 @@ impl Permits {
                 _ => return,
             },
         };
-        if let Some(tell) = state.waiting.remove(&transmission) {
+        if let Some(Waiter { tell, .. }) = state.waiting.remove(&transmission) {
             let _ = tell.send(told);
         }
     }

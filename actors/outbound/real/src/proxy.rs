@@ -16,6 +16,9 @@ use tower_service::Service;
 
 /// How long a connection to a destination may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A call can be silent for longer than routers remember a connection. These are the values of Anthropic's own client.
+const KEEPALIVE_EVERY: Duration = Duration::from_secs(60);
+const KEEPALIVE_PROBES: u32 = 5;
 const HTTPS_PORT: u16 = 443;
 const SOCKS_PORT: u16 = 1_080;
 /// The value is not quoted, because it may hold a password.
@@ -37,6 +40,9 @@ impl Connector {
         let mut direct = HttpConnector::new();
         direct.enforce_http(false);
         direct.set_nodelay(true);
+        direct.set_keepalive(Some(KEEPALIVE_EVERY));
+        direct.set_keepalive_interval(Some(KEEPALIVE_EVERY));
+        direct.set_keepalive_retries(Some(KEEPALIVE_PROBES));
         direct.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let proxy = variable("https_proxy").map(|url| Proxy::at(url.trim(), direct.clone()).unwrap_or(Proxy::Unusable));
         if matches!(proxy, Some(Proxy::Unusable)) {

@@ -1,7 +1,9 @@
 //! `stormproof outbound report`: the evidence as a table, as CSV, as JSON or as a page.
 
-use super::summary::{self, Sum, Transmission, currency, money, size};
-use super::{Ledger, now, page, within, write};
+use super::page::Page;
+use super::sorter::Sorter;
+use super::summary::{Sum, Transmission, currency, money, size};
+use super::{Ledger, history, now, within, write};
 use client::cli::{Common, Failure};
 use client::{Client, Cluster};
 use contract::{Duration, Wall};
@@ -9,6 +11,8 @@ use edge_protocol::message::Locate;
 use outbound::cost::{Account, Amount};
 use outbound::message::{Backlog, Balances};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -82,14 +86,63 @@ fn since(text: &str) -> Result<Wall, &'static str> {
     Ok(Wall(now().0.saturating_sub(seconds.saturating_mul(1_000_000_000))))
 }
 
-/// Everything that a report says.
+/// What a report says, apart from its rows.
 pub(super) struct Report {
-    pub(super) transmissions: Vec<Transmission>,
+    pub(super) total: Sum,
     pub(super) budgets: Vec<(Account, Amount)>,
     /// Where the evidence is.
     pub(super) source: String,
     /// Warnings about evidence or budgets that may be missing.
     pub(super) gaps: Vec<String>,
+}
+
+/// The rows of a report, in order. There can be one for each transmission, so they wait on disk.
+struct Rows {
+    by: By,
+    /// The rows to which more transmissions may be added.
+    open: BTreeMap<String, Sum>,
+    closed: Sorter<(String, Sum)>,
+    count: u64,
+    /// The width of each column in a table.
+    widths: [usize; 1 + HEADINGS.len()],
+}
+
+impl Rows {
+    fn new(by: By) -> Rows {
+        Rows { by, open: BTreeMap::new(), closed: Sorter::new(), count: 0, widths: Default::default() }
+    }
+
+    /// Transmissions must come in the order of their ids.
+    fn add(&mut self, transmission: &Transmission) -> Result<(), Failure> {
+        self.open.entry(self.by.key(transmission)).or_default().add(transmission);
+        if matches!(self.by, By::Id) { self.close() } else { Ok(()) }
+    }
+
+    fn close(&mut self) -> Result<(), Failure> {
+        while let Some((key, sum)) = self.open.pop_first() {
+            self.widen(&key, &cells(&sum));
+            self.closed.push([self.count, 0, 0], &(key, sum))?;
+            self.count += 1;
+        }
+        Ok(())
+    }
+
+    fn widen(&mut self, key: &str, cells: &[String]) {
+        for (width, cell) in self.widths.iter_mut().zip([key].into_iter().chain(cells.iter().map(String::as_str))) {
+            *width = cell.chars().count().max(*width);
+        }
+    }
+
+    fn print(self, mut format: impl FnMut(&str, &Sum) -> String) -> Result<(), Failure> {
+        self.closed.drain(|_, (key, sum)| {
+            print(&format(&key, &sum));
+            Ok(())
+        })
+    }
+}
+
+fn print(text: &str) {
+    output::track(std::io::stdout().write_all(text.as_bytes()));
 }
 
 pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
@@ -99,19 +152,35 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     let cluster = args.common.read_cluster()?;
     let ledger = Ledger::new(&cluster, &args.common)?;
     let mut gaps = gaps(&cluster).await?;
-    let mut transmissions = summary::read(&ledger).await?;
-    transmissions.retain(|it| args.since.is_none_or(|since| since <= it.declaration.at));
+    let history = history::read(&ledger, |it| args.since.is_none_or(|since| since <= it.declaration.at)).await?;
     let budgets = Client::new(&cluster.role("purse")?).ask(Balances, within(STATUS_TIMEOUT)).await;
     let budgets = budgets.inspect_err(|_| gaps.push("the purse did not answer, so budgets are missing".to_owned()));
-    let records: usize = transmissions.iter().map(|it| it.entries.len()).sum();
+    let mut page = args.page.as_ref().map(|path| (path, Page::new(history.span)));
+    let mut rows = Rows::new(args.by);
+    let mut total = Sum::default();
+    let mut records = 0;
+    history.visit(|transmission| {
+        records += transmission.entries.len();
+        total.add(&transmission);
+        rows.add(&transmission)?;
+        if let Some((_, page)) = &mut page {
+            page.add(transmission);
+        }
+        Ok(())
+    })?;
+    rows.close()?;
     let source = format!("{records} records in {}", ledger.place());
-    let report = Report { transmissions, budgets: budgets.unwrap_or_default(), source, gaps };
-    if let Some(path) = &args.page {
-        write(path, &page::render(&report))?;
+    let report = Report { total, budgets: budgets.unwrap_or_default(), source, gaps };
+    if let Some((path, page)) = page {
+        write(path, &page.render(&report))?;
     }
-    let rows: Vec<(String, Sum)> = Sum::by(&report.transmissions, |it| args.by.key(it)).into_iter().collect();
-    let text = if args.csv { csv(args.by, &rows) } else { table(args.by, &rows, &report) };
-    let _ = args.common.print(text.as_bytes(), &object(args.by, &rows, &report));
+    if args.common.is_json() {
+        print_json(rows, &report)?;
+    } else if args.csv {
+        print_csv(rows)?;
+    } else {
+        print_table(rows, &report)?;
+    }
     if !args.common.is_json() {
         for gap in &report.gaps {
             eprintln!("note: {gap}");
@@ -177,24 +246,28 @@ pub(super) fn budgets(report: &Report) -> Vec<BudgetUse<'_>> {
     all
 }
 
-fn table(by: By, rows: &[(String, Sum)], report: &Report) -> String {
-    let total = ("total".to_owned(), Sum::of(&report.transmissions));
-    let mut lines = vec![(by.name(), HEADINGS.map(str::to_owned).to_vec())];
-    lines.extend(rows.iter().chain([&total]).map(|(key, sum)| (key.clone(), cells(sum))));
-    let first = lines.iter().map(|(key, _)| key.chars().count()).max().unwrap_or(0);
-    let width = |column: usize| lines.iter().map(|(_, cells)| cells[column].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..HEADINGS.len()).map(width).collect();
-    let mut text = String::new();
-    for (key, cells) in &lines {
+fn print_table(mut rows: Rows, report: &Report) -> Result<(), Failure> {
+    let name = rows.by.name();
+    let headings = HEADINGS.map(str::to_owned);
+    let total = cells(&report.total);
+    rows.widen(&name, &headings);
+    rows.widen("total", &total);
+    let [first, widths @ ..] = rows.widths;
+    let line = |key: &str, cells: &[String]| {
         let cells: String = cells.iter().zip(&widths).map(|(cell, width)| format!("  {cell:>width$}")).collect();
-        text += &format!("{key:<first$}{cells}\n");
+        format!("{key:<first$}{cells}\n")
+    };
+    print(&line(&name, &headings));
+    rows.print(|key, sum| line(key, &cells(sum)))?;
+    output::say(line("total", &total));
+    if let Some(legend) = report.total.legend() {
+        output::say(legend);
     }
-    text += "\n";
-    text.extend(total.1.legend().map(|legend| legend + "\n"));
     for budget in budgets(report) {
-        text += &format!("budget {}: {}\n", budget.name, budget.text);
+        output::say(format!("budget {}: {}", budget.name, budget.text));
     }
-    text + "evidence: " + &report.source
+    output::say(format!("evidence: {}", report.source));
+    Ok(())
 }
 
 /// The columns for machines.
@@ -221,14 +294,16 @@ fn numbers(sum: &Sum) -> [(&'static str, Value); 18] {
     ]
 }
 
-fn csv(by: By, rows: &[(String, Sum)]) -> String {
-    let mut text = format!("{},{}\n", by.name(), numbers(&Sum::default()).map(|(name, _)| name).join(","));
-    for (key, sum) in rows {
-        let guard = if !matches!(by, By::Day) && needs_apostrophe(key) { "'" } else { "" };
-        let numbers = numbers(sum).map(|(_, number)| number.to_string()).join(",");
-        text += &format!("\"{guard}{}\",{numbers}\n", key.replace('"', "\"\""));
-    }
-    text
+fn print_csv(rows: Rows) -> Result<(), Failure> {
+    let by = rows.by;
+    output::say(format!("{},{}", by.name(), numbers(&Sum::default()).map(|(name, _)| name).join(",")));
+    rows.print(|key, sum| csv_line(by, key, sum))
+}
+
+fn csv_line(by: By, key: &str, sum: &Sum) -> String {
+    let guard = if !matches!(by, By::Day) && needs_apostrophe(key) { "'" } else { "" };
+    let numbers = numbers(sum).map(|(_, number)| number.to_string()).join(",");
+    format!("\"{guard}{}\",{numbers}\n", key.replace('"', "\"\""))
 }
 
 /// Whether a spreadsheet may take a name, which clients choose, for a formula, number, date or Boolean.
@@ -243,25 +318,27 @@ fn needs_apostrophe(name: &str) -> bool {
         || (is_numeric && name.contains(|it: char| it.is_ascii_digit()))
 }
 
-fn object(by: By, rows: &[(String, Sum)], report: &Report) -> Value {
-    let name = by.name();
-    let rows: Value = rows
-        .iter()
-        .map(|(key, sum)| Value::from_iter(numbers(sum).into_iter().chain([(&*name, json!(key))])))
-        .collect();
+/// Prints one object, in pieces, because its rows may not fit into memory.
+fn print_json(rows: Rows, report: &Report) -> Result<(), Failure> {
+    let name = rows.by.name();
     let budgets: Value = budgets(report).iter().map(|it| json!({ "name": it.name, "used": it.share })).collect();
-    let total = Value::from_iter(numbers(&Sum::of(&report.transmissions)));
-    json!({ "rows": rows, "total": total, "budgets": budgets, "gaps": report.gaps })
+    print(&format!(r#"{{"budgets":{budgets},"gaps":{},"rows":["#, json!(report.gaps)));
+    let mut separator = "";
+    rows.print(|key, sum| {
+        let row = Value::from_iter(numbers(sum).into_iter().chain([(&*name, json!(key))]));
+        format!("{}{row}", std::mem::replace(&mut separator, ","))
+    })?;
+    output::say(format!(r#"],"total":{}}}"#, Value::from_iter(numbers(&report.total))));
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{By, Sum, csv};
+    use super::{By, Sum, csv_line};
 
     #[test]
     fn names_stay_text_in_a_spreadsheet() {
-        let is_guarded =
-            |by, name: &str| csv(by, &[(name.to_owned(), Sum::default())]).contains(&format!("\n\"'{name}\","));
+        let is_guarded = |by, name: &str| csv_line(by, name, &Sum::default()).starts_with(&format!("\"'{name}\","));
         for name in ["=1+1", "\t=A1", " @x", "007", "1234567e00000004", "3-4", "SEPT2", "True", "'a"] {
             assert!(is_guarded(By::Model, name), "{name}");
         }

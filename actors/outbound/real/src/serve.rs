@@ -4,13 +4,15 @@ use super::gateway::Gateway;
 use super::permits::Permits;
 use super::proxy::Connector;
 use super::vault::Vault;
-use super::{failure, headers, now, read_policy, write};
+use super::write_timeout::WriteTimeout;
+use super::{PolicyFile, failure, headers, now, write};
 use client::cli::{Failure, USAGE};
 use contract::NodeId;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use outbound::policy::Policy;
+use outbound::policy::{Policy, PolicyError};
 use service::log::LogFormat;
 use service::{Catalog, Cluster, Embedded, ExitStatus};
 use std::convert::Infallible;
@@ -21,18 +23,22 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{interval, sleep};
 
 /// The cluster file of a gateway that has none.
 const CLUSTER: &str = include_str!("../cluster.toml");
-/// Connections at a time; more are closed. Each may need a second socket, and the nodes must still be able to open
+/// Connections at a time; more wait. Each may need a second socket, and the nodes must still be able to open
 /// their files under the usual limit of 1,024.
 const CONNECTIONS: usize = 400;
 /// How often the policy file is read.
 const RELOAD_EVERY: Duration = Duration::from_millis(500);
-/// How long open requests may go on after a signal.
-const DRAIN: Duration = Duration::from_secs(30);
+/// How often expired values are deleted.
+const EXPIRE_EVERY: Duration = Duration::from_secs(3_600);
+/// How long open requests may go on after a node has failed. Until they end, no supervisor restarts the gateway.
+const DRAIN_AFTER_FAILURE: Duration = Duration::from_secs(30);
+/// How long a client may leave a reply unread.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The wait after a failed accept, and for the last outcomes to be written.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -50,9 +56,12 @@ pub(super) struct Arguments {
     /// The nodes that run in this process, with exactly one boundary among them; by default, all.
     #[arg(long, value_name = "NODE,...", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// Connections at a time. Before you raise it, allow two open files for each.
+    /// Connections at a time; more wait. Before you raise it, allow two open files for each.
     #[arg(long, value_name = "N", default_value_t = CONNECTIONS)]
     connections: usize,
+    /// How long open requests may go on after SIGTERM or Ctrl-C.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3_600)]
+    drain: u32,
     /// The form of the log lines on standard error.
     #[arg(long, value_enum, default_value = "text", env = "STORMPROOF_LOG_FORMAT")]
     log_format: LogFormat,
@@ -62,7 +71,10 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     service::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
-    let policy = watch::Sender::new(Arc::new(load(&args.policy)?));
+    // Earlier releases ran with rules that can never apply, and an upgrade must not keep the gateway down.
+    let PolicyFile { policy, dead_rules, .. } = load(&args.policy)?;
+    warn_of(&dead_rules, &args.policy);
+    let policy = watch::Sender::new(Arc::new(policy));
     let permits = Arc::new(Permits::default());
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
@@ -72,7 +84,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let gateway = Gateway::new(policy.subscribe(), permits, vault, Connector::from_environment());
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let nodes = Embedded::launch_nodes(cluster, &nodes, catalog).map_err(|error| ended(error.into()))?;
-    let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));
+    let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, dead_rules, &nodes));
     served.map_err(|error| unable(error.to_string()))?;
     // Requests that are still open report their outcomes as they are dropped.
     drop(runtime);
@@ -83,9 +95,9 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     }
 }
 
-fn load(path: &Path) -> Result<Policy, Failure> {
-    let policy = read_policy(path)?;
-    for rules in policy.destinations.values() {
+fn load(path: &Path) -> Result<PolicyFile, Failure> {
+    let file = PolicyFile::read(path)?;
+    for rules in file.policy.destinations.values() {
         if let Some(name) = &rules.key_env
             && headers::own_key(name).is_none()
         {
@@ -93,7 +105,13 @@ fn load(path: &Path) -> Result<Policy, Failure> {
             return Err(failure(USAGE, format!("{}: {why}", path.display()), ""));
         }
     }
-    Ok(policy)
+    Ok(file)
+}
+
+fn warn_of(dead_rules: &[PolicyError], path: &Path) {
+    for PolicyError { line, message } in dead_rules {
+        tracing::warn!("{}:{line}: {message}; the gateway runs, but do not rely on this rule", path.display());
+    }
 }
 
 /// The cluster, with the gateway attached to its boundary, and the nodes to run.
@@ -126,6 +144,7 @@ async fn serve(
     listener: TcpListener,
     gateway: Arc<Gateway>,
     policy: &watch::Sender<Arc<Policy>>,
+    mut dead_rules: Vec<PolicyError>,
     nodes: &Embedded,
 ) -> std::io::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
@@ -136,20 +155,27 @@ async fn serve(
     }
     // Each connection has a receiver.
     let stop = watch::Sender::new(());
+    let slots = Arc::new(Semaphore::new(args.connections.min(Semaphore::MAX_PERMITS)));
+    let mut expiries = interval(EXPIRE_EVERY);
     let mut ticks = interval(RELOAD_EVERY);
     let mut last_error = None;
     while !nodes.has_ended() {
         tokio::select! {
-            accepted = listener.accept() => match accepted {
-                Ok((stream, _)) if stop.receiver_count() < args.connections => {
-                    tokio::spawn(connection(Arc::clone(&gateway), stream, stop.subscribe()));
+            accepted = accept(&listener, &slots) => match accepted {
+                Ok((stream, slot)) => {
+                    tokio::spawn(connection(Arc::clone(&gateway), stream, slot, stop.subscribe()));
                 }
-                Ok(_) => tracing::warn!("a connection is refused: raise --connections"),
                 Err(_) => sleep(PAUSE).await,
             },
+            _ = expiries.tick() => {
+                let gateway = Arc::clone(&gateway);
+                tokio::task::spawn_blocking(move || gateway.vault.expire(now()));
+            }
             _ = ticks.tick() => {
-                gateway.vault.expire(now());
-                let error = reload(&args.policy, policy).err().map(|failure| failure.error);
+                if slots.available_permits() == 0 {
+                    tracing::warn!("all connections are in use, so further clients wait: raise --connections");
+                }
+                let error = reload(&args.policy, policy, &mut dead_rules).err().map(|failure| failure.error);
                 if let Some(why) = &error && error != last_error {
                     tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);
                 }
@@ -162,36 +188,63 @@ async fn serve(
     drop(listener);
     tracing::info!("stopping once the open requests have ended; Ctrl-C stops at once");
     stop.send_replace(());
+    let drain = Duration::from_secs(args.drain.into());
+    let drain = if nodes.has_ended() { drain.min(DRAIN_AFTER_FAILURE) } else { drain };
     tokio::select! {
         () = stop.closed() => {}
-        () = sleep(DRAIN) => {}
+        () = sleep(drain) => tracing::warn!("{} connections are still open, and are cut", stop.receiver_count()),
         _ = interrupt.recv() => {}
     }
     Ok(())
 }
 
+/// Accepts a connection once there is a slot for it. Until then it waits in the kernel's backlog.
+async fn accept(listener: &TcpListener, slots: &Arc<Semaphore>) -> std::io::Result<(TcpStream, OwnedSemaphorePermit)> {
+    let slot = Arc::clone(slots).acquire_owned().await.map_err(std::io::Error::other)?;
+    Ok((listener.accept().await?.0, slot))
+}
+
 /// Evidence names a policy by its version, so a change counts only if the version has risen.
-fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>) -> Result<(), Failure> {
+/// A change may keep the `dead_rules` of the policy in force, but must not add any.
+fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>, dead_rules: &mut Vec<PolicyError>) -> Result<(), Failure> {
     // A file that is still being written may lack its budgets.
     let age = path.metadata().and_then(|file| file.modified()).ok().and_then(|modified| modified.elapsed().ok());
     if age.is_some_and(|age| age < RELOAD_EVERY) {
         return Ok(());
     }
-    let read = load(path)?;
+    let file = load(path)?;
+    file.check(path, dead_rules)?;
+    let read = file.policy;
     let current = Arc::clone(&policy.borrow());
     if read.version > current.version {
         tracing::info!("version {} of the policy is in force", read.version);
         policy.send_replace(Arc::new(read));
+        *dead_rules = file.dead_rules;
+        warn_of(dead_rules, path);
     } else if read != *current {
         return Err(failure(USAGE, format!("{} has changed: raise its version", path.display()), ""));
     }
     Ok(())
 }
 
-async fn connection(gateway: Arc<Gateway>, stream: TcpStream, mut stop: watch::Receiver<()>) {
+async fn connection(
+    gateway: Arc<Gateway>,
+    stream: TcpStream,
+    slot: OwnedSemaphorePermit,
+    mut stop: watch::Receiver<()>,
+) {
     // Without it, streamed events wait for those that follow.
     let _ = stream.set_nodelay(true);
-    let service = service_fn(|request| async { Ok::<_, Infallible>(gateway.respond(request).await) });
+    let stream = WriteTimeout::new(stream, WRITE_TIMEOUT);
+    let service = service_fn(|request| async {
+        let was_crowded = slot.semaphore().available_permits() == 0;
+        let mut answer = gateway.respond(request).await;
+        // An idle connection must not keep its slot from a client that waits.
+        if was_crowded || slot.semaphore().available_permits() == 0 {
+            answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        Ok::<_, Infallible>(answer)
+    });
     // With a timer, a client has 30 seconds to send the head of a request.
     let connection = http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);

@@ -1,7 +1,7 @@
 //! `stormproof outbound show`: one transmission as the ledger has it, and whether a file is its payload.
 
-use super::summary::{self, Transmission, currency, money, removed, uninspected};
-use super::{Ledger, failure, read, read_policy, vault};
+use super::summary::{Transmission, currency, money, removed, uninspected};
+use super::{Ledger, PolicyFile, failure, history, read, vault};
 use client::cli::{Common, Failure, USAGE};
 use component::date::iso;
 use edge_protocol::message::Fetch;
@@ -53,7 +53,11 @@ pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<
     }
     // The cost of a job is in the evidence of whichever request fetched it.
     if matches!(found.job, Some(Job::Started { .. })) {
-        found = summary::read(&ledger).await?.into_iter().find(|other| other.id == found.id).unwrap_or(found);
+        let history = history::read(&ledger, |other| other.id == args.id).await?;
+        history.visit(|charged| {
+            found = charged;
+            Ok(())
+        })?;
     }
     let matches = args.payload.as_ref().map(|path| matches(&found.declaration, path, args, catalog)).transpose()?;
     let mut text = describe(&found, &ledger);
@@ -78,7 +82,7 @@ fn matches(
     catalog: &service::Catalog,
 ) -> Result<bool, Failure> {
     let payload = &read(payload)?;
-    let Some(policy) = args.policy.as_deref().map(read_policy).transpose()? else {
+    let Some(PolicyFile { policy, .. }) = args.policy.as_deref().map(PolicyFile::read).transpose()? else {
         return Ok(blake3::hash(payload) == declared.hash);
     };
     if policy.version != declared.policy {

@@ -1,20 +1,14 @@
-//! Joins the ledger's evidence into transmissions, and sums them up.
+//! The cost of a transmission, and sums of transmissions.
 
-use super::{Ledger, failure};
-use client::cli::Failure;
-use edge_protocol::cursor::Cursor;
-use edge_protocol::message::Scan;
-use outbound::chunks::Sent;
 use outbound::cost::{Amount, MONEY_UNIT};
 use outbound::evidence::{Declaration, Evidence, Job, Piece};
 use outbound::message::Outcome;
 use outbound::opaque::Uninspected;
 use outbound::reduction::Removed;
-use std::collections::BTreeMap;
-use std::io::IsTerminal;
+use serde::{Deserialize, Serialize};
 
 /// A transmission, joined from its records in the ledger.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Transmission {
     pub(super) id: u64,
     pub(super) declaration: Box<Declaration>,
@@ -33,14 +27,14 @@ pub(super) struct Transmission {
     charge: Option<Charge>,
 }
 
-#[derive(Clone, Copy)]
-struct Charge {
-    cost: Amount,
-    is_rough: bool,
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Charge {
+    pub(super) cost: Amount,
+    pub(super) is_rough: bool,
 }
 
 /// How well a cost is known. A sum is as accurate as its worst part.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Accuracy {
     #[default]
     Exact,
@@ -93,6 +87,18 @@ impl Transmission {
         }
     }
 
+    /// Extrapolates from the new bytes in the sample of chunks to the whole payload.
+    pub(super) fn estimate_new(&mut self, sampled_new: u64) {
+        let sampled: u64 = self.declaration.chunks.chunks().map(|(_, bytes)| bytes).sum();
+        self.new =
+            (u128::from(self.declaration.most.bytes) * u128::from(sampled_new) / u128::from(sampled.max(1))) as u64;
+    }
+
+    /// Replaces the reservation by the cost of the job that this transmission started.
+    pub(super) fn charge_job(&mut self, charge: Charge) {
+        self.charge = Some(Charge { cost: Amount { bytes: self.declaration.most.bytes, ..charge.cost }, ..charge });
+    }
+
     pub(super) fn cost(&self) -> Amount {
         self.charge.map_or(self.declaration.most, |charge| charge.cost)
     }
@@ -115,60 +121,8 @@ impl Transmission {
     }
 }
 
-/// All transmissions in the ledger, oldest first.
-pub(super) async fn read(ledger: &Ledger) -> Result<Vec<Transmission>, Failure> {
-    let mut all = BTreeMap::<u64, Transmission>::new();
-    let mut next = Some(1);
-    let mut cursor = Cursor::START;
-    while let Some(from) = next {
-        let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
-        // A primary of 0.1.0 does not answer `Follow`.
-        if cursor != Cursor::START && !cursor.matches(&ledger.ask(cursor.probe()).await?) {
-            return Err(failure(3, "the ledger was replaced while it was being read", "run the command again"));
-        }
-        if let Some((lsn, record)) = page.rows.last() {
-            cursor = cursor.after(*lsn, record);
-        }
-        for (entry, piece) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Piece::read(record)?))) {
-            all.entry(piece.transmission).or_default().add(entry, piece);
-        }
-        next = page.next;
-        if std::io::stderr().is_terminal() {
-            eprint!("\r\x1b[K{}", next.map(|next| format!("reading the ledger: {next} records")).unwrap_or_default());
-        }
-    }
-    let mut all: Vec<Transmission> = all.into_values().filter(|it| it.is_declared).collect();
-    all.sort_by_key(|it| it.declaration.at);
-    let mut sent = BTreeMap::<String, Sent>::new();
-    for transmission in all.iter_mut().filter(|it| !matches!(it.outcome, Some(Outcome::Refused(_)))) {
-        let Declaration { destination, chunks, most, .. } = &*transmission.declaration;
-        transmission.new = sent.entry(destination.clone()).or_default().add(chunks, most.bytes);
-    }
-    charge_jobs(&mut all);
-    Ok(all)
-}
-
-/// Charges each job to the transmission that started it, as the purse does.
-fn charge_jobs(all: &mut [Transmission]) {
-    let mut reported = BTreeMap::<u64, Charge>::new();
-    for transmission in all.iter() {
-        if let Some(Job::Reported { key, cost, is_rough }) = transmission.job {
-            let cost = reported.get(&key).map_or(cost, |before| cost.greatest(before.cost));
-            reported.insert(key, Charge { cost, is_rough });
-        }
-    }
-    for transmission in all {
-        if let Some(Job::Started { key }) = transmission.job
-            && let Some(charge) = reported.remove(&key)
-        {
-            transmission.charge =
-                Some(Charge { cost: Amount { bytes: transmission.declaration.most.bytes, ..charge.cost }, ..charge });
-        }
-    }
-}
-
 /// Some transmissions together. Those that were refused are only counted.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Sum {
     pub(super) answered: u64,
     /// Includes those that are still open.
@@ -190,19 +144,7 @@ pub(super) struct Sum {
 }
 
 impl Sum {
-    pub(super) fn of(all: &[Transmission]) -> Sum {
-        Sum::by(all, |_| ()).remove(&()).unwrap_or_default()
-    }
-
-    pub(super) fn by<K: Ord>(all: &[Transmission], key: impl Fn(&Transmission) -> K) -> BTreeMap<K, Sum> {
-        let mut sums = BTreeMap::<K, Sum>::new();
-        for transmission in all {
-            sums.entry(key(transmission)).or_default().add(transmission);
-        }
-        sums
-    }
-
-    fn add(&mut self, transmission: &Transmission) {
+    pub(super) fn add(&mut self, transmission: &Transmission) {
         match transmission.outcome {
             Some(Outcome::Refused(_)) => return self.refused += 1,
             Some(Outcome::Answered { back, .. }) => {

@@ -18,7 +18,7 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The folder's name in the cluster's data.
 const FOLDER: &str = "placeholders";
@@ -146,14 +146,11 @@ impl Vault {
         File::open(&self.folder)?.sync_all()
     }
 
-    /// Deletes the files of past periods, once in each period.
+    /// Deletes the files of past periods. Requests read none of them, and do not wait for this.
     pub(super) fn expire(&self, now: Wall) {
-        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let period = now.0 / PERIOD_NANOS;
-        if cache.period == period {
-            return;
-        }
-        *cache = Cache { period, ..Cache::default() };
+        // An idle gateway must forget the expired values too.
+        drop(self.cache(period));
         for path in fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
             let written = path.extension().and_then(|it| it.to_str()?.strip_prefix("values-")?.parse::<i64>().ok());
             if written.is_some_and(|written| written < period - 1)
@@ -165,10 +162,18 @@ impl Vault {
         }
     }
 
+    /// Locks the cache, and empties it if it is from another period.
+    fn cache(&self, period: i64) -> MutexGuard<'_, Cache> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if cache.period != period {
+            *cache = Cache { period, ..Cache::default() };
+        }
+        cache
+    }
+
     /// Reads what was appended to a client's files, and then calls `then`.
     fn with<T>(&self, owner: Owner, now: Wall, then: impl FnOnce(&Loaded) -> io::Result<T>) -> io::Result<T> {
-        self.expire(now);
-        let Cache { period, bytes, clients } = &mut *self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let Cache { period, bytes, clients } = &mut *self.cache(now.0 / PERIOD_NANOS);
         if *bytes > CACHE_BYTES {
             (*bytes, *clients) = Default::default();
         }
@@ -309,6 +314,9 @@ mod tests {
         }
         assert_eq!(fs::read_to_string(vault.path(OWNER, 6)).unwrap().trim().lines().count(), 1);
         assert_eq!([6, 7, 8].map(|period| restored(&data, period)), ["a b", "REDACTED_a b", "REDACTED_a REDACTED_b"]);
+        vault.expire(Wall(7 * PERIOD_NANOS));
+        assert_eq!([5, 6].map(|period| vault.path(OWNER, period).exists()), [false, true]);
+        vault.expire(Wall(8 * PERIOD_NANOS));
         assert_eq!(fs::read_dir(&vault.folder).unwrap().count(), 1, "only the key is left");
     }
 
