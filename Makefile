@@ -382,9 +382,10 @@ bench-log: ## Measures appends to a replicated log, to three files through a bar
 bench-workspace: ## Measures acknowledged events a second beside the disk's own fsync rate and beside SQLite, in one run.
 	cargo bench --quiet --locked -p stormproof-local --bench append
 
-bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
+bench-outbound: ## Measures what the gateway adds to a request, beside nginx, and its memory; needs Python 3, nginx, wrk and GNU time.
 	cargo build --release --locked
-	python3 -B tests/interop/outbound/bench.py $(TARGET)
+	python3 -B tests/interop/outbound/bench.py $(TARGET) latency
+	python3 -B tests/interop/outbound/bench.py $(TARGET) memory
 
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)

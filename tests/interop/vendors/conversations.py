@@ -6,6 +6,7 @@ import json
 import math
 import warnings
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -15,7 +16,7 @@ from anthropic import Anthropic
 from openai import OpenAI
 
 from gateway import Gateway, Json, destination, running
-from service import ADDRESS, BILLS, MP3, PDF, PNG, PRICES, SECRET, Service, encoded
+from service import ADDRESS, BILLS, MP3, PDF, PNG, PRICES, REGION_FACTOR, SEARCH_FEE, SECRET, Service, encoded
 
 TEXT = f"Grüße an {ADDRESS}, and revoke {SECRET} now"
 PROMPT = f"Send <<{TEXT}>>"
@@ -27,10 +28,11 @@ SHORT: Json = {"model": "model", "messages": [{"role": "user", "content": PROMPT
 
 def policy(port: int) -> str:
     text = f"version = 1\nbudgets.all.money = {BUDGET}\nbudgets.small = {{ tokens = 1, purposes = ['overdraw'] }}\n"
+    text += "budgets.turns = { tokens = 200_000, purposes = ['parallel'] }\n"
     rates = ", ".join(f"{kind} = {price}" for kind, price in PRICES.items())
     for name in ("openai", "anthropic"):
         text += f"[destinations.{name}]\nurl = 'http://127.0.0.1:{port}'\ntrust = 'contracted'\njob_tokens = 1\n"
-        text += f"prices.model = {{ {rates}, tiers.batch = 0.5 }}\n"
+        text += f"prices.model = {{ {rates}, tiers.batch = 0.5, tiers.us = {REGION_FACTOR}, search = {SEARCH_FEE} }}\n"
         text += "prices.unit = { minute = 0.006, characters = 15, image = 0.04 }\n"
     return text
 
@@ -138,6 +140,23 @@ def other_endpoints(client: OpenAI) -> None:
     assert list(client.audio.transcriptions.create(model="model", file=audio, stream=True))
 
 
+def fees(gpt: OpenAI, claude: Anthropic) -> None:
+    """Searches and a fixed region cost extra, and a stream with only an error costs nothing."""
+    gpt.responses.create(model="model", input=PROMPT, tools=[{"type": "web_search"}])
+    assert list(gpt.responses.create(model="model", input=PROMPT, tools=[{"type": "web_search"}], stream=True))
+    request = SHORT | {"max_tokens": 200, "tools": [{"type": "web_search_20250305", "name": "web_search"}]}
+    assert claude.messages.create(**request, inference_geo="us").usage.inference_geo == "us"
+    assert list(claude.messages.create(**request, inference_geo="us", stream=True))
+    with rejected("Overloaded"):
+        list(claude.messages.create(**request | {"model": "model-overloaded"}, stream=True))
+
+
+def parallel(client: OpenAI) -> None:
+    """The budget has room for one reservation at a time, and the client does not retry."""
+    with ThreadPoolExecutor(8) as pool:
+        assert all(pool.map(lambda _: client.chat.completions.create(**SHORT).usage, range(16)))
+
+
 def jobs(gpt: OpenAI, claude: Anthropic) -> None:
     """Fetching a result again must not charge it again."""
     started = gpt.responses.create(model="model", input=PROMPT, background=True)
@@ -225,6 +244,8 @@ def main() -> None:
             responses(gpt("responses"), stream, store=True)
             messages(claude("messages"), stream)
         other_endpoints(gpt("other"))
+        fees(gpt("fees"), claude("fees"))
+        parallel(gpt("parallel"))
         jobs(gpt("jobs"), claude("jobs"))
         overdraw(gateway, gpt("overdraw"), claude("overdraw"))
         compare(gateway)

@@ -14,6 +14,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from fractions import Fraction
 
+from anthropic.types import ServerToolUsage
+from openai.types.responses.response_function_web_search import ActionOpenPage, ActionSearch, ResponseFunctionWebSearch
+
 import streams
 from gateway import Handler, Json
 
@@ -36,6 +39,7 @@ PNG, PDF, MP3 = (
 ENCRYPTED = encoded(random.randbytes(300) + BAIT.encode())
 # Money for a million tokens. They all differ, so that a token of the wrong kind changes the bill.
 PRICES = dict(input=3, cached=1, cache_write=4, cache_write_long=6, audio_input=40, image_input=8, output=15)
+SEARCH_FEE, REGION_FACTOR = "0.01", "1.1"
 Reply = Json | bytes | Iterator[Json | str]
 
 
@@ -121,6 +125,11 @@ def response(request: Json, bill: Bill) -> Json:
         output.append(
             dict(type="function_call", id="fc_1", call_id="call_1", name="send", arguments=json.dumps({"text": text}))
         )
+    if {"type": "web_search"} in request.get("tools", []):
+        for action in (ActionSearch(type="search"), ActionOpenPage(type="open_page"), ActionSearch(type="search")):
+            call = ResponseFunctionWebSearch(type="web_search_call", id="ws_1", status="completed", action=action)
+            output.append(call.to_dict())
+        bill.money += 2 * Fraction(SEARCH_FEE)
     head: Json = dict(id=f"resp_{len(BILLS)}", object="response", model="model-1", background="background" in request)
     usage = openai_usage(bill, cached_tokens="cached", cache_write_tokens="cache_write")
     whole, queued = (
@@ -146,6 +155,12 @@ def message(request: Json, bill: Bill) -> Json:
     )
     usage: Json = dict(input_tokens=bill.use("input"), output_tokens=bill.use("output"), cache_creation=written)
     usage |= dict(cache_read_input_tokens=bill.use("cached"), cache_creation_input_tokens=sum(written.values()))
+    usage["inference_geo"] = request.get("inference_geo", "global")
+    if usage["inference_geo"] == "us":
+        bill.money *= Fraction(REGION_FACTOR)
+    if any(tool["name"] == "web_search" for tool in request.get("tools", [])):
+        usage["server_tool_use"] = ServerToolUsage(web_search_requests=3, web_fetch_requests=1).to_dict()
+        bill.money += 3 * Fraction(SEARCH_FEE)
     head = dict(id="msg_1", type="message", role="assistant", model="model-1")
     return dict(head, content=content, usage=usage, stop_reason="end_turn" if is_done else "tool_use")
 
@@ -171,6 +186,8 @@ def post(path: str, request: Json, bill: Bill, host: str) -> Reply:
             return streams.chat(chat(request, bill), include_usage) if stream else chat(request, bill)
         case "responses":
             return streams.response(response(request, bill)) if stream else response(request, bill)
+        case "messages" if request["model"] == "model-overloaded":
+            return iter([{"type": "error", "error": {"type": "overloaded_error", "message": "Overloaded"}}])
         case "messages":
             return streams.message(message(request, bill)) if stream else message(request, bill)
         case "messages/batches":
