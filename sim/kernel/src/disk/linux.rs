@@ -33,6 +33,8 @@ pub(super) struct Ledger {
     logged: BTreeMap<u64, Doer>,
     /// The renames that replaced a file, each with the file that was renamed.
     pub replacements: BTreeMap<u64, (Ino, Doer)>,
+    /// When the latest sync ends.
+    pub last_sync: u64,
     next_write_back: u64,
 }
 
@@ -87,6 +89,7 @@ impl FileSystem {
             _ => {}
         }
         let Some(ledger) = &mut self.ledger else { return };
+        ledger.last_sync = ledger.last_sync.max(sync.stamp);
         if commits {
             ledger.journal.add(self.changes, sync);
         }

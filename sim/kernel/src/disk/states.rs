@@ -6,8 +6,9 @@
 //! where the profile allows it. Lost bytes read as the old contents or as zeros, never as another file's
 //! data. A call is one change: a power loss can tear it, but the death of a process cannot split it.
 
-use super::change::Change;
+use super::change::{Change, Pending};
 use super::fates::{Chooser, Fate, Fates, Sector, Tear, sectors};
+use super::linux::Ledger;
 use super::{Body, FileSystem, Ino, Inode, ROOT};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -30,7 +31,7 @@ impl FileSystem {
     /// The disk after a power loss with these fates. Nothing is pending and nothing is open.
     pub fn after_power_loss(&self, fates: &Fates) -> FileSystem {
         let mut left = self.clone();
-        left.leave(LATER, fates);
+        left.leave(self.crash_time(), fates);
         left.close_all();
         left
     }
@@ -39,10 +40,11 @@ impl FileSystem {
     /// above, in a fixed order, likely ones first. Returns how many more there are (counted up to a thousand).
     pub fn every_power_loss(&self, limit: usize, visit: &mut dyn FnMut(&Fates)) -> u64 {
         let mut every = EveryWay::default();
+        let at = self.crash_time();
         let mut visited = 0;
         let mut omitted = 0;
         while omitted < COUNT_MAX {
-            let fates = self.fates(LATER, &mut every);
+            let fates = self.fates(at, &mut every);
             if visited < limit {
                 visited += 1;
                 visit(&fates);
@@ -64,9 +66,19 @@ impl FileSystem {
     }
 
     /// When the newest change that is still pending took effect; 0 if there is none.
+    /// On a Linux file system the latest sync counts too, because it may have committed changes of other files.
     pub fn latest_stamp(&self) -> u64 {
         let pending = self.pending().flat_map(|(_, pending)| pending);
-        pending.map(|pending| pending.stamp).max().unwrap_or(0)
+        pending.map(|pending| pending.stamp).chain(self.linux_ledger().map(|it| it.last_sync)).max().unwrap_or(0)
+    }
+
+    /// A time at which every sync is over. Linux writes old changes back, so there it must be the earliest such time.
+    fn crash_time(&self) -> u64 {
+        if self.guarantees.linux.is_some() { self.latest_stamp() } else { LATER }
+    }
+
+    fn linux_ledger(&self) -> Option<&Ledger> {
+        self.guarantees.linux.and(self.ledger.as_deref())
     }
 
     /// A hash of the visible state and the pending changes. Equal states have equal digests,
@@ -83,6 +95,9 @@ impl FileSystem {
             for pending in &inode.pending {
                 digest.number(rank[&pending.order()]);
                 digest.change(pending.change());
+                if let Some(ledger) = self.linux_ledger() {
+                    digest.protection(ledger, ino, pending);
+                }
             }
         }
         digest.hash.digest128()
@@ -239,6 +254,15 @@ impl Digest {
             }
         }
         self.number(inode.pending.len() as u64);
+    }
+
+    /// Hashes what earlier syncs and renames mean for the fate of a change on a Linux file system.
+    fn protection(&mut self, ledger: &Ledger, ino: Ino, pending: &Pending) {
+        let order = pending.order();
+        self.number(pending.is_durable(LATER).into());
+        self.number(ledger.is_logged(order, LATER).into());
+        self.number((pending.is_metadata() && order <= ledger.journal.reach(LATER)).into());
+        self.number(ledger.replacements.range(order..).filter(|(_, (renamed, _))| *renamed == ino).count() as u64);
     }
 
     fn change(&mut self, change: &Change) {

@@ -2,9 +2,11 @@
 
 // If a helper fails, its test fails.
 
+use contract::machine::DiskGuarantees;
 use contract::{Open, ProcessId};
 use kernel::disk::fates::{ByChance, Fate, Fates, Sector};
 use kernel::disk::{Doer, FileSystem, Ino, ROOT};
+use kernel::internal::DiskProfile;
 use kernel::{DiskSettings, Profile, Settings};
 use proptest::prelude::*;
 use rand_chacha::ChaCha8Rng;
@@ -173,8 +175,11 @@ proptest! {
     fn whatever_chance_leaves_of_writes_of_one_sector_is_tried(
         steps in prop::collection::vec((0_u8..7, 0_u8..2, 0_u16..250, 1_u16..250), 1..6)
     ) {
-        for (word, profile) in Profile::ALL {
-            let (mut disk, _) = with_file(profile);
+        for (word, profile) in DiskProfile::all() {
+            let (mut disk, _) = with_file(profile.base());
+            let mut guarantees = DiskGuarantees::default();
+            guarantees.linux = profile.linux();
+            disk.set_guarantees(guarantees);
             for (step, stamp) in steps.iter().zip(10..) {
                 change(&mut disk, *step, stamp);
             }

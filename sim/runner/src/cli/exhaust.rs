@@ -4,7 +4,7 @@ use super::{Error, Outcome, Pace, Session};
 use crate::console::{Console, Tone};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kernel::Profile;
+use kernel::internal::DiskProfile;
 use scenario::Exit;
 use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
 use scenario::units::counted;
@@ -33,13 +33,13 @@ pub struct ExhaustArgs {
 }
 
 fn profiles() -> PossibleValuesParser {
-    PossibleValuesParser::new(Profile::ALL.into_iter().map(|(name, _)| name).chain(["all"]))
+    PossibleValuesParser::new(DiskProfile::all().map(|(name, _)| name).chain(["all"]))
 }
 
 /// One protocol under one profile.
 struct Trial<'a> {
     subject: &'a dyn Subject,
-    profile: &'static str,
+    profile: DiskProfile,
     options: Options,
 }
 
@@ -68,11 +68,18 @@ pub fn exhaust(session: &mut Session<'_, '_>, args: &ExhaustArgs) -> Outcome {
     }
     let mut exit = Exit::Passed;
     for subject in chosen {
-        for (profile, value) in Profile::ALL.into_iter().filter(|(name, _)| [name, "all"].contains(&&*args.profile)) {
+        for (name, profile) in DiskProfile::all().filter(|(name, _)| [name, "all"].contains(&&*args.profile)) {
             let length = usize::from(args.length);
             let states_max = args.states as usize;
-            let options = Options { length, profile: value, states_max, refusals: !args.no_refusals };
-            exit = exit.or_graver(try_one(session, &Trial { subject: &**subject, profile, options }, args.json));
+            let options = Options { length, profile: profile.base(), states_max, refusals: !args.no_refusals };
+            match try_one(session, &Trial { subject: &**subject, profile, options }, args.json) {
+                Some(result) => exit = exit.or_graver(result),
+                None if args.profile == "all" => {}
+                None => {
+                    let why = format!("{} has its own search, which lacks the profile {name}", subject.name());
+                    return Err(Error::usage(format!("{why}: implement `FileProtocol` instead of `Subject`")));
+                }
+            }
         }
     }
     Ok(exit)
@@ -88,14 +95,17 @@ fn list(console: &mut Console<'_>, known: &[Arc<dyn Subject>], as_json: bool) {
     }
 }
 
-fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> Exit {
+/// Returns `None` if the subject cannot use the profile.
+fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> Option<Exit> {
     let Trial { subject, profile, options } = trial;
     let mut pace = Pace::start();
-    let report = subject.explore(options, &mut |Counts { sequences, states, recoveries, .. }| {
-        let line =
-            || [counted(sequences, "sequence"), counted(states, "state"), counted(recoveries, "recovery")].join(", ");
-        pace.tell(session.console, line);
-    });
+    let report =
+        subject.explore_profile(*profile, options, &mut |Counts { sequences, states, recoveries, .. }| {
+            let line = || {
+                [counted(sequences, "sequence"), counted(states, "state"), counted(recoveries, "recovery")].join(", ")
+            };
+            pace.tell(session.console, line);
+        })?;
     let exit = match &report.failure {
         Some(_) => Exit::Violated,
         None if report.counts.omitted > 0 => Exit::Vacuous,
@@ -104,15 +114,16 @@ fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> E
     let seconds = pace.started.elapsed().as_secs_f64();
     if as_json {
         session.console.say(object(trial, &report, exit, seconds));
-        return exit;
+        return Some(exit);
     }
     say(session.console, trial, &report, seconds);
     if report.failure.is_some() {
         let refusals = if options.refusals { "" } else { " --no-refusals" };
+        let profile = profile.name();
         let command = format!("exhaust {} --length {} --profile {profile}{refusals}", subject.name(), options.length);
         session.say_command("replay: ", &command);
     }
-    exit
+    Some(exit)
 }
 
 fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f64) {
@@ -120,7 +131,7 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     let name = console.paint(Tone::Strong, trial.subject.name());
     let refusals = if trial.options.refusals { ", one call refused" } else { "" };
     let operations = counted(trial.options.length, "operation");
-    console.say(format!("{name}  up to {operations}{refusals}, under {}", trial.profile));
+    console.say(format!("{name}  up to {operations}{refusals}, under {}", trial.profile.name()));
     let counts = [counted(sequences, "sequence"), counted(points, "crash point"), counted(states, "state")];
     console.say(format!("  {} after a crash", counts.join(", ")));
     let recoveries = counted(recoveries, "different recovery");
@@ -161,7 +172,7 @@ fn say_failure(console: &mut Console<'_>, failure: &Failure) {
 fn object(trial: &Trial<'_>, report: &Report, exit: Exit, seconds: f64) -> Value {
     let Options { length, states_max, refusals, .. } = trial.options;
     let mut object = json!({
-        "protocol": trial.subject.name(), "profile": trial.profile,
+        "protocol": trial.subject.name(), "profile": trial.profile.name(),
         "length": length, "refusals": refusals, "states_max": states_max,
         "verdict": exit, "exit": exit.code(), "wall_time": seconds, "failure": report.failure,
     });

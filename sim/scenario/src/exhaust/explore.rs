@@ -6,6 +6,7 @@ use super::subject::{Abort, Model, Protocol, Shown, State};
 use super::{Counts, Crash, Failure, Options, Report};
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
+use kernel::internal::DiskProfile;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -63,14 +64,14 @@ impl<'p> Explorer<'p> {
     }
 
     /// Searches until the first failure, or to the end.
-    pub fn run(mut self) -> Report {
-        let failure = self.search().err().map(|failure| *failure);
+    pub fn run(mut self, profile: DiskProfile) -> Report {
+        let failure = self.search(profile).err().map(|failure| *failure);
         (self.tick)(&self.counts);
         Report { counts: self.counts, failure }
     }
 
-    fn search(&mut self) -> Checked {
-        let mut level = vec![self.first_start()?];
+    fn search(&mut self, profile: DiskProfile) -> Checked {
+        let mut level = vec![self.first_start(profile)?];
         self.judge_second_crashes()?;
         for length in 1..=self.options.length {
             let shorter = std::mem::take(&mut self.later);
@@ -93,8 +94,8 @@ impl<'p> Explorer<'p> {
     }
 
     /// Tries the empty sequence: the first start on an empty disk, crashed at every point.
-    fn first_start(&mut self) -> Checked<Node> {
-        let mut disk = TrialDisk::empty(self.options.profile);
+    fn first_start(&mut self, profile: DiskProfile) -> Checked<Node> {
+        let mut disk = TrialDisk::empty(profile);
         self.counts.sequences += 1;
         let recovered = self.protocol.recover(0, &mut disk);
         let model = self.protocol.empty_model();

@@ -9,6 +9,7 @@ use crate::fixture::{command, registry};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
 use kernel::Profile;
+use kernel::internal::DiskProfile;
 use runner::exhaust::{Failure, Options, Report, Subject, explore};
 use runner::{Exit, Registry};
 use serde_json::Value;
@@ -114,7 +115,7 @@ fn without_a_name_the_protocols_are_listed() {
 fn a_careful_protocol_passes_under_every_profile() {
     let printed = command(&counters(), &["exhaust", "careful", "--profile", "all"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
-    assert_eq!(printed.out.matches("RECOVERED").count(), Profile::ALL.len(), "{}", printed.out);
+    assert_eq!(printed.out.matches("RECOVERED").count(), DiskProfile::all().count(), "{}", printed.out);
     assert!(
         printed.out.contains("careful  up to 3 operations, one call refused, under ext4-noauto"),
         "{}",

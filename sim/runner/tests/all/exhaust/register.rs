@@ -4,6 +4,8 @@ use super::{assert_right, caught, run};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, FileProtocol, Open};
 use kernel::Profile;
+use kernel::internal::DiskProfile;
+use runner::exhaust::Options;
 use std::collections::BTreeSet;
 
 const NAME: &str = "value";
@@ -184,4 +186,22 @@ fn a_recovery_that_reports_what_only_the_page_cache_has_is_caught_by_a_second_cr
     assert!(failure.crash.unwrap().place.starts_with("death of the process"));
     assert_eq!(failure.second.unwrap().place, "power loss after the recovery");
     assert_eq!(failure.why, "0 is not in {1}");
+}
+
+#[test]
+fn each_linux_file_system_has_its_own_weaknesses() {
+    let failing = |way: Way| {
+        let fails = |&(_, profile): &(_, DiskProfile)| {
+            let options = Options { length: 2, profile: profile.base(), ..Options::default() };
+            runner::exhaust::Subject::explore_profile(&Register(way), profile, &options, &mut |_| {})
+                .unwrap()
+                .failure
+                .is_some()
+        };
+        Vec::from_iter(DiskProfile::all().filter(|(_, it)| it.linux().is_some()).filter(fails).map(|(name, _)| name))
+    };
+    assert_eq!(failing(Way::Careful), [""; 0]);
+    assert_eq!(failing(Way::NoFileSync), ["xfs", "btrfs"]);
+    assert_eq!(failing(Way::InPlace), ["ext4", "xfs"]);
+    assert_eq!(failing(Way::NoDirectorySync), ["ext4", "xfs", "btrfs"]);
 }
