@@ -13,7 +13,7 @@ use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
 use scenario::internal::{Blame, FaultEntry, Model, NodeGroup, RunResult, RunSetup};
 use scenario::units::{counted, show_nanos, show_span};
-use scenario::verdict::{Verdict, hex};
+use scenario::verdict::hex;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
@@ -147,14 +147,6 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
     console.say(format!("{indent}{word}{oracle}{invariant}"));
     for fact in &verdict.facts {
         console.say(format!("{indent}  {fact}"));
-    }
-}
-
-/// Like [`end`], for a released verdict. Only its signature tells a panic from a gap or a limit.
-pub fn released_end(console: &mut Console<'_>, verdict: &Verdict) {
-    end(console, "  ", &verdict.into());
-    if let Some(signature) = verdict.signature.as_ref().filter(|_| verdict.oracle.is_none()) {
-        console.say(format!("    signature {signature}"));
     }
 }
 

@@ -24,7 +24,7 @@ document.body.append(
   element("h1", { className: failed.length ? tone(failed[0].run.verdict) : "good" }, failed.length ? "Not passed: " + failed.map((world) => world.name).join(", ") : "Passed in both worlds"),
   note(`${title}. ${scenario}, seed ${seed}. The same faults strike the same nodes at the same times.`),
   table(["", ...names], [
-    line("verdict", ({ run }) => element("span", { className: tone(run.verdict) }, run.verdict.replace("_", " "))),
+    line("verdict", ({ run }) => element("span", { className: tone(run.verdict) }, run.blame && run.blame !== "program" ? `stopped by the ${run.blame}` : run.verdict.replace("_", " "))),
     line("time in the run", ({ run }) => time(run.virtual_time * 1e9)),
     line("time to run it", ({ seconds }) => time(seconds * 1e9)),
     line("operations", ({ measured }) => number(sum(Object.values(measured.latencies).map((it) => it.count)))),

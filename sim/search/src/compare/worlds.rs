@@ -14,7 +14,7 @@ use super::{Measured, percentile};
 use contract::{Duration, Time};
 use kernel::{FaultCount, FaultKind, Span};
 use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::internal::{Model, RunResult, RunSetup};
 use scenario::units::{rounded, show_span};
 use scenario::verdict::Verdict;
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ pub fn fault_ends(drawn: &RunSetup) -> Vec<(&'static str, Time)> {
     reliefs
 }
 
-/// Runs and measures one simulated column.
+/// Runs and measures one simulated column. Also returns its whole result, which a column has no field for.
 ///
 /// Internal.
 #[doc(hidden)]
@@ -81,11 +81,12 @@ pub fn simulated_column(
     drawn: &RunSetup,
     registry: &Registry,
     reliefs: &[(&str, Time)],
-) -> Column {
+) -> (Column, RunResult) {
     let began = Instant::now();
     let ended = scenario.engine(drawn, registry).recording().run();
     let (took, measured) = (began.elapsed(), Measured::of(&ended.history, reliefs));
-    Column { name, verdict: scenario.finish(drawn.seed, ended).verdict.into(), measured, took }
+    let result = scenario.finish(drawn.seed, ended).verdict;
+    (Column { name, verdict: result.clone().into(), measured, took }, result)
 }
 
 /// Gives the simulator the middle half of the measured times. Returns them as a part of a scenario file.
