@@ -7,6 +7,7 @@
 
 use crate::fixture::{Folder, PASSING, planted, registry};
 use contract::Duration;
+use oracles::OracleKind;
 use runner::Scenario;
 use runner::scenario::LoadError;
 use runner::sweep::queue::serve::{News, Trouble, Worker};
@@ -14,10 +15,11 @@ use runner::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue
 use runner::sweep::{self, Options, Shard, Watcher, journal, reports};
 use runner::verdict::Verdict;
 use runner::{Exit, Registry};
+use scenario::internal::Aspect;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 /// A range of seeds in the table.
 struct Row {
@@ -42,11 +44,13 @@ struct Fake {
     lost: u64,
     /// The largest size of a result, in bytes.
     room: usize,
+    /// Whether results outlast their sweep, as they do if it is killed.
+    keeps_results: bool,
 }
 
 impl Fake {
     fn new(lost: u64) -> Arc<Fake> {
-        Arc::new(Fake { table: Arc::default(), lost, room: 1 << 20 })
+        Arc::new(Fake { table: Arc::default(), lost, room: 1 << 20, keeps_results: false })
     }
 }
 
@@ -89,7 +93,7 @@ impl WorkQueue for Fake {
         let mut table = self.table.lock().unwrap();
         table.open.remove(sweep);
         table.work.clear();
-        if results == Keep::Nothing {
+        if results == Keep::Nothing && !self.keeps_results {
             table.results.clear();
         }
         Ok(())
@@ -269,4 +273,30 @@ fn another_build_and_another_text_are_refused_and_run_nothing() {
     std::fs::remove_file(&passing).unwrap();
     assert!(refused(header).contains("cannot be read"));
     assert!(refused(Value::Null).contains("a sweep of another version"));
+}
+
+#[test]
+fn a_result_that_was_left_in_the_queue_is_run_again_once_a_missing_file_appears() {
+    static FILE: OnceLock<String> = OnceLock::new();
+    static HAS_RUN: AtomicBool = AtomicBool::new(false);
+    let folder = Folder::new("queue-inputs");
+    let passing = folder.write("passing.toml", &PASSING.replace("requests = 40", "requests = 1"));
+    let file = FILE.get_or_init(|| format!("{passing}.conf"));
+    let mut seeking = registry();
+    // Each run makes its oracles, and then looks for the file as an executable would.
+    let make = || {
+        HAS_RUN.store(true, Relaxed);
+        Aspect::Entry.note(FILE.get().unwrap().as_ref());
+        (registry().oracles[0].make)()
+    };
+    seeking.oracles[0] = OracleKind { make, ..seeking.oracles[0] };
+    let scenarios = load(&[&passing], &seeking);
+    let queue = Arc::new(Fake { room: 1 << 20, keeps_results: true, ..Fake::default() });
+    let has_run = || {
+        over(&queue, &scenarios, &seeking).0.unwrap();
+        HAS_RUN.swap(false, Relaxed)
+    };
+    assert_eq!([has_run(), has_run()], [true, false]);
+    std::fs::write(file, "").unwrap();
+    assert!(has_run());
 }

@@ -2,8 +2,8 @@
 //!
 //! Executables may read anything under their mounts and under `/usr`. That is too much to hash, and may include the
 //! sweep's own folder. So each result lists what its run was the first to learn about those files, and a resumed sweep
-//! looks again. The workers of a queue have their own files, and no such list has modification times. To cover both, the
-//! first run that read each file is also repeated, and must go the same way. Usually one run has read them all.
+//! looks again. No such list has modification times, so the first run that read each file is also repeated, and
+//! must go the same way. Usually one run has read them all.
 
 use super::error::Error;
 use super::recipe::SeedRunner;
@@ -34,7 +34,7 @@ impl Known {
 
     /// Fails if an input of a stored run has changed.
     pub(super) fn check(&mut self, stored: &RunResult) -> Result<(), Error> {
-        if let Some(input) = stored.inputs.iter().find(|input| input.has_changed()) {
+        if let Some(input) = stored.inputs.iter().find(|input| !self.0.contains(input) && input.has_changed()) {
             return Err(Error::ChangedInput {
                 path: stored.scenario.clone(),
                 seed: stored.seed,

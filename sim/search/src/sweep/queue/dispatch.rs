@@ -5,7 +5,7 @@
 use super::message::{Outcome, Range};
 use super::{Keep, OUTAGE_TIMEOUT, Posted, Posting, RECOVERED};
 use crate::sweep::error::Error;
-use crate::sweep::{Chunk, ChunkResult, Position, Sweep};
+use crate::sweep::{Chunk, ChunkResult, Position, Sweep, inputs};
 use contract::time::Duration;
 use scenario::internal::RunResult;
 use std::cell::RefCell;
@@ -40,6 +40,7 @@ pub fn dispatch(
         awaited: BTreeMap::new(),
         done: BTreeMap::new(),
         next: start.chunk,
+        unchanged: inputs::Known::default(),
         take,
         last: 0,
         last_activity: Instant::now(),
@@ -73,6 +74,8 @@ struct Dispatcher<'a, Chunks, Take> {
     done: BTreeMap<u64, ChunkResult>,
     /// The number of the chunk that is taken next.
     next: u64,
+    /// The inputs of earlier results that have been checked.
+    unchanged: inputs::Known,
     take: Take,
     /// The position in the queue of the last result that was seen.
     last: u64,
@@ -118,11 +121,22 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
             self.awaited.insert(number, chunk);
             // An earlier sweep with the same header, which was interrupted, may have left its result.
             match self.with_retries(|this| this.posting.queue.result(&this.id, number))? {
+                Some(posted) if self.is_outdated(&posted) => {
+                    self.with_retries(|this| this.posting.queue.discard(&this.id, number))?;
+                    self.submit(number)?;
+                }
                 Some(posted) => self.hand_over(&posted)?,
                 None => self.submit(number)?,
             }
         }
         Ok(())
+    }
+
+    /// Whether a file has changed since the runs of an earlier sweep looked at it.
+    fn is_outdated(&mut self, posted: &Posted) -> bool {
+        let Some(Chunk { index, seeds, .. }) = self.awaited.get(&posted.range) else { return false };
+        let read = Outcome::read(&posted.body, &self.sweep.recipes[*index].scenario, seeds);
+        read.is_ok_and(|(runs, _)| runs.iter().any(|run| self.unchanged.check(run).is_err()))
     }
 
     fn submit(&self, number: u64) -> Result<(), Stop> {

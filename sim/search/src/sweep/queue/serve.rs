@@ -4,8 +4,8 @@
 
 use super::message::{Outcome, Range};
 use super::{ATTEMPTS_MAX, Lease, OUTAGE_TIMEOUT, RECOVERED, WorkQueue};
-use crate::sweep::Options;
 use crate::sweep::recipe::{RUNS_A_SEED, SeedRunner};
+use crate::sweep::{Options, inputs};
 use crate::watchdog::Watchdog;
 use contract::time::{Duration, nanos};
 use scenario::file::Strategy;
@@ -281,9 +281,12 @@ impl<'a> Worker<'a> {
             |it: &&SeedRunner<'_>| it.scenario.path == range.scenario && super::hash::of(&it.scenario) == range.hash;
         let recipe = recipes.iter().find(is_named);
         let recipe = recipe.ok_or_else(|| format!("the sweep's header names no {} with this hash", range.scenario))?;
+        let mut known = inputs::Known::default();
         let run = |seed| {
             lease.extend(recipe.limit.map_or(UNLIMITED, |limit| limit.saturating_mul(RUNS_A_SEED)));
-            recipe.run(seed)
+            let mut result = inputs::run_and_record(recipe, seed)?;
+            known.keep_new(&mut result);
+            Ok(result)
         };
         range.seeds().take_while(|_| !self.interrupted.load(Relaxed)).map(run).collect()
     }
