@@ -163,7 +163,7 @@ fn explain(
     let kept = folder.join(failure.name());
     // Another version of the program wrote it.
     let _ = std::fs::remove_dir_all(&kept);
-    let minimal = failure.minimal(None, registry, options);
+    let minimal = failure.minimal(None, registry, options, Duration::ZERO);
     let tracee = |file: String| minimal.as_ref().ok().and_then(|_| Tracee::of_test(&name, (SCENARIO, file)));
     std::fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
     let mut lines = failure.write(&folder, &minimal, registry, &tracee)?;

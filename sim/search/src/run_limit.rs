@@ -6,9 +6,10 @@ use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
 use kernel::internal::used_weaknesses;
 use scenario::Registry;
-use scenario::engine::Alarm;
+use scenario::engine::{Alarm, End, Ended, Engine};
 use scenario::internal::{FinishedRun, Model};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
 /// The system counts the processor time of a running thread with about this precision.
@@ -19,12 +20,13 @@ const TICK: Duration = Duration::from_millis(10);
 pub struct RunLimit {
     limit: Duration,
     watchdog: Watchdog,
+    was_exceeded: Arc<AtomicBool>,
 }
 
 impl RunLimit {
     /// Zero allows any time.
     pub fn new(limit: Duration) -> RunLimit {
-        RunLimit { limit, watchdog: Watchdog::start(limit) }
+        RunLimit { limit, watchdog: Watchdog::start(limit), was_exceeded: Arc::default() }
     }
 
     /// Calls `work` with the alarm for a run that starts now. If a handler never returns, the process names `what` and
@@ -37,14 +39,26 @@ impl RunLimit {
         work(Some(alarm(self.limit, &guard)))
     }
 
+    /// Takes a run to its end, or gives it up.
+    pub(crate) fn run(&self, scenario: &Model, what: &str, mut engine: Engine) -> Ended {
+        let ended = self.watch(scenario, 2, what, |alarm| {
+            engine.alarm = alarm;
+            engine.run()
+        });
+        self.was_exceeded.fetch_or(ended.end == End::Late, Relaxed);
+        ended
+    }
+
+    /// Whether [`RunLimit::run`] has given up any run.
+    pub(crate) fn was_exceeded(&self) -> bool {
+        self.was_exceeded.load(Relaxed)
+    }
+
     /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
     pub fn diagnose_disk(&self, scenario: &Model, registry: &Registry, run: &mut FinishedRun) {
         let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
-        scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|mut engine| {
-            self.watch(scenario, 2, &what, |alarm| {
-                engine.alarm = alarm;
-                engine.run()
-            })
+        scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|engine| {
+            self.run(scenario, &what, engine)
         });
     }
 }

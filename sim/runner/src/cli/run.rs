@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// Slices of virtual time between two lines of progress.
 const SHOW_EVERY: u64 = 600;
+/// A check of determinism gets the time of this many runs. It makes up to five, and replays programs for each copy.
+const DETERMINISM_RUNS: u32 = 16;
 
 #[derive(Args)]
 pub struct RunArgs {
@@ -70,7 +72,9 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     // The further runs of a seed that has exceeded the limit would take as long.
     let checks_determinism = args.check_determinism && verdict.is_reproducible();
     if checks_determinism {
-        let difference = determinism::rerun_difference(&scenario, session.registry, seed);
+        let difference = limit.watch(&scenario, DETERMINISM_RUNS, &format!("a repetition of seed {seed}"), |_| {
+            determinism::rerun_difference(&scenario, session.registry, seed)
+        });
         if let Some(difference) = difference.map_err(Error::usage)? {
             verdict = verdict.not_deterministic(difference);
         }

@@ -208,7 +208,7 @@ fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &First
     }
     session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
     let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
-    let minimal = finding.minimal(failures.as_deref(), session.registry, &options);
+    let minimal = finding.minimal(failures.as_deref(), session.registry, &options, args.options.run_limit);
     if let Some(folder) = &failures {
         let tracee = |subject| Tracee::of_this(vec![subject]);
         finding.write(folder, &minimal, session.registry, &tracee).map_err(Error::infrastructure)?;

@@ -156,7 +156,7 @@ impl Finding<'_> {
         registry: &Registry,
         options: &shrink::Options,
     ) -> Result<String, String> {
-        self.typed(|it| it.minimal(folder, registry, options))
+        self.typed(|it| it.minimal(folder, registry, options, Duration::ZERO))
     }
 
     /// Writes the finding's folder below `folder`, atomically, and returns its facts. Does nothing if the folder is

@@ -7,6 +7,7 @@
 //! Work is reduced only if a control run finishes with half of that work, in half of `limits.liveness`.
 
 use super::dimension::STEPS;
+use crate::run_limit::RunLimit;
 use contract::time::Duration;
 use scenario::Registry;
 use scenario::engine::End;
@@ -33,6 +34,7 @@ fn requests(scenario: &Model) -> u64 {
 /// Runs the controls of one search, each once.
 pub struct Controls<'a> {
     registry: &'a Registry,
+    limit: &'a RunLimit,
     /// The failing run without its faults.
     fault_free: Model,
     /// The earliest time at which the original scenario heals a run or a copy of it.
@@ -42,7 +44,7 @@ pub struct Controls<'a> {
 
 impl<'a> Controls<'a> {
     /// Controls for a run of `origin` whose draws are written out in `start`.
-    pub fn new(origin: &Model, start: &Model, registry: &'a Registry) -> Self {
+    pub fn new(origin: &Model, start: &Model, registry: &'a Registry, limit: &'a RunLimit) -> Self {
         let mut fault_free = start.fault_free();
         fault_free.swarm.liveness = false;
         // A control has as many requests as its candidate has steps.
@@ -51,7 +53,7 @@ impl<'a> Controls<'a> {
         // The search moves to the very edge of what is accepted, so the edge needs a margin.
         fault_free.limits.liveness /= 2;
         let healed_from = if origin.swarm.liveness { origin.quiet() } else { start.limits.safety };
-        Controls { registry, fault_free, healed_from, passed: Mutex::default() }
+        Controls { registry, limit, fault_free, healed_from, passed: Mutex::default() }
     }
 
     /// Whether there is evidence that the candidate's work can be finished.
@@ -99,7 +101,7 @@ impl<'a> Controls<'a> {
         let mut ends = (0..SEEDS).filter_map(|seed| {
             let mut engine = control.engine(&control.draw(seed, 1, false).ok()?, self.registry);
             engine.explains = false;
-            Some(engine.run().end)
+            Some(self.limit.run(&control, "a run without faults", engine).end)
         });
         // A control that does not finish is what this looks for, so it gets no second chance.
         let passed = ends.find(|end| !matches!(end, End::Violated | End::Panicked(_))) == Some(End::Converged);

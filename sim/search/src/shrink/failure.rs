@@ -4,6 +4,7 @@ use super::control::Controls;
 use super::envelope::Envelope;
 use super::stall::Stall;
 use super::trial::{Failing, Injection};
+use crate::run_limit::RunLimit;
 use contract::NodeId;
 use scenario::engine::{Alarm, End, Phase};
 use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
@@ -18,11 +19,13 @@ pub const STALL_FACTOR: u32 = 10;
 pub struct Failure<'a> {
     pub envelope: Envelope<'a>,
     registry: &'a Registry,
+    limit: &'a RunLimit,
     controls: Controls<'a>,
     verdict: &'a RunResult,
     stall: Option<Stall>,
     /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
-    pub is_stuck: bool,
+    /// It is `None` if finding that out exceeded the run limit.
+    pub is_stuck: Option<bool>,
     /// Whether any process is a hosted program.
     pub has_programs: bool,
     /// Whether any of those is a function, which runs in the memory of the simulator.
@@ -57,6 +60,7 @@ impl<'a> Failure<'a> {
         origin: &'a Model,
         start: &Model,
         registry: &'a Registry,
+        limit: &'a RunLimit,
         verdict: &'a RunResult,
     ) -> Option<(Self, Failing)> {
         let drawn = drawn(start)?;
@@ -76,15 +80,18 @@ impl<'a> Failure<'a> {
         let mut failure = Failure {
             envelope: Envelope(origin),
             registry,
-            controls: Controls::new(origin, start, registry),
+            limit,
+            controls: Controls::new(origin, start, registry, limit),
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
-            is_stuck: false,
+            is_stuck: Some(false),
             has_programs: programs().next().is_some(),
             has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
         };
-        failure.is_stuck = failure.is_stall() && failure.outlasts(start);
+        if failure.is_stall() {
+            failure.is_stuck = failure.outlasts(start);
+        }
         Some((failure, failing))
     }
 
@@ -117,14 +124,18 @@ impl<'a> Failure<'a> {
 
     /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
     pub fn confirms(&self, candidate: &Model) -> bool {
-        !self.is_stuck || self.outlasts(candidate)
+        self.is_stuck != Some(true) || self.outlasts(candidate) == Some(true)
     }
 
-    /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge.
-    fn outlasts(&self, stalled: &Model) -> bool {
+    /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge; `None` if that run is given up.
+    fn outlasts(&self, stalled: &Model) -> Option<bool> {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
-        drawn(&extended).is_some_and(|drawn| observe(&extended, self.registry, &drawn, None).finished.verdict.failed())
+        let drawn = drawn(&extended)?;
+        let mut engine = extended.checked_engine(self.registry, &drawn);
+        engine.explains = false;
+        let ended = run::memoizing(drawn.seed, || self.limit.run(&extended, "a longer run", engine));
+        (ended.end != End::Late).then(|| extended.finish(drawn.seed, ended).verdict.failed())
     }
 }
 

@@ -193,21 +193,22 @@ pub fn reduce_within(
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());
-    let (failure, failing) = Failure::new(scenario, &start, registry, &first.verdict).ok_or_else(|| Refusal {
-        exit: Exit::NotDeterministic,
-        why: format!(
-            "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
+    let (failure, failing) =
+        Failure::new(scenario, &start, registry, limit, &first.verdict).ok_or_else(|| Refusal {
+            exit: Exit::NotDeterministic,
+            why: format!(
+                "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
              `stormproof run {path} --seed {seed} --check-determinism`",
-            path = scenario.path
-        ),
-    })?;
+                path = scenario.path
+            ),
+        })?;
     let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
     // The idle tail of a stall costs a reader nothing.
     let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
     let steps_before = failing.steps.len() as u64;
     let mut search =
         Search::new(Trials::new(failure, &failing, options, limit, stop), start, failing, options.effort, on_progress);
-    let minimal = search.run() && !search.trials.has_given_up;
+    let minimal = search.run() && !search.trials.has_given_up && !limit.was_exceeded();
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
     let found = Reduction {
@@ -235,11 +236,7 @@ fn first_run(
     drawn: &RunSetup,
 ) -> Result<FinishedRun, Refusal> {
     let what = format!("seed {}", drawn.seed);
-    let first = limit.watch(scenario, 2, &what, |alarm| {
-        let mut engine = scenario.checked_engine(registry, drawn);
-        engine.alarm = alarm;
-        scenario.finish(drawn.seed, engine.run())
-    });
+    let first = scenario.finish(drawn.seed, limit.run(scenario, &what, scenario.checked_engine(registry, drawn)));
     if first.verdict.is_reproducible() {
         return Ok(first);
     }
@@ -263,7 +260,7 @@ fn finish(
     };
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
-    shrunk.scenario.expect.reached = reached::choose(origin, &shrunk.scenario, registry, seed);
+    shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed);
     // The comments say when each crash came, so they need the events.
     let drawn = shrunk.scenario.draw(seed, Keep::ALL.trace, false).map_err(unbuilt)?;
     let mut last = shrunk.scenario.run_with_details(registry, &drawn);

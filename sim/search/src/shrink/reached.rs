@@ -3,6 +3,7 @@
 //! The search never sees the fix, and a fix may shift the timing of the whole run. So runs that pass stand in for the fixed
 //! build, and a mark is demanded only if they reach it as well.
 
+use crate::run_limit::RunLimit;
 use contract::Observed;
 use contract::mark::Name;
 use scenario::Registry;
@@ -19,14 +20,14 @@ const SEEDS: u64 = 16;
 const PASSING_MAX: usize = 4;
 
 /// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
-pub fn choose(origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) -> Vec<String> {
+pub fn choose(limit: &RunLimit, origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) -> Vec<String> {
     let mut kinds = lead_up(shrunk, registry, seed);
     if kinds.is_empty() {
         return Vec::new();
     }
-    let mut passing = passing_runs(shrunk, registry, seed);
+    let mut passing = passing_runs(limit, shrunk, registry, seed);
     if passing.is_empty() {
-        passing = passing_runs(origin, registry, seed);
+        passing = passing_runs(limit, origin, registry, seed);
     }
     if passing.is_empty() {
         // Any later mark may be a consequence of the bug.
@@ -35,7 +36,7 @@ pub fn choose(origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) ->
     kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
 
     let fault_free = shrunk.fault_free();
-    let ordinary = verdict(&fault_free, registry, seed).map(|run| run.coverage.clone()).unwrap_or_default();
+    let ordinary = verdict(limit, &fault_free, registry, seed).map(|run| run.coverage.clone()).unwrap_or_default();
     // Marks that only faults bring about say most about the situation, and then those nearest to the failure.
     let mut ranked: Vec<usize> = (0..kinds.len()).collect();
     ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
@@ -86,16 +87,16 @@ fn is_general(kind: &str) -> bool {
 }
 
 /// Runs with the seeds after `seed` that do not fail. A run in which no fault took effect has avoided the situation.
-fn passing_runs(scenario: &Model, registry: &Registry, seed: u64) -> Vec<RunResult> {
-    let runs = (1..=SEEDS).filter_map(|nth| verdict(scenario, registry, seed.wrapping_add(nth)));
+fn passing_runs(limit: &RunLimit, scenario: &Model, registry: &Registry, seed: u64) -> Vec<RunResult> {
+    let runs = (1..=SEEDS).filter_map(|nth| verdict(limit, scenario, registry, seed.wrapping_add(nth)));
     let had_faults =
         |run: &RunResult| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
     runs.filter(|run| !run.failed() && had_faults(run)).take(PASSING_MAX).collect()
 }
 
-fn verdict(scenario: &Model, registry: &Registry, seed: u64) -> Option<RunResult> {
+fn verdict(limit: &RunLimit, scenario: &Model, registry: &Registry, seed: u64) -> Option<RunResult> {
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;
     let mut engine = scenario.checked_engine(registry, &drawn);
     engine.explains = false;
-    Some(scenario.finish(seed, engine.run()).verdict)
+    Some(scenario.finish(seed, limit.run(scenario, &format!("seed {seed}"), engine)).verdict)
 }

@@ -88,7 +88,7 @@ impl<'a> Search<'a> {
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Search<'a> {
         let least_gap = step_list::least_gap(&failing.steps);
-        let unconfirmed = trials.failure.is_stuck.then(Vec::new);
+        let unconfirmed = (trials.failure.is_stuck == Some(true)).then(Vec::new);
         Search {
             trials,
             current,

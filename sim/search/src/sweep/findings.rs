@@ -5,6 +5,7 @@
 
 pub use crate::compat::{Finding, all};
 
+use crate::run_limit::RunLimit;
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
@@ -93,7 +94,13 @@ impl FirstFailure<'_> {
     }
 
     /// The text of the smallest scenario, or why there is none. Uses the one in the folder if there is one already.
-    pub fn minimal(&self, folder: Option<&Path>, registry: &Registry, options: &Options) -> Result<String, String> {
+    pub fn minimal(
+        &self,
+        folder: Option<&Path>,
+        registry: &Registry,
+        options: &Options,
+        run_limit: Duration,
+    ) -> Result<String, String> {
         let kept = folder.and_then(|folder| std::fs::read_to_string(folder.join(self.name()).join(MINIMAL)).ok());
         if let Some(kept) = kept {
             return Ok(kept);
@@ -105,7 +112,9 @@ impl FirstFailure<'_> {
             return Err("not shrunk: --shrink-time is 0".to_owned());
         }
         let planned = self.planned(registry).map_err(|error| error.to_string())?;
-        let shrunk = shrink::reduce(&false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
+        let limit = RunLimit::new(run_limit);
+        let shrunk =
+            shrink::reduce_within(&limit, &false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
         shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
 
