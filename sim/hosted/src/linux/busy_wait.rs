@@ -6,7 +6,9 @@
 //! From then on, a thread that starts from the same place is stepped, and sleeps whenever it has passed a head a few times.
 //!
 //! So the run depends only on which slices overrun, and a loop that nothing else interrupts does that on every machine.
-//! A finite computation that overruns is tried again at full speed, and fails the run whether or not it then finishes.
+//! A computation could overrun on one machine and finish on another, and once it is cancelled nothing tells it from a
+//! waiting loop. So a slice first gets a *margin* beyond the limit, and fails the run if it ends there. A computation
+//! that outlasts the margin is later tried again at full speed, and fails the run whether or not it then finishes.
 
 use super::call::Wait;
 use super::{Next, Os};
@@ -31,6 +33,8 @@ const SLEEPS_BEFORE_RETRY: u32 = 64;
 const SLEEPS_OF_COMPUTATION: u32 = 4 * SLEEPS_BEFORE_RETRY;
 const SHORTEST_SLEEP: Duration = Duration::from_micros(10);
 const LONGEST_SLEEP: Duration = Duration::from_millis(50);
+/// With its margin, a slice has this multiple of the limit. Machines whose speeds differ by less agree on all runs that pass.
+const MARGIN_FACTOR: u32 = 2;
 const TICKS_MAX: u32 = SPIN_SECONDS as u32 * TICKS_PER_SECOND;
 
 thread_local! {
@@ -53,8 +57,10 @@ pub struct BusyWaits {
     has_left_a_loop: bool,
     /// Whether the running thread has slept in a loop since its last call.
     was_interrupted: bool,
-    /// Whether an interrupted thread has computed for so long that a faster machine might not have interrupted it.
-    is_borderline: bool,
+    /// Whether an overrun of this slice could be taken for a waiting loop.
+    may_be_waiting: bool,
+    /// Whether a thread has computed for so long that another machine might have treated it differently.
+    pub(super) is_borderline: bool,
     /// Whether the incarnation has ended only to be rewound.
     pub wants_rewind: bool,
 }
@@ -94,6 +100,7 @@ impl Default for BusyWaits {
             sleeps_before_retry: SLEEPS_BEFORE_RETRY,
             has_left_a_loop: false,
             was_interrupted: false,
+            may_be_waiting: false,
             is_borderline: false,
             wants_rewind: false,
         }
@@ -137,8 +144,10 @@ impl BusyWaits {
     /// Counts a tick of processor time. Returns whether the slice has overrun.
     pub fn tick(&mut self) -> bool {
         self.ticks += 1;
-        self.is_borderline |= self.was_interrupted && self.ticks > self.ticks_max / 2;
-        self.ticks > self.ticks_max
+        let has_margin = self.may_be_waiting && !self.was_interrupted;
+        let limit = if has_margin { MARGIN_FACTOR * self.ticks_max } else { self.ticks_max };
+        self.is_borderline |= (has_margin || self.was_interrupted) && self.ticks > limit / MARGIN_FACTOR;
+        self.ticks > limit
     }
 }
 
@@ -148,6 +157,7 @@ impl Os {
     pub fn begin_slice(&mut self, stack_pointer: usize) {
         self.busy.slice += 1;
         self.busy.ticks = 0;
+        self.busy.may_be_waiting = !self.is_alone() && self.outside.behaves_as(Behaviour::FAITHFUL_RUNS);
         if !self.outside.tape.overruns.is_empty() {
             self.busy.mode = self.mode_of_slice(stack_pointer);
         }
@@ -186,18 +196,21 @@ impl Os {
         }
     }
 
-    /// Notes that the running thread has made a system call. Returns `false` if the run has failed.
+    /// Notes that the running thread has made a system call.
     #[cold]
-    pub(super) fn leave_busy_wait(&mut self) -> bool {
+    pub(super) fn leave_busy_wait(&mut self) {
         let has_slept = std::mem::take(&mut self.threads.running_mut().busy).sleeps > 0;
         self.busy.has_left_a_loop |= has_slept;
-        if self.busy.is_borderline {
-            self.fail_in_program(format!(
-                "a thread computed for about {SPIN_SECONDS} s without a system call, so the run depends on the speed \
+    }
+
+    /// Fails the run of a thread whose slice has ended near the time limit.
+    #[cold]
+    pub(super) fn fail_borderline(&mut self) -> Next {
+        self.fail_in_program(format!(
+            "a thread computed for about {SPIN_SECONDS} s without a system call, so the run depends on the speed \
                  of this machine: call `sched_yield` in its loop"
-            ));
-        }
-        !self.busy.is_borderline
+        ));
+        Next::Retry
     }
 
     /// Lets other threads run. The sleeps grow, so that a long wait costs few.
@@ -209,5 +222,21 @@ impl Os {
         let sleep = LONGEST_SLEEP.min(SHORTEST_SLEEP * thread.busy.sleeps.saturating_pow(2));
         self.threads.suspend(Wait::Spin, Some(self.outside.now + sleep));
         Next::Yield(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_margin_separates_the_computations_that_pass_from_the_waiting_loops() {
+        let after = |ticks: u32| {
+            let mut busy = BusyWaits { may_be_waiting: true, ..BusyWaits::default() };
+            ((0..ticks).any(|_| busy.tick()), busy.is_borderline)
+        };
+        assert_eq!(after(TICKS_MAX), (false, false));
+        assert_eq!([after(TICKS_MAX + 1), after(2 * TICKS_MAX)], [(false, true); 2]);
+        assert!(after(2 * TICKS_MAX + 1).0);
     }
 }

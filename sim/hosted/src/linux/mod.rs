@@ -286,14 +286,19 @@ impl Os {
             return self.show_stack();
         }
         match (syscall, call.number) {
+            (_, private::SPIN) => self.note_overrun(),
+            _ if self.busy.is_borderline => return self.fail_borderline(),
             (Syscall::Step(operation), _) => return self.step_call(*operation),
             (_, private::DISARM) => return Next::Return(0),
             (_, private::PREEMPT) => return self.preempt(),
             (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
             (_, private::BUSY_WAIT) => return self.sleep_in_loop(),
-            (_, private::SPIN) => self.note_overrun(),
-            _ if !self.outside.tape.overruns.is_empty() && !self.leave_busy_wait() => return Next::Retry,
-            _ => self.preemption.note_call(),
+            _ => {
+                if !self.outside.tape.overruns.is_empty() {
+                    self.leave_busy_wait();
+                }
+                self.preemption.note_call();
+            }
         }
         let before = self.outside.now;
         if !call.has_waited {
