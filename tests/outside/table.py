@@ -72,11 +72,12 @@ class Swept:
         return sum(it["count"] for it in self.matching(pattern))
 
     def disk(self, pattern: str) -> str:
-        """What the failures need from the disk: `any` if one of them needs nothing, or else each weakness."""
+        """What the first failures need from the disk: `any` if one of them needs nothing, or else each weakness."""
         needs: Counter[str] = Counter()
         for failure in self.matching(pattern):
             needs.update(failure["disk_needs"])
-        return "any" if needs.total() < self.count(pattern) else "; ".join(label for label, _ in needs.most_common())
+        sample = sum(it["disk_sample"] for it in self.matching(pattern))
+        return "any" if needs.total() < sample else "; ".join(label for label, _ in needs.most_common())
 
 
 @functools.cache

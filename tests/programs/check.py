@@ -96,7 +96,7 @@ def failures(scenario: Path, seeds: str) -> dict[str, int]:
     for failure in summary["failures"]:
         print(f"  {failure['count']} with {failure['signature']}", flush=True)
         for label, count in failure["disk_needs"].items():
-            print(f"    {count} need {label}", flush=True)
+            print(f"    {count} of the first {failure['disk_sample']} need {label}", flush=True)
     return {failure["signature"]: failure["first_seed"] for failure in summary["failures"]}
 
 

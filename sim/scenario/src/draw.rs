@@ -13,7 +13,7 @@ pub(crate) mod setup;
 mod sizes;
 mod tempo;
 
-pub(crate) use knobs::far_knob;
+pub(crate) use knobs::{FarKnob, far_knob};
 #[doc(hidden)]
 pub use tempo::Tempo;
 

@@ -7,6 +7,7 @@
 //! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
 
 mod copies;
+mod excuses;
 mod overtime;
 mod steps;
 
@@ -23,6 +24,7 @@ use crate::stalls;
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
+use excuses::Suspect;
 use kernel::internal::Behaviour;
 use kernel::{Progress, World};
 use oracles::Panel;
@@ -73,7 +75,7 @@ pub struct Engine {
     /// The oracles at a moment of rest in overtime, and the number of clients that were at work then.
     rested: Option<(Panel, usize)>,
     /// The knob that the seed has set to a far end of its range, if any.
-    far_knob: Option<String>,
+    suspect: Option<Suspect>,
     warnings: Vec<String>,
     /// Ends the run when it returns true.
     #[doc(hidden)]
@@ -170,11 +172,12 @@ impl Engine {
             world.list_steps(steps);
         }
         operator::install(&mut world, &scenario, drawn);
-        Engine {
+        let far_knob = draw::far_knob(&scenario, drawn);
+        let mut engine = Engine {
             world,
             judge: scenario.judge(&drawn.plan, registry),
             forks: scenario.forks.iter().copied().collect(),
-            far_knob: draw::far_knob(&scenario, drawn),
+            suspect: None,
             scenario,
             phase: Phase::Storm(Time::ZERO + drawn.safety),
             slice: None,
@@ -193,7 +196,9 @@ impl Engine {
             warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
-        }
+        };
+        engine.suspect = far_knob.map(|knob| Suspect::new(knob, &engine, drawn.seed));
+        engine
     }
 
     /// Makes the run record all marks from here on.
@@ -520,19 +525,6 @@ impl Engine {
             self.judge.finish();
         }
         Phase::Over(if self.judge.violation().is_some() { End::Violated } else { End::Converged })
-    }
-
-    /// Ends a run that has not converged in time.
-    fn give_up(&mut self) -> Phase {
-        // A range says what is safe. It does not promise that a quota of one, or a week's delay, fits `limits.liveness`.
-        let far = |knob| format!("the seed drew {knob}; set that knob in the file to demand convergence with it");
-        let hopeless = self.scenario.hopeless(self.world.damaged(), &self.core());
-        let Some(why) = hopeless.or_else(|| self.far_knob.as_ref().map(far)) else {
-            return Phase::Over(End::NotConverged);
-        };
-        let setting = self.setting().map_or(String::new(), |setting| format!(", {setting}"));
-        self.warnings.push(format!("hopeless: not converged{setting}: {why}"));
-        Phase::Over(End::Hopeless)
     }
 }
 

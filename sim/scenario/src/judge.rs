@@ -52,6 +52,8 @@ pub struct Judge {
     pub(crate) error_exits: Vec<ErrorExit>,
     /// Why a handler was unwound, if that ended the run.
     pub(crate) interruption: Option<Interruption>,
+    /// See [`RunResult::unexplained_stall`](crate::result::RunResult::unexplained_stall).
+    pub(crate) unexplained_stall: Option<String>,
     /// Whether the scenario names its oracles. If so, each of them must have judged something.
     named: bool,
     clients: BTreeSet<ProcessId>,
@@ -115,6 +117,7 @@ impl Judge {
             host_files: HostFiles::default(),
             error_exits: Vec::new(),
             interruption: None,
+            unexplained_stall: None,
             named,
             clients,
             done: BTreeSet::new(),

@@ -45,6 +45,9 @@ pub struct RunResult {
     /// Those of the warnings that say why the run, or one of its liveness checks, was excused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excuses: Vec<String>,
+    /// Describes a stall that may be a bug, or the effect of an extreme knob. Such a run is inconclusive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unexplained_stall: Option<String>,
     /// The distinct ways in which its servers exited with an error.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_exits: Vec<ErrorExit>,
@@ -79,6 +82,11 @@ impl RunResult {
             let outstanding = judge.outstanding().filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
             verdict.warnings.extend(warnings.into_iter().chain(outstanding));
         }
+        let unexplained_stall = judge.unexplained_stall.clone().filter(|_| !verdict.failed());
+        if let Some(stall) = &unexplained_stall {
+            verdict.exit = Exit::Vacuous;
+            verdict.facts.push(stall.clone());
+        }
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         RunResult {
@@ -88,7 +96,8 @@ impl RunResult {
             behaviour,
             tested,
             blame: blame(end, judge),
-            excused: *end == End::Hopeless,
+            excused: *end == End::Hopeless && unexplained_stall.is_none(),
+            unexplained_stall,
             error_exits: judge.error_exits.clone(),
             ..RunResult::default()
         }
@@ -181,6 +190,7 @@ impl RunResult {
             "host_files",
             "behaviour",
             "excuses",
+            "unexplained_stall",
             "inputs",
         ];
         if let Some(object) = object.as_object_mut() {

@@ -263,7 +263,7 @@ impl Verdict {
 
 impl Model {
     /// Whether the file keeps the run of this seed as a failure or a regression test.
-    pub(crate) fn is_saved_run(&self, seed: u64) -> bool {
+    pub fn is_saved_run(&self, seed: u64) -> bool {
         self.seed == Some(seed) && self.stores_a_run()
     }
 

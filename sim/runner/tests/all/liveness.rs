@@ -1,7 +1,7 @@
 //! Liveness checks on copies of a run: failures that show only while a minority stays broken, and runs that could not
 //! have recovered.
 
-use crate::fixture::{Folder, Printed, command, registry};
+use crate::fixture::{Folder, Printed, command, planted, registry};
 use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
 use contract::{NodeId, Observed, ProcessId};
 use oracles::{Oracle, OracleKind, Violation};
@@ -219,9 +219,9 @@ fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
     assert!(printed.out.contains(&format!("EXCUSED\n  warning: {warning}")), "{}", printed.out);
 
     let printed = run(&["sweep", &file, "--seeds", "0..20"]);
-    assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
-    assert!(printed.out.starts_with("EXCUSED ") && !printed.out.contains("PASSED"), "{}", printed.out);
-    let said = format!("20 of 20 runs had a check excused, the first with seed 0: {warning}");
+    assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
+    assert!(printed.out.starts_with("VACUOUS ") && !printed.out.contains("PASSED"), "{}", printed.out);
+    let said = format!("no run was checked to its end; seed 0: {warning}");
     assert!(printed.out.contains(&said) && printed.out.contains(": 20 runs, 20 excused"), "{}", printed.out);
     let printed = run(&["sweep", &file, "--seeds", "0..20", "--json"]);
     let summary: Value = serde_json::from_str(printed.out.lines().last().unwrap()).unwrap();
@@ -293,4 +293,23 @@ fn a_loss_is_no_lie_where_faults_destroyed_more_than_the_budget_allows() {
         warning.starts_with("hopeless: promise/K1: a kept number is gone after a restart, faults destroyed"),
         "{warning}"
     );
+}
+
+#[test]
+fn an_extreme_knob_excuses_a_stall_only_if_it_could_be_the_cause() {
+    let folder = Folder::new("far-knob");
+    let file = folder.write("T04.toml", &planted("T04", ""));
+    let registry = registry();
+    let scenario = Scenario::load(&file, &registry).unwrap();
+    let run_with = |name: &str, knob: &str, value: u64| {
+        let has_value =
+            |seed: &u64| runner::draw::draw(&scenario, *seed, 1, false).unwrap().knobs[0].get(knob) == value;
+        let seed = (0..2_000).find(has_value).unwrap();
+        let flag = if name == "run" { format!("--seed={seed}") } else { format!("--seeds={seed}..{}", seed + 1) };
+        command(&registry, &[name, &file, &flag])
+    };
+    let Printed { exit, out, .. } = run_with("run", "page_bytes", 65_536);
+    assert!(exit == Exit::Vacuous && out.contains("so this may be a bug"), "{out}");
+    assert!(run_with("sweep", "page_bytes", 65_536).out.contains("1 of 1 run stalled, the first with seed"));
+    assert!(run_with("run", "patience", 5_000_000_000).out.contains("EXCUSED"));
 }

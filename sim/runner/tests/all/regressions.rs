@@ -101,3 +101,14 @@ fn a_file_that_only_resembles_a_stored_run_is_asked_for_its_behaviour() {
         assert_eq!(printed.err.contains("add `behaviour = 3`"), warns, "{}", printed.err);
     }
 }
+
+#[test]
+fn a_stored_run_without_a_signature_is_a_regression_only_if_it_gets_no_other_seed() {
+    let folder = Folder::new("unsigned");
+    let idle_fault = "[[fault]]\nkind = 'pause'\nevery = '1h'";
+    for (seeds, expected) in [("4..5", Exit::Passed), ("5..6", Exit::Vacuous), ("4..6", Exit::Vacuous)] {
+        let text = format!("seed = 4\nseeds = '{seeds}'\n{PASSING}reached = ['fixture.kept']\n{idle_fault}");
+        let Printed { exit, out, err } = command(&registry(), &["sweep", &folder.write("old.toml", &text)]);
+        assert_eq!(exit, expected, "{seeds}\n{out}{err}");
+    }
+}

@@ -72,12 +72,23 @@ fn extreme(scenario: &Model, draws: Draws) -> Option<Extreme> {
     (count > 0).then(|| ends.swap_remove(below(&mut draws.stream("knobs/extreme/which"), count) as usize))
 }
 
-/// The setting of a run that is further from its default than a factor of eight, if it has one: `relay.per_hour = 1`.
-pub(crate) fn far_knob(scenario: &Model, drawn: &RunSetup) -> Option<String> {
+/// A knob that the seed has set further from its default than a factor of eight.
+#[derive(Clone)]
+pub(crate) struct FarKnob {
+    /// The setting as a file would state it: `relay.per_hour = 1`.
+    pub setting: String,
+    /// Whether it is a long time or a low rate. Such a delay may show only after a fault, as that of a retry does.
+    pub is_long_delay: bool,
+}
+
+pub(crate) fn far_knob(scenario: &Model, drawn: &RunSetup) -> Option<FarKnob> {
     let Extreme { group, knob, value } = extreme(scenario, Draws { seed: drawn.seed })?;
     let usual = reach(knob);
     let is_far = drawn.knobs[group].get(knob.name) == value && !(usual.least..=usual.most).contains(&value);
-    is_far.then(|| format!("{}.{} = {}", scenario.groups[group].role.name, knob.name, show(knob, value)))
+    is_far.then(|| FarKnob {
+        setting: format!("{}.{} = {}", scenario.groups[group].role.name, knob.name, show(knob, value)),
+        is_long_delay: knob.unit == if value > knob.default { Unit::Time } else { Unit::Rate },
+    })
 }
 
 /// Draws a new value for a knob: within a factor of eight of its default, and in one case of four exactly at the limit.

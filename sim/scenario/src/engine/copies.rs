@@ -41,7 +41,10 @@ impl Engine {
             }
             match copy.phase {
                 Phase::Over(End::Converged) => {}
-                Phase::Over(End::Hopeless) => self.warnings.append(&mut copy.warnings),
+                Phase::Over(End::Hopeless) => {
+                    self.warnings.append(&mut copy.warnings);
+                    self.judge.unexplained_stall = self.judge.unexplained_stall.take().or(copy.judge.unexplained_stall);
+                }
                 _ => {
                     copy.warnings.splice(0..0, self.warnings.drain(..));
                     *self = copy;

@@ -4,6 +4,7 @@ use crate::file::Model;
 use contract::{Observed, Time};
 use kernel::{FaultKind, World};
 use oracles::Panel;
+use oracles::internal::Report;
 
 /// The faults of one run, as far as the counts of promises need them. The default knows of no faults.
 #[derive(Clone, Debug, Default)]
@@ -20,14 +21,15 @@ pub(crate) struct Exposure {
     followed: usize,
     /// The starts of faults that are ahead of the marks.
     upcoming: Vec<Time>,
+    crashes: Vec<Time>,
+    /// When messages were acknowledged. The oracles of queues report no times, because a consumed message is at no risk.
+    enqueued: Vec<Time>,
+    last_dequeued: Option<Time>,
 }
 
 impl Exposure {
     pub fn new(scenario: &Model) -> Exposure {
-        let mut kinds =
-            scenario.faults.iter().filter(|fault| !fault.is_disabled()).filter_map(|fault| fault.fault_kind());
-        let is_crash = |kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss | FaultKind::HostLoss);
-        Exposure { expects_crashes: kinds.any(is_crash), ..Exposure::default() }
+        Exposure { expects_crashes: scenario.enabled_faults().any(is_crash), ..Exposure::default() }
     }
 
     /// Learns which faults have begun. The marks of the same stretch of time follow.
@@ -46,12 +48,18 @@ impl Exposure {
 
     /// Takes a mark that the panel has not seen yet.
     pub fn see(&mut self, seen: &Observed, panel: &Panel) {
+        match &*seen.mark.kind {
+            "delivery.acked" => self.enqueued.push(seen.at),
+            "delivery.received" | "delivery.drained" => self.last_dequeued = Some(seen.at),
+            _ => {}
+        }
         if self.first.is_none_or(|first| seen.at < first) {
             return;
         }
         self.judged_before.get_or_insert_with(|| judged(panel));
         if seen.mark.kind == "system.exit" && matches!(seen.mark.text("reason"), Some("crash" | "power")) {
             self.note_fault(seen.at);
+            self.crashes.push(seen.at);
         }
     }
 
@@ -65,10 +73,48 @@ impl Exposure {
         }
     }
 
+    /// Counts the crashes that follow a new promise and precede a test of it; `None` if no promise has times.
+    /// So a second crash of an idle system does not count, and the processes of one power loss count once.
+    pub fn tested_restarts(&self, reports: &[&Report]) -> Option<u64> {
+        let timed = || reports.iter().filter_map(|report| report.timed.as_ref());
+        if timed().next().is_none() && self.enqueued.is_empty() {
+            return None;
+        }
+        let mut count = 0;
+        let mut previous = None;
+        for &crash in &self.crashes {
+            let tests_write = timed().flatten().any(|promise| {
+                let is_new = promise.holds_at(crash) && previous.is_none_or(|before| !promise.holds_at(before));
+                is_new && promise.tested_at() > Some(crash)
+            });
+            let tests_message =
+                self.last_dequeued > Some(crash) && self.enqueued.iter().any(|&at| previous < Some(at) && at <= crash);
+            count += u64::from(tests_write || tests_message);
+            previous = previous.max(Some(crash));
+        }
+        Some(count)
+    }
+
     /// Whether an oracle judged a fact after the first fault had begun; `None` in a run without faults.
     pub fn judged_after_fault(&self, panel: &Panel) -> Option<bool> {
         self.first.map(|_| self.judged_before.is_some_and(|before| judged(panel) > before))
     }
+}
+
+impl Model {
+    /// Whether at least half of its faults are crashes.
+    pub fn is_about_crashes(&self) -> bool {
+        let crashes = self.enabled_faults().filter(|kind| is_crash(*kind)).count();
+        crashes > 0 && 2 * crashes >= self.enabled_faults().count()
+    }
+
+    fn enabled_faults(&self) -> impl Iterator<Item = FaultKind> {
+        self.faults.iter().filter(|fault| !fault.is_disabled()).filter_map(|fault| fault.fault_kind())
+    }
+}
+
+fn is_crash(kind: FaultKind) -> bool {
+    matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss | FaultKind::HostLoss)
 }
 
 fn judged(panel: &Panel) -> u64 {

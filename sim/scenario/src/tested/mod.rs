@@ -34,6 +34,9 @@ pub struct Tested {
     /// See [`Exposure::judged_after_fault`].
     #[serde(skip_serializing_if = "is_default")]
     after_fault: Option<bool>,
+    /// See [`Tested::restarts`].
+    #[serde(skip_serializing_if = "is_default")]
+    restarts: Option<u64>,
     /// The promises that no oracle read.
     #[serde(skip_serializing_if = "is_default")]
     unread: BTreeSet<Finding>,
@@ -65,15 +68,20 @@ impl Tested {
     pub(crate) fn of(panel: &Panel, named: bool, exposure: &Exposure) -> (Tested, Vec<String>) {
         let mut tested = Tested { named, after_fault: exposure.judged_after_fault(panel), ..Tested::default() };
         let mut warnings = Vec::new();
-        for ((oracle, judged), report) in panel.judged().into_iter().zip(reports(panel)) {
+        let reports = Vec::from_iter(reports(panel));
+        let mut involved = Vec::new();
+        for ((oracle, judged), report) in panel.judged().into_iter().zip(&reports) {
             let count = report.as_ref().map_or_else(|| Count::of_facts(judged), |report| Count::of(report, exposure));
             // Oracles share kinds of facts, so one that nobody named may see promises that are not meant for it.
             let is_involved = judged > 0 || (named && report.is_some()) || (count.expects_some && count.promised > 0);
             if is_involved && !GUARDS.contains(&oracle) {
                 tested.oracles.insert(oracle.into(), count);
+                involved.extend(report);
             }
-            warnings.extend(report.and_then(|report| report.warning).map(|warning| format!("{oracle}: {warning}")));
+            let warning = report.as_ref().and_then(|report| report.warning.as_ref());
+            warnings.extend(warning.map(|warning| format!("{oracle}: {warning}")));
         }
+        tested.restarts = exposure.tested_restarts(&involved);
         (tested, warnings)
     }
 
@@ -106,9 +114,15 @@ impl Tested {
             self.oracles.entry(oracle.clone()).or_default().add(count);
         }
         self.named |= run.named;
+        self.restarts = self.restarts.into_iter().chain(run.restarts).reduce(u64::saturating_add);
         self.after_fault = self.after_fault.max(run.after_fault);
         self.unread.extend(run.unread.iter().cloned());
         self.if_idle = self.if_idle.take().max(run.if_idle.clone());
+    }
+
+    /// The restarts that followed an acknowledged write and preceded a read of it; `None` if no oracle can tell.
+    pub fn restarts(&self) -> Option<u64> {
+        self.restarts
     }
 
     /// Whether there is nothing to report, as for a result that an earlier release has stored.

@@ -1,6 +1,6 @@
 //! Words the results of one scenario, so that the terminal and the reports for CI say the same.
 
-use super::tally::Tally;
+use super::tally::{DISK_SAMPLE, Tally};
 use scenario::Exit;
 use scenario::internal::{Blame, Tested};
 use scenario::units::counted;
@@ -38,7 +38,7 @@ impl<'t> Digest<'t> {
         self.0.is_negative() && !self.0.is_skipped() && self.0.outcome().0 == Exit::Passed
     }
 
-    /// Whether it passes although none of its runs did. Oracles check excused runs too, but never to their end.
+    /// Whether it passes although none of its runs did, as a regression test or a few seeds for a change may.
     pub fn is_excused(self) -> bool {
         self.0.notices.excused > 0 && self.0.conclusive() == 0 && self.0.outcome().0 == Exit::Passed
     }
@@ -117,7 +117,8 @@ impl<'t> Digest<'t> {
     pub fn failure_lines(self, signature: &str) -> Vec<String> {
         let group = &self.0.groups[signature];
         let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
-        let needs = needs.map(|(label, runs)| format!("needed by {runs} of these {} runs: {label}", group.count));
+        let sample = group.count.min(DISK_SAMPLE);
+        let needs = needs.map(|(label, runs)| format!("needed by {runs} of the first {sample} runs: {label}"));
         group.lines().chain(needs).chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
     }
 }

@@ -218,7 +218,7 @@ impl Totals<'_> {
         let Totals { sweep, options, mut tallies, .. } = self;
         let is_regression = |index: usize| {
             let scenario = &sweep.recipes[index].scenario;
-            scenario.saved_seed().is_some() || options.runs_once(scenario)
+            options.is_regression(scenario) || options.runs_once(scenario)
         };
         let has_searched = tallies.iter().enumerate().any(|(index, it)| !is_regression(index) && it.counts.runs > 0);
         for (index, tally) in tallies.iter_mut().enumerate() {
@@ -242,6 +242,10 @@ impl Totals<'_> {
             // Workers run ahead. Counting their surplus would make the report depend on timing.
             if self.is_complete || self.tallies[index].is_over() {
                 break;
+            }
+            // Only here are the runs in order, so that the sample does not depend on the number of workers.
+            if self.tallies[index].samples_disk_of(&verdict) {
+                self.sweep.recipes[index].diagnose_disk(&mut verdict);
             }
             self.inputs.keep_new(&mut verdict);
             watcher.finished(index, &self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;

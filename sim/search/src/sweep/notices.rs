@@ -19,6 +19,7 @@ pub(super) struct Notices {
     pub excuses: Distinct,
     /// Why single runs were inconclusive.
     pub doubts: Distinct,
+    pub unexplained_stalls: Distinct,
     pub error_exits: Distinct,
 }
 
@@ -45,8 +46,21 @@ impl Notices {
         self.excused += u64::from(run.excused && run.exit == Exit::Passed);
         self.warnings.add_all(run.warnings.iter().filter(|warning| !run.excuses.contains(warning)), run.seed);
         self.excuses.add_all(run.excuses.iter(), run.seed);
+        self.unexplained_stalls.add_all(run.unexplained_stall.iter(), run.seed);
         if run.exit == Exit::Vacuous {
             self.doubts.add_all(run.facts.iter(), run.seed);
+        }
+    }
+
+    /// Explains a sweep in which each run was excused or inconclusive.
+    pub fn why_none_passed(&self) -> Vec<String> {
+        let line = |finding: &str, usual: &Notice| format!("{finding}; seed {}: {}", usual.first_seed, usual.message);
+        match self.excuses.commonest().filter(|_| self.excused > 0) {
+            Some(usual) => vec![
+                line("no run was checked to its end", usual),
+                "let some runs recover: make the damage rarer, or run more seeds".to_owned(),
+            ],
+            None => Vec::from_iter(self.doubts.commonest().map(|usual| line("every run was inconclusive", usual))),
         }
     }
 }

@@ -108,6 +108,14 @@ impl Options {
         self.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0)
     }
 
+    /// Whether a scenario is swept as a regression test: it has a signature, or stores a run and gets only that seed.
+    pub(super) fn is_regression(&self, scenario: &Model) -> bool {
+        let seeds = self.seeds.as_ref().or(scenario.seeds.as_ref());
+        let is_endless = self.time.is_some() || self.events.is_some() || self.until_quiet.is_some();
+        let only_seed = seeds.filter(|it| !is_endless && it.end.saturating_sub(it.start) == 1).map(|it| it.start);
+        scenario.saved_seed().is_some() || only_seed.is_some_and(|seed| scenario.is_saved_run(seed))
+    }
+
     /// Worker threads.
     pub fn threads(&self) -> usize {
         parallel::threads(self.jobs)

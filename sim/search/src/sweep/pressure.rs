@@ -4,12 +4,15 @@ use contract::history::INVOKE;
 use scenario::file::procedure::Procedure;
 use scenario::internal::Model;
 use scenario::run::UNDER_FAULTS;
+use scenario::units::counted;
 use scenario::verdict::Verdict;
 
 /// Fewer runs say too little for a warning.
 const RUNS_LEAST: u64 = 16;
 /// A sweep warns if a smaller percentage of the operations met a fault.
 const UNDER_FAULTS_LEAST: u64 = 50;
+/// A sweep of crashes warns if it takes more runs than this to test one restart.
+const RUNS_A_RESTART_MOST: u64 = 2;
 /// A sweep warns if a larger percentage of the runs had no fault.
 const FAULTLESS_MOST: u64 = 20;
 
@@ -97,16 +100,27 @@ impl Pressure {
     }
 
     /// Warns if the faults missed the work, and names the key to change.
-    pub(super) fn warning(&self, obstacle: Obstacle) -> Option<String> {
+    ///
+    /// A client waits during an outage, so even a long one meets few operations. A loss needs a write before the crash
+    /// and a read after it. So the number of such `restarts`, if given, replaces the share of operations.
+    pub(super) fn warning(&self, obstacle: Obstacle, restarts: Option<u64>) -> Option<String> {
         if self.runs < RUNS_LEAST {
             return None;
         }
-        let (finding, otherwise) = match self.percent_under_faults() {
+        let (finding, otherwise) = match (restarts, self.percent_under_faults()) {
             _ if self.percent_without_faults() > FAULTLESS_MOST => (
                 format!("no fault took effect in {} % of the runs", self.percent_without_faults()),
                 "raise `limits.requests`, or the faults' `chance`",
             ),
-            Some(percent) if percent < UNDER_FAULTS_LEAST => (
+            (Some(restarts), _) if restarts < self.runs.div_ceil(RUNS_A_RESTART_MOST) => (
+                format!(
+                    "only {} in {} runs came between a write and a read of it",
+                    counted(restarts, "restart"),
+                    self.runs
+                ),
+                "give the crashes `operations` and a short `lasts`, and read everything back at the end",
+            ),
+            (None, Some(percent)) if percent < UNDER_FAULTS_LEAST => (
                 format!("only {percent} % of the operations met a fault"),
                 "add faults, or raise `limits.safety` if the work outlasts it",
             ),

@@ -9,7 +9,6 @@ use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism;
-use kernel::internal::used_weaknesses;
 use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
@@ -86,31 +85,36 @@ impl<'a> SeedRunner<'a> {
         Ok(verdict)
     }
 
-    fn run_and_check(&self, seed: u64) -> Result<RunResult, PlanError> {
-        let scenario = &*match (&self.strategy, changed::aim(&self.aims, seed)) {
+    /// The scenario with the changes that the strategy or the aims make for this seed.
+    fn planned(&self, seed: u64) -> Cow<'_, Model> {
+        match (&self.strategy, changed::aim(&self.aims, seed)) {
             (Some((strategy, lessons)), _) => self.scenario.planned(*strategy, seed, lessons),
             (None, Some(mark)) => Cow::Owned(self.scenario.aimed(seed, mark)),
             (None, None) => Cow::Borrowed(&self.scenario),
-        };
+        }
+    }
+
+    fn run_and_check(&self, seed: u64) -> Result<RunResult, PlanError> {
+        let scenario = &*self.planned(seed);
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
         let first = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
-        let used = used_weaknesses(&first.world);
-        let mut verdict = self.rechecked(scenario, first, &guard)?;
-        drop(guard);
-        // The cause of a planted defect is known.
-        if !scenario.is_negative() {
-            scenario.diagnose_disk(self.registry, &mut verdict, used, &|mut engine| {
-                let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-                engine.alarm = self.alarm(&guard);
-                engine.run()
-            });
-        }
-        Ok(verdict)
+        self.rechecked(scenario, first, &guard)
+    }
+
+    /// Adds to a failure what it needs from its disk, which takes a few reruns.
+    pub(super) fn diagnose_disk(&self, failure: &mut RunResult) {
+        let seed = failure.seed;
+        let scenario = &*self.planned(seed);
+        scenario.diagnose_disk(self.registry, failure, None, &|mut engine| {
+            let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
+            engine.alarm = self.alarm(&guard);
+            engine.run()
+        });
     }
 
     /// The result of a run, after a second run if its seed is in the sample.
     fn rechecked(&self, scenario: &Model, first: FinishedRun, guard: &Guard<'_>) -> Result<RunResult, PlanError> {
-        let FinishedRun { verdict, mut world, .. } = first;
+        let FinishedRun { mut verdict, mut world, .. } = first;
         let seed = verdict.seed;
         if !self.rechecks(seed) || !verdict.is_reproducible() {
             return Ok(verdict);
@@ -120,7 +124,13 @@ impl<'a> SeedRunner<'a> {
         // The second run does not memoize, so an impure memoized function makes it differ.
         let mut again = self.run_once(scenario, seed, guard)?;
         let details_again = again.world.take_details();
-        if (again.verdict == verdict && details_again.digest == details.digest) || again.verdict.is_late() {
+        if again.verdict.is_late() {
+            verdict
+                .warnings
+                .push("determinism was not checked, because the second run exceeded --run-limit".to_owned());
+            return Ok(verdict);
+        }
+        if again.verdict == verdict && details_again.digest == details.digest {
             return Ok(verdict);
         }
         if again.verdict.blame == Some(Blame::Machine) {

@@ -29,6 +29,7 @@ fn scenario(tally: &Tally) -> Value {
             "first_at": Time(group.first.virtual_time).to_string(),
             "blame": tally.first_failure(signature).blame,
             "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
+            "disk_sample": group.count.min(super::tally::DISK_SAMPLE),
             "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
         })
     };
@@ -45,7 +46,7 @@ fn scenario(tally: &Tally) -> Value {
         "scenario": tally.path, "verdict": Digest::of(tally).word(), "why": why, "negative": tally.is_negative(),
         "blame": Digest::of(tally).failure().map(|(blame, _)| blame),
         "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
-        "tested": tally.tested.to_json(),
+        "tested": tally.tested.to_json(), "tested_restarts": tally.tested.restarts(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,

@@ -24,6 +24,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
 const GROUPS_MAX: usize = 1_000;
 
+/// Only this many failures of each signature are rerun to find what they need from the disk.
+pub(super) const DISK_SAMPLE: u64 = 4;
+
 /// The most distinct warnings of runs in a brief report.
 const WARNINGS_SHOWN: usize = 3;
 
@@ -93,6 +96,7 @@ pub struct Tally {
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
     obstacle: Obstacle,
+    is_about_crashes: bool,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
@@ -105,7 +109,7 @@ pub struct Tally {
     negative: Option<Negative>,
     /// The whole result of the first failure in each of the `groups`.
     firsts: BTreeMap<String, RunResult>,
-    /// For each of the `groups`, how many of its runs need each set of weaknesses from the disk.
+    /// For each of the `groups`, how many of its sampled runs need each set of weaknesses from the disk.
     pub(super) disk_needs: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
@@ -224,7 +228,8 @@ impl Tally {
             requested_faults,
             actions: enabled().filter_map(|fault| fault.procedure()).collect(),
             obstacle: Obstacle::of(scenario),
-            is_regression: scenario.saved_seed().is_some(),
+            is_about_crashes: scenario.is_about_crashes(),
+            is_regression: options.is_regression(scenario),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
             negative: scenario.expect.defect.map(negative),
@@ -295,6 +300,9 @@ impl Tally {
         line += &format!(", {}, {seconds} s of virtual time", counted(self.counts.events, "event"));
         if self.has_faults() {
             line += &format!(", {:.1} faults a run, {}", self.faults_per_run(), self.pressure.summary());
+        }
+        if let Some(restarts) = self.tested.restarts().filter(|_| self.is_about_crashes) {
+            line += &format!(", {} between a write and its read", counted(restarts, "restart"));
         }
         line
     }
@@ -368,9 +376,11 @@ impl Tally {
     /// Like [`Tally::warnings`], with at most `most` of those that single runs gave.
     pub(super) fn warnings_up_to(&self, most: usize) -> Vec<String> {
         let mut lines = self.notices.warnings.lines(self.counts.runs, "passed with a warning", most);
+        lines.extend(self.notices.unexplained_stalls.lines(self.counts.runs, "stalled", most));
         // Failures end their runs early, and show that the faults were enough.
         if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {
-            lines.extend(self.pressure.warning(self.obstacle));
+            lines
+                .extend(self.pressure.warning(self.obstacle, self.tested.restarts().filter(|_| self.is_about_crashes)));
         }
         if self.is_typical() && !self.is_brief {
             lines.extend(self.tested.sweep_findings().1.iter().map(|warning| format!("warning: {warning}")));
@@ -406,6 +416,13 @@ impl Tally {
     pub fn first_failure(&self, signature: &str) -> RunResult {
         // The groups are public, so a caller may have added this one.
         self.firsts.get(signature).cloned().unwrap_or_else(|| (&self.groups[signature].first).into())
+    }
+
+    /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
+    pub(super) fn samples_disk_of(&self, run: &RunResult) -> bool {
+        let earlier = run.signature.as_ref().and_then(|signature| self.groups.get(signature));
+        let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE);
+        run.failed() && has_room && !self.is_negative()
     }
 
     fn fail(&mut self, verdict: &RunResult) {
@@ -479,9 +496,8 @@ impl Tally {
             let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
         }
-        if why.is_empty() && self.vacuous == self.counts.runs && !self.is_regression && !self.is_brief {
-            let usual = self.notices.doubts.commonest();
-            why.extend(usual.map(|it| format!("every run was inconclusive; seed {}: {}", it.first_seed, it.message)));
+        if why.is_empty() && self.conclusive() == 0 && !self.is_regression && !self.is_brief {
+            why.extend(self.notices.why_none_passed());
         }
         (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
     }

@@ -5,8 +5,15 @@ use component::trial::observed;
 use runner::Exit;
 use std::fs;
 
-/// Sweeps one seed in which a client reports a story, and returns the output. `slips.txt` explains the notation.
+/// Sweeps one seed of a story, and returns the output.
 fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
+    let project = project(oracles, story);
+    let said = project.expect(exit, "sweep @/test.toml --seeds 0..1 --jobs 1 --recheck 0");
+    (project, said)
+}
+
+/// A scenario in which a client reports a story. `slips.txt` explains the notation.
+fn project(oracles: &str, story: &str) -> Project {
     let mut script = String::new();
     let mut faults = Vec::new();
     for (index, step) in story.split("; ").enumerate() {
@@ -38,8 +45,7 @@ fn sweep(oracles: &str, story: &str, exit: Exit) -> (Project, String) {
     let project = Project(tempfile::tempdir().unwrap());
     fs::write(project.0.path().join("test.toml"), scenario).unwrap();
     fs::write(project.0.path().join("main.sh"), format!("exec >/dev/facts\n{script}")).unwrap();
-    let said = project.expect(exit, "sweep @/test.toml --seeds 0..1 --jobs 1 --recheck 0");
-    (project, said)
+    project
 }
 
 /// The shell commands that report one step.
@@ -98,4 +104,29 @@ fn only_a_lone_write_passes_a_run_unread() {
         let said = sweep("linearizability", story, Exit::Vacuous).0.expect(exit, "run @/test.toml --seed 0");
         assert!(said.contains("oracle linearizability tested nothing"), "{said}");
     }
+}
+
+#[test]
+fn a_restart_counts_if_it_comes_between_a_new_write_and_a_read() {
+    let log = ["durability", "log.acked log=a index=0 digest=0", "log.read log=a from=0 digests=[0]"];
+    let queue =
+        ["delivery", "delivery.sent message=0; delivery.acked message=0", "delivery.received consumer=c message=0"];
+    for [oracle, write, read] in [log, queue] {
+        for (steps, exit, count) in [
+            (vec![write, "process_crash", "process_crash", read], Exit::Passed, 1),
+            (vec!["process_crash", write, read], Exit::Passed, 0),
+            (vec![write, read, "process_crash"], Exit::Vacuous, 0),
+        ] {
+            let said = project(oracle, &steps.join("; ")).expect(exit, "sweep @/test.toml --seeds 1..2 --json");
+            assert!(said.contains(&format!("\"tested_restarts\":{count},")), "{steps:?}: {said}");
+        }
+    }
+}
+
+#[test]
+fn crashes_are_judged_by_their_restarts_and_other_faults_by_the_operations_that_they_meet() {
+    let said = |story| project("linearizability", story).expect(Exit::Passed, "sweep @/test.toml --seeds 1..17");
+    assert!(!said("write [x 1] -> ok []; process_crash; read x -> ok 1").contains("only"));
+    assert!(said("process_crash; write [x 1] -> ok []; read x -> ok 1").contains("only 0 restarts in 16 runs"));
+    assert!(said("write [x 1] -> ok []; pause; read x -> ok 1").contains("only 0 % of the operations"));
 }

@@ -110,3 +110,15 @@ fn a_sweep_is_not_resumed_after_a_change_of_anything_that_a_run_has_looked_at() 
         fs::remove_file(app.join("link")).and_then(|()| symlink("./old", app.join("link")))
     });
 }
+
+#[test]
+fn only_the_first_failures_of_a_signature_are_rerun_for_their_disk() {
+    let project =
+        project("if test -e f; then test -s f || kill -ABRT $$; else : >f; sync; echo x >f; fi; sleep 9", "sleep 3");
+    let file = project.0.path().join("test.toml");
+    let fault = "\nswarm.safety = false\nfault = [{ kind = 'power_loss', at = '1s', lasts = '10ms' }]";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + fault).unwrap();
+    let said = project.expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 6 --json");
+    assert_eq!(said.matches("\"weakness\":\"unsynced-data\"").count(), 4, "{said}");
+    assert!(said.contains("\"disk_sample\":4"), "{said}");
+}
