@@ -124,6 +124,9 @@ fn what_once_failed_passes() {
         // Nor would one that no longer gets to the situation of its bug.
         let marks = text.lines().find(|line| line.starts_with("marks ")).unwrap();
         let scenario = runner::Scenario::load(root().join(&file).to_str().unwrap(), &registry).unwrap();
+        let has_own_seed = |seeds: &std::ops::Range<u64>| scenario.seed.is_some_and(|seed| seeds.contains(&seed));
+        let is_swept = scenario.seeds.as_ref().map_or(scenario.saved_seed().is_some(), has_own_seed);
+        assert!(is_swept, "a sweep of {file} would not run its seed: state that in `seeds`");
         let is_general = |mark: &String| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
         assert!(
             !scenario.expect.reached.iter().all(is_general),
