@@ -8,8 +8,12 @@ use std::marker::PhantomData;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
 
+/// The encoder recognises ids by this serde name, which differs from that of a user's own `ProcessId`.
+pub(crate) const ID_NAME: &str = "StormproofProcessId";
+
 /// A process slot of the cluster plan. The id stays the same when the process restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename = "StormproofProcessId")]
 pub struct ProcessId(pub u32);
 
 impl fmt::Debug for ProcessId {
@@ -93,7 +97,9 @@ impl<M> Serialize for Addr<M> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.child {
             0 => self.process.serialize(serializer),
-            child => serializer.serialize_u128(u128::from(child) << 32 | u128::from(self.process.0)),
+            child => {
+                serializer.serialize_newtype_struct(ID_NAME, &(u128::from(child) << 32 | u128::from(self.process.0)))
+            }
         }
     }
 }

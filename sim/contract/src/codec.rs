@@ -63,8 +63,17 @@ const CLAIM_MAX: usize = usize::MAX / 2;
 
 /// Appends the encoding of `value` to `out`. On an error, `out` is unchanged.
 pub fn encode_into<T: Serialize>(value: &T, out: &mut Vec<u8>) -> Result<(), CodecError> {
+    encode_with_ids(value, out, None)
+}
+
+/// Like [`encode_into`], and appends to `ids` the offset in `out` of each process id and address.
+pub(crate) fn encode_with_ids<T: Serialize>(
+    value: &T,
+    out: &mut Vec<u8>,
+    ids: Option<&mut Vec<usize>>,
+) -> Result<(), CodecError> {
     let start = out.len();
-    let failure = match value.serialize(&mut Encoder(out)) {
+    let failure = match value.serialize(&mut Encoder(out, ids)) {
         Ok(()) if out.len() - start <= BODY_MAX => return Ok(()),
         Ok(()) => CodecError::TooLong,
         Err(error) => invalid(error),
@@ -84,7 +93,7 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
 /// Encodes a value of any size, for a caller that splits it into messages or records.
 pub fn encode_large<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
     let mut out = Vec::new();
-    value.serialize(&mut Encoder(&mut out)).map_err(invalid)?;
+    value.serialize(&mut Encoder(&mut out, None)).map_err(invalid)?;
     Ok(out)
 }
 

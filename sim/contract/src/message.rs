@@ -47,6 +47,13 @@ pub trait Payload: Debug + Send {
     fn touch(&self);
     /// Appends the wire encoding (without a frame) to `out`.
     fn encode(&self, out: &mut Vec<u8>) -> Result<(), CodecError>;
+    /// Like [`Payload::encode`], and lists the offsets in `out` of all process ids and addresses, so that the network
+    /// can renumber them.
+    /// Internal.
+    #[doc(hidden)]
+    fn encode_with_ids(&self, out: &mut Vec<u8>, _ids: &mut Vec<usize>) -> Result<(), CodecError> {
+        self.encode(out)
+    }
     /// The value, for the inbox to downcast.
     fn into_any(self: Box<Self>) -> Box<dyn Any>;
 }
@@ -68,6 +75,9 @@ impl<M: Message> Payload for M {
     }
     fn encode(&self, out: &mut Vec<u8>) -> Result<(), CodecError> {
         codec::encode_into(self, out)
+    }
+    fn encode_with_ids(&self, out: &mut Vec<u8>, ids: &mut Vec<usize>) -> Result<(), CodecError> {
+        codec::encode_with_ids(self, out, Some(ids))
     }
     fn into_any(self: Box<Self>) -> Box<dyn Any> {
         self
@@ -93,6 +103,11 @@ impl ForChild {
         let (protocol, rest) = rest.split_first_chunk()?;
         Some((u64::from_le_bytes(*child), Protocol(u32::from_le_bytes(*protocol)), rest))
     }
+
+    fn write_header(&self, out: &mut Vec<u8>) {
+        out.extend(self.child.to_le_bytes());
+        out.extend(self.message.protocol().0.to_le_bytes());
+    }
 }
 
 impl Payload for ForChild {
@@ -109,9 +124,12 @@ impl Payload for ForChild {
         self.message.touch();
     }
     fn encode(&self, out: &mut Vec<u8>) -> Result<(), CodecError> {
-        out.extend(self.child.to_le_bytes());
-        out.extend(self.message.protocol().0.to_le_bytes());
+        self.write_header(out);
         self.message.encode(out)
+    }
+    fn encode_with_ids(&self, out: &mut Vec<u8>, ids: &mut Vec<usize>) -> Result<(), CodecError> {
+        self.write_header(out);
+        self.message.encode_with_ids(out, ids)
     }
     fn into_any(self: Box<Self>) -> Box<dyn Any> {
         self

@@ -1,11 +1,12 @@
 //! Writes bincode 2's standard encoding. Every simulated message is encoded for its hash and its size, and bincode's own
 //! encoder makes a call for each number. A property test compares the two.
 
+use crate::address::ID_NAME;
 use serde::ser::{self, Serialize, Serializer};
 use std::fmt;
 
-/// Appends values to a buffer.
-pub(super) struct Encoder<'a>(pub &'a mut Vec<u8>);
+/// Appends values to a buffer. The second field, if given, collects the offsets at which process ids and addresses begin.
+pub(super) struct Encoder<'a>(pub &'a mut Vec<u8>, pub Option<&'a mut Vec<usize>>);
 
 /// Why a value has no encoding. One word, so that results travel in a register.
 #[derive(Debug)]
@@ -126,7 +127,13 @@ impl Serializer for &mut Encoder<'_> {
         value.serialize(self)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Result<(), Unencodable> {
+    #[inline]
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: Name, value: &T) -> Result<(), Unencodable> {
+        if let Some(ids) = &mut self.1
+            && name == ID_NAME
+        {
+            ids.push(self.0.len());
+        }
         value.serialize(self)
     }
 
