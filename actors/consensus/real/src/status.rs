@@ -2,7 +2,7 @@
 
 use crate::{Client, ROLE};
 use client::{AskError, Node};
-use consensus::member::admin;
+use consensus::member::{SpaceLacking, admin};
 use consensus::raft::MemberId;
 use consensus::rcs::message::{Answer, Ask, Keys, Read};
 use contract::Duration;
@@ -48,6 +48,8 @@ enum NoState {
     Starting,
     #[error("it has not caught up with a leader")]
     Behind,
+    #[error("its disk is full: add at least {} MiB of free space first", .lacking_bytes.div_ceil(1 << 20))]
+    Full { lacking_bytes: u64 },
     #[error("it cannot read its store: {0:?}")]
     Unreadable(Answer),
 }
@@ -62,7 +64,7 @@ impl Client {
     /// Checks that the service keeps its data and a majority if `node`, which may be down, loses its disk now.
     ///
     /// # Errors
-    /// With the reason, unless the other members are a majority, and all of them vote and have caught up.
+    /// With the reason, unless the other members are a majority, and all of them vote, have caught up and have disk space.
     pub async fn may_lose(&self, node: &str) -> Result<(), String> {
         let members = self.asks.each(confirmed_status).await;
         let mut count = members.len();
@@ -106,9 +108,13 @@ async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, No
     }
 }
 
-/// The status of a member that has applied everything committed so far, as a linearizable read proves.
+/// The status of a member that has disk space, and has applied all that is committed, as a linearizable read proves.
 async fn confirmed_status(member: client::Client) -> Result<admin::Status, NoState> {
     revision(&member, true).await?;
+    // Members up to 0.1.1 do not reply. A newer one that has stopped or restarted fails the request for its status.
+    if let Ok(lacking_bytes @ 1..) = member.ask(SpaceLacking::default(), RETRY).await {
+        return Err(NoState::Full { lacking_bytes });
+    }
     status(&member).await
 }
 

@@ -54,7 +54,7 @@ use disk::{Disk, Event};
 use founding::{Bootstrap, Hello};
 pub use outlines::Restored;
 use serving::Serving;
-pub use space::Full;
+pub use space::{Full, SpaceLacking};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use transfers::Caller;
@@ -137,6 +137,8 @@ component::hears! {
         Full(Full),
         /// From another member, after a restore.
         Restored(Restored),
+        /// From an operator who wants to take another member away.
+        Space(component::Request<SpaceLacking>),
     }
 }
 
@@ -205,7 +207,16 @@ impl Service for MemberV2 {
             (Input::Probed(answer), Phase::Serving(serving)) => serving.on_progress(answer, ctx),
             (Input::Full(full), Phase::Serving(serving)) => serving.on_full(&full, ctx.now()),
             (Input::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
-            (Input::Peer(_) | Input::Relayed(_) | Input::Probed(_) | Input::Full(_) | Input::Restored(_), _) => {}
+            (Input::Space(asked), Phase::Serving(serving)) => asked.call.reply(serving.lacking_bytes(ctx), ctx),
+            (
+                Input::Space(_)
+                | Input::Peer(_)
+                | Input::Relayed(_)
+                | Input::Probed(_)
+                | Input::Full(_)
+                | Input::Restored(_),
+                _,
+            ) => {}
         }
         self.finish_event(ctx)
     }

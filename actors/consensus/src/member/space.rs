@@ -43,6 +43,12 @@ pub struct Full {
 }
 message!(Full = "consensus.full/1");
 
+/// Asks a member how many more free bytes its disk needs to take new data. Members up to 0.1.1 do not reply.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SpaceLacking;
+component::request!(SpaceLacking => u64 = "consensus.space_lacking/1");
+
 /// A member's view of its disk, and a leader's of the others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Space {
@@ -128,6 +134,12 @@ impl Serving {
     /// The bytes that the next snapshot has yet to write.
     fn snapshot_bytes(&self) -> u64 {
         self.store.bytes().saturating_sub(self.snapshots.bytes_ahead()) as u64
+    }
+
+    /// Answers [`SpaceLacking`] by the threshold at which the member reports a full disk.
+    pub(super) fn lacking_bytes(&self, ctx: &mut Ctx<'_, MemberV2>) -> u64 {
+        let needed = self.snapshot_bytes().max(1) + Reserve::size(&mut ctx.disk());
+        needed.saturating_sub(self.free_bytes(ctx))
     }
 
     /// A snapshot that does not fit would block the deletes behind it.

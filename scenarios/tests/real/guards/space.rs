@@ -36,6 +36,9 @@ fn a_minority_without_room_is_not_ready_and_stops_no_writes() {
     fill(leader, 7 << 20);
     setup.expect("cluster status", 1, "its disk is full");
     assert!(put_ends_with("leader", true));
+    let check = |index: usize, flag: &str| format!("cluster check {} {flag}", NODES[index]);
+    setup.expect(&check(leader, "--keep-disk --wait --deadline 30"), 0, "form a majority");
+    setup.expect(&check(follower, "--keep-disk"), 1, &format!("{}: its disk is full", NODES[leader]));
     fill(follower, 7 << 20);
     assert!(put_ends_with("both", false));
     fill(leader, 0);
