@@ -8,9 +8,9 @@ pub const ALL: &[Frontend] = &[Frontend { section: "etcd", role: rcs::ROLE, star
 fn etcd(cluster: &Cluster, node: &str, addresses: &Addresses) -> Result<Running, String> {
     let load = |folder| host::tls::Credentials::load(folder, &cluster.name, node);
     let tls = cluster.tls.as_deref().map(load).transpose()?;
+    let nodes = cluster.nodes.iter().map(|node| (&node.name, cluster.address_of(node)));
     let config = rcs::etcd::Config {
-        cluster: rcs::Cluster::new(&cluster.name, cluster.nodes.iter().map(|node| (&node.name, node.address)))
-            .secured(tls.clone()),
+        cluster: rcs::Cluster::with_addresses(&cluster.name, nodes).secured(tls.clone()),
         node: node.to_owned(),
         addresses: addresses.clone(),
         tls,

@@ -13,6 +13,7 @@ mod guards;
 mod identity;
 mod inputs;
 mod log;
+mod membership;
 mod operating;
 mod outbound;
 mod outcomes;

@@ -7,16 +7,17 @@
 //! tls = "certs"   # optional: the folder of the certificates
 //! [nodes]
 //! rcs-0 = "127.0.0.1:7100"
-//! edge-0 = "127.0.0.1:7110"
+//! edge-0 = "localhost:7110"
 //! ```
 
-use net::Trace;
 use net::tls::Credentials;
+use net::{Address, Trace};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A cluster's name and its nodes.
@@ -24,6 +25,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Cluster {
     name: String,
     nodes: Vec<Node>,
+    addresses: Arc<BTreeMap<String, Address>>,
     trace: Option<Trace>,
     pub(crate) credentials: Option<Credentials>,
 }
@@ -33,7 +35,7 @@ pub struct Cluster {
 pub struct Node {
     /// Its role and number, for example `rcs-0`.
     pub name: String,
-    /// Where it listens.
+    /// Its IP address, or [`Address::PLACEHOLDER`] if it has a host name. [`Cluster::address_of`] covers both.
     pub address: SocketAddr,
 }
 
@@ -54,7 +56,7 @@ impl std::error::Error for ClusterError {}
 struct File {
     name: String,
     tls: Option<PathBuf>,
-    nodes: BTreeMap<String, SocketAddr>,
+    nodes: BTreeMap<String, Address>,
 }
 
 impl Cluster {
@@ -63,7 +65,24 @@ impl Cluster {
         let mut nodes: Vec<Node> =
             nodes.into_iter().map(|(name, address)| Node { name: name.into(), address }).collect();
         nodes.sort_by(|a, b| role_and_number(&a.name).cmp(&role_and_number(&b.name)));
-        Cluster { name: name.into(), nodes, trace: None, credentials: None }
+        Cluster { name: name.into(), nodes, addresses: Arc::default(), trace: None, credentials: None }
+    }
+
+    /// Like [`Cluster::new`], with addresses that may have host names. These are looked up for each new connection.
+    pub fn with_addresses<N: Into<String>>(
+        name: impl Into<String>,
+        nodes: impl IntoIterator<Item = (N, Address)>,
+    ) -> Cluster {
+        let addresses: BTreeMap<String, Address> = nodes.into_iter().map(|(node, at)| (node.into(), at)).collect();
+        let cluster = Cluster::new(name, addresses.iter().map(|(node, at)| (node, at.ip_or_placeholder())));
+        Cluster { addresses: Arc::new(addresses), ..cluster }
+    }
+
+    /// Returns the address of a node as the cluster file gives it.
+    pub fn address_of(&self, node: &Node) -> Address {
+        // A caller of `alone` may have given the node another IP address.
+        let named = self.addresses.get(&node.name).filter(|_| node.address == Address::PLACEHOLDER);
+        named.cloned().unwrap_or_else(|| node.address.into())
     }
 
     /// Reads a cluster file.
@@ -87,12 +106,12 @@ impl Cluster {
 
     fn parse_in(folder: &Path, text: &str) -> Result<Cluster, ClusterError> {
         let File { name, tls, nodes } = toml::from_str(text).map_err(|error| {
-            let remedy = "a cluster file has name = \"NAME\" and, under [nodes], lines such as rcs-0 = \"IP:PORT\"";
+            let remedy = "a cluster file has name = \"NAME\" and, under [nodes], lines such as rcs-0 = \"HOST:PORT\"";
             let remedy = error.span().and_then(|span| input::lookalike_at(text, span.start)).unwrap_or(remedy);
             ClusterError(format!("{}\n{remedy}", error.to_string().trim_end()))
         })?;
         let credentials = tls.map(|tls| Credentials::of_program(&folder.join(tls), &name)).transpose();
-        Ok(Cluster::new(name, nodes).secured(credentials.map_err(ClusterError)?))
+        Ok(Cluster::with_addresses(name, nodes).secured(credentials.map_err(ClusterError)?))
     }
 
     /// The same cluster, for clients that show these credentials.
@@ -121,7 +140,7 @@ impl Cluster {
         if nodes.is_empty() {
             let known: Vec<&str> = self.nodes.iter().map(|node| node.name.as_str()).collect();
             return Err(ClusterError(format!(
-                "cluster {:?} has no node of role {role:?}, only [{}]: add {role}-0 = \"IP:PORT\" under [nodes]",
+                "cluster {:?} has no node of role {role:?}, only [{}]: add {role}-0 = \"HOST:PORT\" under [nodes]",
                 self.name,
                 known.join(", ")
             )));

@@ -1,6 +1,7 @@
 //! Why a request has no reply.
 
 use contract::Duration;
+use net::Address;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -23,7 +24,7 @@ pub struct Tried {
     pub question: &'static str,
     /// How long it was tried.
     pub during: Duration,
-    /// The nodes that were tried, and what became of the last attempt.
+    /// The nodes that were tried, and what became of the last attempt. A host name appears as [`Address::PLACEHOLDER`].
     pub nodes: Vec<(String, SocketAddr, &'static str)>,
 }
 
@@ -55,7 +56,8 @@ impl fmt::Display for Tried {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} within {:.1?}", self.question, self.during)?;
         for (index, (name, address, why)) in self.nodes.iter().enumerate() {
-            write!(f, "{} {name} ({address}): {why}", if index == 0 { ":" } else { ";" })?;
+            let address = if *address == Address::PLACEHOLDER { String::new() } else { format!(" ({address})") };
+            write!(f, "{} {name}{address}: {why}", if index == 0 { ":" } else { ";" })?;
         }
         if self.nodes.is_empty() {
             f.write_str(": there is no node to ask, or too many requests are pending")

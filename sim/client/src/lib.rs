@@ -50,6 +50,7 @@ pub use asking::Asking;
 pub use cluster::{Cluster, ClusterError, Node};
 pub use error::{AskError, Tried};
 pub use net::tls::Credentials;
+pub use net::{Address, InvalidAddress};
 
 use component::Question;
 use contract::admission::Roster;

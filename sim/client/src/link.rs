@@ -3,6 +3,7 @@
 use crate::Shared;
 use contract::admission::{Cookie, Roster};
 use contract::codec;
+use net::internal::Problem;
 use net::stats::End;
 use net::{Caller, Outbox};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -35,11 +36,12 @@ impl Link {
         let random = client.random() as u32;
         let limits = client.limits;
         let to = cluster.nodes()[node].clone();
+        let address = cluster.address_of(&to);
         let credentials = cluster.credentials.clone();
         let cluster = cluster.number();
         let task = tokio::spawn(async move {
             let tls = credentials.as_ref().map(|credentials| (credentials, &*to.name));
-            let why = match Caller::connect_as(tls, to.address, cluster, random, limits).await {
+            let why = match Caller::connect_to(tls, &address, cluster, random, limits).await {
                 Ok(mut caller) => match recognise(&mut caller, &known).await {
                     Err(why) => why,
                     Ok(()) => {
@@ -47,10 +49,11 @@ impl Link {
                         lost(caller.run(|protocol, body| open.hear(node, protocol, &body)).await)
                     }
                 },
-                Err(End::Closed) if tls.is_some() => {
+                Err((_, Some(Problem::Unresolved))) => "its host name does not resolve",
+                Err((End::Closed, _)) if tls.is_some() => {
                     "it refused the connection: our certificate lacks its role, or it is full or waits for its peers"
                 }
-                Err(end) => unreachable(end),
+                Err((end, _)) => unreachable(end),
             };
             stages.send_replace(Stage::Ended(why));
         });

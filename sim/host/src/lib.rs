@@ -80,7 +80,10 @@ pub use local::Local;
 pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
-pub use net::{Limits, LinkFault, Network, gate, stats, tls};
+#[doc(hidden)]
+pub use net::internal;
+#[cfg(feature = "cluster")]
+pub use net::{Address, Limits, LinkFault, Network, gate, stats, tls};
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};
 #[cfg(feature = "cluster")]

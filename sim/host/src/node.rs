@@ -15,6 +15,7 @@ use actix::{Actor, Addr, Arbiter};
 use contract::cell::Blueprint;
 use contract::host::Identity;
 use contract::{Duration, ProcessId};
+use net::internal::{Names, Problem};
 use net::router::Locals;
 use net::stats::Stats;
 use net::{Limits, Mailbox, Network, Router};
@@ -101,6 +102,19 @@ impl Node {
         gate: Option<Arc<dyn net::gate::Gate>>,
         hook: Option<&Arc<dyn CreateHook>>,
     ) -> Result<Node, NodeError> {
+        Node::start_named(config, trust, gate, hook, None)
+    }
+
+    /// Like [`Node::start_guarded`]. With `names`, its peers may number the processes differently.
+    /// Internal.
+    #[doc(hidden)]
+    pub fn start_named(
+        config: NodeConfig,
+        trust: Option<net::tls::Trust>,
+        gate: Option<Arc<dyn net::gate::Gate>>,
+        hook: Option<&Arc<dyn CreateHook>>,
+        names: Option<Arc<Names>>,
+    ) -> Result<Node, NodeError> {
         let listener = bind(config.listen).map_err(|error| NodeError(cannot_listen(config.listen, &error)))?;
         let address = listener.local_addr().map_err(|error| NodeError(error.to_string()))?;
         let identity = identity::identity()
@@ -113,6 +127,9 @@ impl Node {
         }
         if let Some(gate) = gate {
             network.guard(gate);
+        }
+        if let Some(names) = names {
+            network.use_names(names);
         }
         let (exited, exits) = mpsc::unbounded_channel();
         let mut processes = Vec::new();
@@ -157,6 +174,13 @@ impl Node {
     /// Its network counters.
     pub fn stats(&self) -> &Stats {
         self.network.stats()
+    }
+
+    /// Returns the processes to which connections keep failing although they may be running.
+    /// Internal.
+    #[doc(hidden)]
+    pub fn link_problems(&self) -> BTreeMap<ProcessId, Problem> {
+        self.network.problems()
     }
 
     /// How many messages wait to be sent to processes elsewhere.

@@ -3,11 +3,14 @@
 //! It carries messages both ways. The program does not listen and needs no place in the plan: it names itself by a random
 //! id, and its messages go to whichever process of the node accepts them.
 
+use crate::address::Address;
 use crate::clients;
 use crate::context::Context;
+use crate::dial::{Dial, Dialled};
 use crate::gate::read_cookie;
 use crate::limits::Limits;
 use crate::link;
+use crate::problems::Problem;
 use crate::queue::OutQueue;
 use crate::router::{Trace, Unsendable};
 use crate::stats::End;
@@ -74,9 +77,23 @@ impl Caller {
         random: u32,
         limits: Limits,
     ) -> Result<Caller, End> {
+        Caller::connect_to(tls, &address.into(), cluster, random, limits).await.map_err(|(end, _)| end)
+    }
+
+    /// Like [`Caller::connect_as`], for an address that may have a host name.
+    /// Internal.
+    #[doc(hidden)]
+    pub async fn connect_to(
+        tls: Option<(&Credentials, &str)>,
+        address: &Address,
+        cluster: u64,
+        random: u32,
+        limits: Limits,
+    ) -> Result<Caller, (End, Option<Problem>)> {
         let id = clients::client_id(random);
         let greeting = Greeting { cluster, incarnation: 0 };
-        let (reader, writer) = wire::dial(address, tls, (id, ANYONE), greeting, &limits).await?;
+        let dial = Dial { address, tls, names: None, from: id, to: ANYONE, greeting, limits: &limits };
+        let Dialled { reader, writer, .. } = dial.run().await.map_err(|failure| (failure.end, failure.problem))?;
         let queue = Arc::new(OutQueue::new(limits.queue_frames, limits.queue_bytes));
         let context = Context { cluster, limits, ..Context::default() };
         Ok(Caller { outbox: Outbox { id, queue }, reader, writer, context })
@@ -113,7 +130,7 @@ impl Caller {
         tokio::select! {
             biased;
             end = receive => end,
-            end = link::write_queue(&self.outbox.queue, &mut self.writer, heartbeat, &self.context) => end,
+            end = link::write_queue(&self.outbox.queue, &mut self.writer, heartbeat, None, &self.context) => end,
         }
     }
 }

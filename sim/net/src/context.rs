@@ -3,6 +3,8 @@
 use crate::clients::Clients;
 use crate::gate::Gate;
 use crate::limits::Limits;
+use crate::names::Names;
+use crate::problems::Problems;
 use crate::stats::Stats;
 use crate::tls::Trust;
 use std::sync::{Arc, OnceLock};
@@ -15,4 +17,6 @@ pub(crate) struct Context {
     pub(crate) clients: Clients,
     pub(crate) trust: OnceLock<Trust>,
     pub(crate) gate: OnceLock<Arc<dyn Gate>>,
+    pub(crate) names: OnceLock<Arc<Names>>,
+    pub(crate) problems: Problems,
 }

@@ -3,7 +3,10 @@
 //! Each side sends its cookie as the body of its first heartbeat. Older programs send an empty body and ignore ours, so
 //! they can still connect during a rolling upgrade.
 
+use crate::address::Address;
+use crate::dial::{Dial, Dialled};
 use crate::limits::Limits;
+use crate::names::Names;
 use crate::stats::End;
 use crate::tls::Trust;
 use crate::wire::{self, FrameReader, Greeting, ReadHalf};
@@ -43,13 +46,31 @@ impl Prober {
     /// # Errors
     /// Why the node did not answer.
     pub async fn exchange(&self, to: ProcessId, address: SocketAddr, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
+        self.probe(to, &address.into(), None, ours).await
+    }
+
+    /// Like [`Prober::exchange`], for a peer whose cluster file may differ.
+    /// Internal.
+    #[doc(hidden)]
+    pub async fn exchange_by_name(&self, to: ProcessId, names: &Names, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
+        self.probe(to, names.address(to), Some(names), ours).await
+    }
+
+    async fn probe(
+        &self,
+        to: ProcessId,
+        address: &Address,
+        names: Option<&Names>,
+        ours: Option<Vec<u8>>,
+    ) -> Result<Vec<u8>, End> {
         let limits = Limits::default();
         let greeting = Greeting { cluster: self.cluster, incarnation: 0 };
         let tls = self.trust.as_ref().map(|trust| trust.towards(to));
-        let (mut reader, mut writer) = wire::dial(address, tls, (self.from, to), greeting, &limits).await?;
+        let dial = Dial { address, tls, names, from: self.from, to, greeting, limits: &limits };
+        let Dialled { mut reader, mut writer, from, to, .. } = dial.run().await.map_err(|failure| failure.end)?;
         let theirs = read_cookie(&mut reader, to, &limits).await?;
         if let Some(ours) = ours {
-            wire::write(&mut writer, &wire::cookie(self.from, to, ours), limits.write_timeout).await?;
+            wire::write(&mut writer, &wire::cookie(from, to, ours), limits.write_timeout).await?;
         }
         // Closing with unread heartbeats would reset the connection, and could discard our cookie.
         if writer.shutdown().await.is_ok() {

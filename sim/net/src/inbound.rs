@@ -6,13 +6,18 @@
 
 use crate::clients;
 use crate::context::Context;
+use crate::dial::Failure;
 use crate::gate::Gate;
 use crate::link;
+use crate::names::Names;
+use crate::problems::Problem;
 use crate::queue::OutQueue;
 use crate::router::{Content, Delivery, Mailbox, Router};
 use crate::stats::{Count, End};
-use crate::wire::{self, ANYONE, FrameReader, Greeting, HEARTBEAT, ReadHalf, WriteHalf};
-use contract::codec::Frame;
+use crate::wire::{
+    self, ANYONE, FrameReader, Greeting, HEARTBEAT, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf,
+};
+use contract::codec::{self, Frame};
 use contract::{Duration, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -93,17 +98,65 @@ impl Acceptor {
             None => (wire::halves(stream), None),
         };
         let mut reader = FrameReader::new(reader);
-        let (frame, greeting) = wire::read_greeting(&mut reader).await?;
-        if shown.is_some_and(|(trust, certificate)| !trust.allows(&certificate, frame.from)) {
+        let frame = reader.next().await?.ok_or(End::Closed)?;
+        let is_certified = |peer| shown.as_ref().is_none_or(|(trust, certificate)| trust.allows(certificate, peer));
+        let (peer, local, answer) = match self.context.names.get() {
+            Some(names) if frame.protocol == NAMED_GREETING => {
+                match self.admit_by_name(&codec::decode(&frame.body)?, names, is_certified) {
+                    Ok((peer, local, answer)) => (peer, local, wire::named(local, peer, &answer)?),
+                    Err(problem) => {
+                        let refusal = wire::named(frame.to, frame.from, &NamedAnswer::Refused(problem))?;
+                        wire::write(&mut writer, &refusal, limits.write_timeout).await?;
+                        return Err(Failure::from(problem).end);
+                    }
+                }
+            }
+            _ => (frame.from, frame.to, self.admit_by_number(&frame, is_certified(frame.from))?),
+        };
+        let seat = self.seats.try_acquire().map_err(|_| End::Crowded)?;
+        wire::write(&mut writer, &answer, limits.write_timeout).await?;
+        if let Some(gate) = self.context.gate.get() {
+            let cookie = if clients::is_client(peer) { gate.cookie_for_clients() } else { gate.cookie() };
+            wire::write(&mut writer, &wire::cookie(local, peer, cookie), limits.write_timeout).await?;
+        }
+        Ok((Connection { peer, local, reader, writer }, seat))
+    }
+
+    /// Returns this node's numbers for the sender and the receiver, and the answer.
+    fn admit_by_name(
+        &self,
+        greeting: &NamedGreeting,
+        names: &Names,
+        is_certified: impl Fn(ProcessId) -> bool,
+    ) -> Result<(ProcessId, ProcessId, NamedAnswer), Problem> {
+        if greeting.cluster != self.context.cluster {
+            return Err(Problem::OtherCluster);
+        }
+        let local = names.find(&greeting.to).filter(|local| self.locals.contains_key(local));
+        let local = local.ok_or(Problem::UnknownReceiver)?;
+        let peer = names.find(&greeting.from).ok_or(Problem::UnknownSender)?;
+        if !is_certified(peer) {
+            return Err(Problem::Tls);
+        }
+        let is_same = greeting.digest == names.digest;
+        Ok((
+            peer,
+            local,
+            if is_same { NamedAnswer::SameNumbers } else { NamedAnswer::OtherNumbers(names.names.clone()) },
+        ))
+    }
+
+    /// Checks the greeting of a client, or of a node that knows no names, and returns the answer.
+    fn admit_by_number(&self, frame: &Frame, is_certified: bool) -> Result<Vec<u8>, End> {
+        let Greeting { cluster, .. } = Greeting::of(frame).ok_or(End::Greeting)?;
+        if !is_certified {
             return Err(End::Forbidden);
         }
-        if greeting.cluster != self.context.cluster {
+        if cluster != self.context.cluster {
             return Err(End::Cluster);
         }
-        let peer = frame.from;
-        let local = frame.to;
-        let incarnation = if clients::is_client(peer) {
-            if local != ANYONE {
+        let incarnation = if clients::is_client(frame.from) {
+            if frame.to != ANYONE {
                 return Err(End::Receiver);
             }
             if !self.router.is_open() {
@@ -111,19 +164,12 @@ impl Acceptor {
             }
             0
         } else {
-            if !self.peers.contains(&peer) {
+            if !self.peers.contains(&frame.from) {
                 return Err(End::Stranger);
             }
-            *self.locals.get(&local).ok_or(End::Receiver)?
+            *self.locals.get(&frame.to).ok_or(End::Receiver)?
         };
-        let seat = self.seats.try_acquire().map_err(|_| End::Crowded)?;
-        let answer = Greeting { cluster: self.context.cluster, incarnation };
-        wire::write(&mut writer, &wire::greeting(local, peer, answer), limits.write_timeout).await?;
-        if let Some(gate) = self.context.gate.get() {
-            let cookie = if clients::is_client(peer) { gate.cookie_for_clients() } else { gate.cookie() };
-            wire::write(&mut writer, &wire::cookie(local, peer, cookie), limits.write_timeout).await?;
-        }
-        Ok((Connection { peer, local, reader, writer }, seat))
+        Ok(wire::greeting(frame.to, frame.from, Greeting { cluster, incarnation }))
     }
 
     /// Clients have no disks, so they pass no gate.
@@ -213,7 +259,7 @@ impl Connection {
         let end = tokio::select! {
             biased;
             end = receive => end,
-            end = link::write_queue(&queue, &mut writer, wire::heartbeat(local, peer), &acceptor.context) => end,
+            end = link::write_queue(&queue, &mut writer, wire::heartbeat(local, peer), None, &acceptor.context) => end,
         };
         if local == ANYONE {
             clients.remove(peer);
@@ -249,7 +295,8 @@ async fn receive_one(
         }
     }
     if frame.protocol == HEARTBEAT && frame.to == local {
-        return Ok(());
+        let must_greet_by_name = frame.body == wire::KNOWS_NAMES && context.names.get().is_some();
+        return if must_greet_by_name { Err(End::Greeting) } else { Ok(()) };
     }
     if let Some(delay) = link.and_then(|link| link.faults.slowness()) {
         sleep(delay).await;

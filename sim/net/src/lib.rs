@@ -4,6 +4,7 @@
 //! |---|---|
 //! | connect the processes of a node with all others | [`Network`] |
 //! | ask a process from a program outside the cluster | [`Caller`] |
+//! | reach a node by its host name | [`Address`] |
 //! | let only those connect who have a certificate | [`tls`] |
 //! | refuse peers that run on the wrong disk | [`gate`] |
 //! | know what went wrong, and how often | [`stats`] |
@@ -16,27 +17,42 @@
 // This crate works with real sockets and clocks.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod address;
 mod caller;
 mod clients;
 mod context;
+mod dial;
 mod faults;
 pub mod gate;
 mod inbound;
 pub mod limits;
 mod link;
+mod names;
 mod network;
 #[cfg(madsim)]
 pub mod planted;
 #[cfg(not(madsim))]
 mod planted;
+mod problems;
 mod queue;
 pub mod router;
 pub mod stats;
+#[cfg(test)]
+mod tests;
 pub mod tls;
 mod wire;
 
+pub use address::{Address, InvalidAddress};
 pub use caller::{Caller, Outbox};
 pub use faults::LinkFault;
 pub use limits::Limits;
 pub use network::Network;
 pub use router::{Content, Delivery, Mailbox, Router, Trace, Unsendable};
+
+/// Only the framework's crates use this module, and any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::names::Names;
+    pub use crate::problems::Problem;
+    pub use crate::wire::{NamedAnswer, NamedGreeting};
+}

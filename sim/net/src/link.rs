@@ -4,15 +4,18 @@
 //! connects again, after an exponential backoff with jitter, as soon as a message is queued. Frames already written to a
 //! connection that fails are lost, as the contract allows.
 
+use crate::address::Address;
 use crate::context::Context;
+use crate::dial::{Dial, Dialled, Failure};
 use crate::faults::random_fraction;
 use crate::gate::read_cookie;
+use crate::names::Renumbering;
 use crate::planted::{self, Defect};
+use crate::problems::Problem;
 use crate::queue::OutQueue;
-use crate::stats::{Count, End};
+use crate::stats::{Count, End, Stats};
 use crate::wire::{self, FrameReader, Greeting, ReadHalf, WriteHalf};
 use contract::{Duration, ProcessId};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::time::{sleep, timeout};
 
@@ -24,7 +27,7 @@ pub(crate) struct Link {
     pub(crate) from: ProcessId,
     pub(crate) incarnation: u32,
     pub(crate) to: ProcessId,
-    pub(crate) address: SocketAddr,
+    pub(crate) address: Address,
     pub(crate) queue: Arc<OutQueue>,
     pub(crate) context: Arc<Context>,
 }
@@ -34,19 +37,22 @@ impl Link {
     pub(crate) async fn run(self) {
         let from = self.from.0;
         let to = self.to.0;
-        let address = self.address;
+        let address = &self.address;
+        if self.context.names.get().is_some_and(|names| names.checked_links.contains(&(self.from, self.to))) {
+            self.check().await;
+        }
         let mut backoff = Backoff::new(&self.context);
         let mut failed = false;
         loop {
             self.queue.ready().await;
             self.queue.faults.dead().await;
             match self.dial().await {
-                Ok((reader, writer)) => {
+                Ok(dialled) => {
                     self.context.stats.add(Count::Dialled, 1);
                     tracing::debug!(from, to, %address, "connected");
                     backoff.reset();
                     failed = false;
-                    let end = self.pump(reader, writer).await;
+                    let end = self.pump(dialled).await;
                     tracing::warn!(from, to, %address, why = ?end, "connection lost");
                     self.context.stats.end(end);
                 }
@@ -63,35 +69,63 @@ impl Link {
         }
     }
 
-    async fn dial(&self) -> Result<(FrameReader<ReadHalf>, WriteHalf), End> {
-        let Context { cluster, limits, trust, gate, .. } = &*self.context;
+    /// Dials until the peer has accepted this node once, or there is a message to send.
+    async fn check(&self) {
+        let mut backoff = Backoff::new(&self.context);
+        while self.queue.len() == 0 && self.dial().await.is_err() {
+            sleep(backoff.next()).await;
+        }
+    }
+
+    /// Connects, and records the outcome for the node's status.
+    async fn dial(&self) -> Result<Dialled, End> {
+        let outcome = self.handshake().await;
+        let problem = outcome.as_ref().err().and_then(|failure| failure.problem);
+        if self.context.problems.note((self.from, self.to), problem) {
+            let peer = self.context.names.get().map(|names| names.name(self.to));
+            let why = problem.map(tracing::field::debug);
+            tracing::warn!(peer, address = %self.address, why, "connections keep failing: see `cluster status`");
+        }
+        outcome.map_err(|failure| failure.end)
+    }
+
+    async fn handshake(&self) -> Result<Dialled, Failure> {
+        let Context { cluster, limits, trust, gate, names, .. } = &*self.context;
         let greeting = Greeting { cluster: *cluster, incarnation: self.incarnation };
         let tls = trust.get().map(|trust| trust.towards(self.to));
-        let (mut reader, mut writer) = wire::dial(self.address, tls, (self.from, self.to), greeting, limits).await?;
+        let names = names.get().map(Arc::as_ref);
+        let dial = Dial { address: &self.address, tls, names, from: self.from, to: self.to, greeting, limits };
+        let mut dialled = dial.run().await?;
+        let Dialled { from, to, .. } = dialled;
         if let Some(gate) = gate.get() {
-            wire::write(&mut writer, &wire::cookie(self.from, self.to, gate.cookie()), limits.write_timeout).await?;
-            if !gate.admit(self.to, &read_cookie(&mut reader, self.to, limits).await?) {
-                return Err(End::Cluster);
+            wire::write(&mut dialled.writer, &wire::cookie(from, to, gate.cookie()), limits.write_timeout).await?;
+            if !gate.admit(self.to, &read_cookie(&mut dialled.reader, to, limits).await?) {
+                return Err(Problem::Identity.into());
             }
         }
-        Ok((reader, writer))
+        if dialled.is_fallback {
+            wire::write(&mut dialled.writer, &wire::knows_names(from, to), limits.write_timeout).await?;
+        }
+        Ok(dialled)
     }
 
     /// Sends until the connection ends. Keeps reading while a write is blocked, since a peer that reads slowly still
     /// sends heartbeats.
-    async fn pump(&self, mut reader: FrameReader<ReadHalf>, mut writer: WriteHalf) -> End {
+    async fn pump(&self, dialled: Dialled) -> End {
+        let Dialled { mut reader, mut writer, from, to, renumbering, .. } = dialled;
+        let heartbeat = wire::heartbeat(from, to);
         tokio::select! {
             biased;
-            end = self.listen(&mut reader) => end,
-            end = write_queue(&self.queue, &mut writer, wire::heartbeat(self.from, self.to), &self.context) => end,
+            end = self.listen(&mut reader, to) => end,
+            end = write_queue(&self.queue, &mut writer, heartbeat, renumbering.as_ref(), &self.context) => end,
         }
     }
 
     /// Reads heartbeats until the peer closes the connection, sends anything else, or is silent for too long.
-    async fn listen(&self, reader: &mut FrameReader<ReadHalf>) -> End {
+    async fn listen(&self, reader: &mut FrameReader<ReadHalf>, peer: ProcessId) -> End {
         loop {
             match wire::receive(reader, self.context.limits.idle_timeout).await {
-                Ok(frame) if frame.from == self.to && frame.protocol == wire::HEARTBEAT => {}
+                Ok(frame) if frame.from == peer && frame.protocol == wire::HEARTBEAT => {}
                 Ok(_) => return End::Sender,
                 Err(end) => return end,
             }
@@ -104,6 +138,7 @@ pub(crate) async fn write_queue(
     queue: &OutQueue,
     writer: &mut WriteHalf,
     heartbeat: Vec<u8>,
+    renumbering: Option<&Renumbering>,
     context: &Context,
 ) -> End {
     let limits = &context.limits;
@@ -121,9 +156,21 @@ pub(crate) async fn write_queue(
         }
         batch.clear();
         match timeout(limits.heartbeat, queue.ready()).await {
-            Ok(()) => context.stats.add(Count::FramesSent, queue.take(&mut batch, BATCH_BYTES)),
+            Ok(()) => fill_batch(&mut batch, queue, renumbering, &context.stats),
             Err(_) => batch.extend_from_slice(&heartbeat),
         }
+    }
+}
+
+/// Messages are translated only now, because the peer may have restarted with another cluster file while they waited.
+fn fill_batch(batch: &mut Vec<u8>, queue: &OutQueue, renumbering: Option<&Renumbering>, stats: &Stats) {
+    let Some(renumbering) = renumbering else { return stats.add(Count::FramesSent, queue.take(batch, BATCH_BYTES)) };
+    while batch.len() < BATCH_BYTES
+        && let Some((bytes, ids)) = queue.pop()
+    {
+        let translated = renumbering.frames(&bytes, &ids);
+        stats.add(if translated.is_some() { Count::FramesSent } else { Count::Unsendable }, 1);
+        batch.extend(translated.unwrap_or_default());
     }
 }
 

@@ -5,6 +5,8 @@ use crate::gate::Gate;
 use crate::inbound::Acceptor;
 use crate::limits::Limits;
 use crate::link::Link;
+use crate::names::Names;
+use crate::problems::Problem;
 use crate::router::{Locals, Router};
 use crate::stats::Stats;
 use crate::tls::Trust;
@@ -50,6 +52,24 @@ impl Network {
     pub fn guard(&self, gate: Arc<dyn Gate>) {
         assert!(self.tasks.is_empty(), "no connection has been made without it");
         assert!(self.context.gate.set(gate).is_ok(), "a network has one gate");
+    }
+
+    /// Greets peers by name, and takes their addresses from `names`. Call it once, before [`Network::serve`].
+    /// Internal.
+    #[doc(hidden)]
+    pub fn use_names(&mut self, names: Arc<Names>) {
+        assert!(self.tasks.is_empty(), "no connection has been made without them");
+        for link in &mut self.links {
+            link.address = names.address(link.to).clone();
+        }
+        assert!(self.context.names.set(names).is_ok(), "a network gets its names once");
+    }
+
+    /// Returns the processes to which connections keep failing although they may be running.
+    /// Internal.
+    #[doc(hidden)]
+    pub fn problems(&self) -> BTreeMap<ProcessId, Problem> {
+        self.context.problems.confirmed()
     }
 
     /// The router for the messages of this node's processes.

@@ -24,6 +24,8 @@ pub(crate) struct OutQueue {
 #[derive(Debug, Default)]
 struct Waiting {
     lengths: VecDeque<usize>,
+    /// Each frame has the offsets of the process ids in its body here.
+    ids: VecDeque<Vec<usize>>,
     bytes: Vec<u8>,
     /// Bytes at the front that belong to frames already taken or dropped.
     gone: usize,
@@ -40,6 +42,11 @@ impl OutQueue {
 
     /// Adds a frame and returns how many older ones it pushed out. A single frame always fits.
     pub(crate) fn push(&self, frame: &[u8]) -> u64 {
+        self.push_with_ids(frame, Vec::new())
+    }
+
+    /// Like [`OutQueue::push`], for a frame that may have to be [renumbered](crate::names).
+    pub(crate) fn push_with_ids(&self, frame: &[u8], ids: Vec<usize>) -> u64 {
         let mut waiting = self.lock();
         let was_empty = waiting.lengths.is_empty();
         let mut dropped = 0;
@@ -51,6 +58,7 @@ impl OutQueue {
         }
         waiting.bytes.extend_from_slice(frame);
         waiting.lengths.push_back(frame.len());
+        waiting.ids.push_back(ids);
         assert!(waiting.lengths.len() <= self.frames_max, "the queue keeps its bound");
         drop(waiting);
         if was_empty {
@@ -78,6 +86,15 @@ impl OutQueue {
         batch.extend_from_slice(&waiting.bytes[waiting.gone..][..bytes]);
         waiting.skip(frames);
         frames as u64
+    }
+
+    /// Removes the oldest frame, and returns it with the offsets of its process ids.
+    pub(crate) fn pop(&self) -> Option<(Vec<u8>, Vec<usize>)> {
+        let mut waiting = self.lock();
+        let ids = std::mem::take(waiting.ids.front_mut()?);
+        let frame = waiting.bytes[waiting.gone..][..waiting.lengths[0]].to_vec();
+        waiting.skip(1);
+        Some((frame, ids))
     }
 
     /// Waits until there is something to send. For one consumer; may be dropped and asked again.
@@ -108,6 +125,7 @@ impl Waiting {
     /// Removes the oldest frames.
     fn skip(&mut self, frames: usize) {
         self.gone += self.lengths.drain(..frames).sum::<usize>();
+        self.ids.drain(..frames);
         if self.len() == 0 {
             self.bytes.clear();
             self.bytes.shrink_to(KEPT);

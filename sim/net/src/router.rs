@@ -83,7 +83,14 @@ impl Router {
             for (&to, &address) in peers.iter().filter(|(to, _)| !locals.contains_key(to)) {
                 let queue = Arc::new(OutQueue::new(context.limits.queue_frames, context.limits.queue_bytes));
                 queues.insert((from, to), Arc::clone(&queue));
-                links.push(Link { from, incarnation, to, address, queue, context: Arc::clone(context) });
+                links.push(Link {
+                    from,
+                    incarnation,
+                    to,
+                    address: address.into(),
+                    queue,
+                    context: Arc::clone(context),
+                });
             }
         }
         let router = Router { locals: OnceLock::new(), queues, context: Arc::clone(context) };
@@ -140,9 +147,11 @@ impl Router {
             self.context.stats.add(Count::DroppedUnknown, 1);
             return Ok(());
         };
-        let bytes = frame(from, to, &*payload, trace).inspect_err(|_| self.context.stats.add(Count::Unsendable, 1))?;
+        let mut ids = Vec::new();
+        let encoded = frame(from, to, &*payload, trace, &mut ids);
+        let bytes = encoded.inspect_err(|_| self.context.stats.add(Count::Unsendable, 1))?;
         if queue.faults.pass(&bytes) {
-            self.context.stats.add(Count::DroppedQueue, queue.push(&bytes));
+            self.context.stats.add(Count::DroppedQueue, queue.push_with_ids(&bytes, ids));
         }
         Ok(())
     }
@@ -162,10 +171,16 @@ impl Router {
     }
 }
 
-fn frame(from: ProcessId, to: ProcessId, payload: &dyn Payload, trace: Option<Trace>) -> Result<Vec<u8>, Unsendable> {
+fn frame(
+    from: ProcessId,
+    to: ProcessId,
+    payload: &dyn Payload,
+    trace: Option<Trace>,
+    ids: &mut Vec<usize>,
+) -> Result<Vec<u8>, Unsendable> {
     let mut body = Vec::with_capacity(USUAL_BODY);
     let failed = |error: CodecError| Unsendable(format!("{}: {error}", payload.name()));
-    payload.encode(&mut body).map_err(failed)?;
+    payload.encode_with_ids(&mut body, ids).map_err(failed)?;
     let mut bytes = wire::trace(from, to, trace);
     bytes.reserve(FRAME_HEADER + body.len());
     Frame { from, to, protocol: payload.protocol(), body }.write(&mut bytes).map_err(failed)?;

@@ -4,17 +4,14 @@
 //! answers it. A peer's connection carries messages only from the dialling side; the other direction carries heartbeats,
 //! which tell a slow peer from a dead one. A client's connection carries messages both ways.
 
-use crate::limits::Limits;
 use crate::planted::{self, Defect};
+use crate::problems::Problem;
 use crate::stats::End;
-use crate::tls::Credentials;
 use contract::codec::{self, BODY_MAX, FRAME_HEADER, Frame};
 use contract::{Duration, ProcessId, Protocol};
 use serde::{Deserialize, Serialize};
-use std::net::SocketAddr;
 use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// The number of a request that is followed through all processes.
@@ -38,33 +35,6 @@ pub(crate) fn halves(stream: impl AsyncRead + AsyncWrite + Send + 'static) -> (R
     (Box::new(reader), Box::new(writer))
 }
 
-/// Connects and greets. With `tls`, the other end must prove that it is the named node.
-pub(crate) async fn dial(
-    address: SocketAddr,
-    tls: Option<(&Credentials, &str)>,
-    (from, to): (ProcessId, ProcessId),
-    hello: Greeting,
-    limits: &Limits,
-) -> Result<(FrameReader<ReadHalf>, WriteHalf), End> {
-    let connecting = timeout(limits.connect_timeout, TcpStream::connect(address)).await;
-    let stream = connecting.map_err(|_| End::HandshakeTimeout)?.map_err(|_| End::System)?;
-    stream.set_nodelay(true).map_err(|_| End::System)?;
-    let handshake = async {
-        let (reader, mut writer) = match tls {
-            Some((credentials, node)) => halves(credentials.connect(node, stream).await.map_err(|_| End::Tls)?),
-            None => halves(stream),
-        };
-        write(&mut writer, &greeting(from, to, hello), limits.write_timeout).await?;
-        let mut reader = FrameReader::new(reader);
-        match read_greeting(&mut reader).await? {
-            (_, answer) if answer.cluster != hello.cluster => Err(End::Cluster),
-            (frame, _) if (frame.from, frame.to) != (to, from) => Err(End::Receiver),
-            _ => Ok((reader, writer)),
-        }
-    };
-    timeout(limits.handshake_timeout, handshake).await.map_err(|_| End::HandshakeTimeout)?
-}
-
 /// Classifies a read error.
 pub(crate) fn ended(error: &io::Error) -> End {
     match error.kind() {
@@ -80,7 +50,13 @@ pub(crate) const ANYONE: ProcessId = ProcessId(u32::MAX);
 
 /// The protocol of [`Greeting`].
 pub(crate) const GREETING: Protocol = Protocol::of("host.greeting/1");
-/// The protocol of heartbeats. Only the first of a connection has a body: see [`crate::gate`].
+/// The protocol of [`NamedGreeting`] and [`NamedAnswer`].
+pub(crate) const NAMED_GREETING: Protocol = Protocol::of("host.greeting/2");
+/// A node that has fallen back to a greeting by number sends a heartbeat with this body before any message. Older
+/// releases ignore it. A peer that knows names has only dropped the first connection by chance, and may have other
+/// numbers, so it closes this one too.
+pub(crate) const KNOWS_NAMES: &[u8] = b"host.greeting/2";
+/// The protocol of heartbeats. Their body is empty, a [cookie](crate::gate) or [`KNOWS_NAMES`].
 pub(crate) const HEARTBEAT: Protocol = Protocol::of("host.heartbeat/1");
 
 /// The protocol of traces. The body is the number of the request to which the next frame belongs.
@@ -96,6 +72,45 @@ pub(crate) struct Greeting {
     pub(crate) cluster: u64,
     /// The sender's incarnation, from 1.
     pub(crate) incarnation: u32,
+}
+
+impl Greeting {
+    pub(crate) fn of(frame: &Frame) -> Option<Greeting> {
+        codec::decode(&frame.body).ok().filter(|_| frame.protocol == GREETING)
+    }
+}
+
+/// The first frame of a node that knows its peers [by name](crate::names).
+/// Internal.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct NamedGreeting {
+    pub(crate) cluster: u64,
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) digest: u64,
+}
+
+/// The answer to a [`NamedGreeting`].
+/// Internal.
+#[derive(Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum NamedAnswer {
+    /// Both sides number their processes alike.
+    SameNumbers,
+    /// The listening side knows these processes, in the order of their numbers.
+    OtherNumbers(Vec<String>),
+    /// The listening side closes the connection for this reason.
+    Refused(Problem),
+}
+
+/// Returns the frame of a [`NamedGreeting`] or a [`NamedAnswer`].
+pub(crate) fn named(from: ProcessId, to: ProcessId, body: &impl Serialize) -> Result<Vec<u8>, End> {
+    Ok(control(from, to, NAMED_GREETING, codec::encode(body)?))
+}
+
+/// Returns the heartbeat that carries [`KNOWS_NAMES`].
+pub(crate) fn knows_names(from: ProcessId, to: ProcessId) -> Vec<u8> {
+    control(from, to, HEARTBEAT, KNOWS_NAMES.to_vec())
 }
 
 /// The bytes of a greeting.
@@ -138,16 +153,6 @@ fn control(from: ProcessId, to: ProcessId, protocol: Protocol, body: Vec<u8>) ->
     let written = Frame { from, to, protocol, body }.write(&mut bytes);
     assert!(written.is_ok(), "a control frame is short");
     bytes
-}
-
-/// Reads the greeting that must be the first frame of a stream.
-pub(crate) async fn read_greeting<R: AsyncRead + Unpin>(reader: &mut FrameReader<R>) -> Result<(Frame, Greeting), End> {
-    let frame = reader.next().await?.ok_or(End::Closed)?;
-    if frame.protocol != GREETING {
-        return Err(End::Greeting);
-    }
-    let greeting = codec::decode(&frame.body).map_err(|_| End::Greeting)?;
-    Ok((frame, greeting))
 }
 
 /// The next frame, or why the connection has ended. A peer that is silent for longer than `idle` is given up.

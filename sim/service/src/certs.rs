@@ -44,13 +44,14 @@ pub fn holders(cluster: &Cluster, clients: &[String]) -> Result<Holders, String>
     ]);
     for node in &cluster.nodes {
         // Programs that know only an address, such as Prometheus, check that.
-        let addresses = node.metrics.iter().chain([&node.address]).map(|address| address.ip().to_string());
+        let addresses =
+            cluster.metrics_address_of(node).into_iter().chain([cluster.address_of(node)]).map(|it| it.host());
         holders.insert(node.name.clone(), addresses.chain([node_name(&node.name, &cluster.name)]).collect());
     }
     // A frontend is a client of its own role.
-    for (frontend, addresses) in &cluster.frontends {
+    for (frontend, addresses) in &cluster.ports.frontends {
         for (node, address) in addresses {
-            holders.entry(node.clone()).or_default().extend([address.ip().to_string(), right(frontend.role)]);
+            holders.entry(node.clone()).or_default().extend([address.host(), right(frontend.role)]);
         }
     }
     for client in clients {

@@ -5,7 +5,9 @@
 //! data = "data"                    # optional; relative to this file; each node has a folder in it
 //! tls = "certs"                    # optional; relative to this file: the folder of the certificates
 //! existing = true                  # optional: no node starts in an empty folder
-//! [nodes]                          # ROLE-INDEX = address
+//! [nodes]                          # ROLE-INDEX = host name or IP address, and port
+//! rcs-0 = "localhost:7100"
+//! [listen]                         # optional: where a node listens, if not at the address that others use
 //! rcs-0 = "127.0.0.1:7100"
 //! [metrics]                        # optional: where /metrics, /healthz and /readyz are served
 //! rcs-0 = "127.0.0.1:9100"
@@ -15,14 +17,14 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
-use crate::{Addresses, Catalog, Frontend, StartError, UnknownNode, settings};
+use crate::{Catalog, Frontend, StartError, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
-use contract::{NodeId, ProcessId};
-use host::ProcessHandle;
+use contract::{NodeId, ProcessId, Protocol};
 use host::engine::{Engines, Replaced, StandIn};
 use host::gateway::access;
 use host::tls::{Credentials, Trust};
+use host::{Address, ProcessHandle};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
@@ -31,11 +33,13 @@ use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+/// Only an [edge](crate::edges) accepts this protocol.
+pub(crate) const EDGE_PROTOCOL: &str = "edge.drain/1";
 /// Where data is kept if the file does not say it.
 const DATA: &str = "data";
 /// The top-level keys of a file.
-const KEYS: [&str; 8] = ["name", "data", "tls", "existing", "nodes", "metrics", "settings", "engines"];
-const NODES_HELP: &str = "write ROLE-INDEX = \"IP:PORT\" under [nodes], for example rcs-0 = \"127.0.0.1:7100\"";
+const KEYS: [&str; 9] = ["name", "data", "tls", "existing", "nodes", "listen", "metrics", "settings", "engines"];
+const NODES_HELP: &str = "write ROLE-INDEX = \"HOST:PORT\" under [nodes], for example rcs-0 = \"127.0.0.1:7100\"";
 
 /// A cluster as its file describes it.
 pub struct Cluster {
@@ -59,8 +63,7 @@ pub struct Cluster {
     settings: BTreeMap<&'static str, Knobs>,
     /// The URLs of the services that take the place of roles.
     pub(crate) engines: BTreeMap<&'static str, String>,
-    /// Where the nodes serve other protocols.
-    pub(crate) frontends: Vec<(Frontend, Addresses)>,
+    pub(crate) ports: Ports,
     pub(crate) stand_ins: Option<&'static dyn Engines>,
     /// Makes the handles of processes that the embedding program talks to directly.
     pub(crate) handles: BTreeMap<ProcessId, Box<dyn Fn() -> ProcessHandle + Send + Sync>>,
@@ -71,9 +74,9 @@ pub struct Cluster {
 pub struct Node {
     /// Role and index, for example `rcs-0`.
     pub name: String,
-    /// Where its processes listen.
+    /// Its IP address, or [`Address::PLACEHOLDER`] if it has a host name. [`Cluster::address_of`] covers both.
     pub address: SocketAddr,
-    /// Where its metrics are served.
+    /// Where its metrics are served. [`Cluster::metrics_address_of`] also covers host names.
     pub metrics: Option<SocketAddr>,
 }
 
@@ -139,29 +142,28 @@ impl Cluster {
         let beside = |name| path.parent().unwrap_or(Path::new("")).join(name);
         let data = beside(file.string("data")?.unwrap_or(DATA));
         let tls = file.string("tls")?.map(beside);
-        let places = read_nodes(&file, catalog)?;
+        let (places, addresses) = read_nodes(&file, catalog)?;
         let knobs = read_settings(&file, &places, catalog)?;
         let populations: Vec<Population<'_>> = catalog
             .roles
             .iter()
             .filter_map(|role| {
-                let count = places.keys().filter(|(known, _)| *known == role.name).count();
+                let count = places.iter().filter(|(known, _)| *known == role.name).count();
                 let knobs = knobs.get(role.name).cloned().unwrap_or_else(|| Knobs::defaults(role.knobs));
                 (count > 0).then_some(Population { role, count, knobs })
             })
             .collect();
         let at = file.place("nodes");
-        let plan =
+        let mut plan =
             Plan::build(&populations, &BTreeSet::new(), 0).map_err(|error| text.error(&at, error.0, NODES_HELP))?;
-        let mut nodes: Vec<Node> = Vec::new();
-        for population in &populations {
-            for index in 0..population.count {
-                let address = places[&(population.role.name, index)];
-                nodes.push(Node { name: format!("{}-{index}", population.role.name), address, metrics: None });
-            }
-        }
-        let frontends = read_ports(&file, &mut nodes, catalog)?;
-        assert!(nodes.iter().map(|node| &node.name).eq(plan.nodes.iter().map(|node| &node.name)), "the plan's order");
+        name_edges(&file, &places, &mut plan)?;
+        let ports = read_ports(&file, addresses, catalog)?;
+        let nodes = plan.nodes.iter().map(|node| Node {
+            name: node.name.clone(),
+            address: ports.nodes[&node.name].ip_or_placeholder(),
+            metrics: ports.metrics.get(&node.name).map(Address::ip_or_placeholder),
+        });
+        let nodes = nodes.collect();
         let path = path.to_owned();
         let name = name.to_owned();
         let stand_ins = catalog.engines;
@@ -177,7 +179,7 @@ impl Cluster {
             plan,
             settings: populations.iter().map(|it| (it.role.name, it.knobs.clone())).collect(),
             engines: BTreeMap::new(),
-            frontends,
+            ports,
             stand_ins,
             handles: BTreeMap::new(),
         };
@@ -262,20 +264,26 @@ impl Cluster {
         let trust = Trust::new(credentials, self.plan.nodes[node].role, (0..).map(ProcessId).zip(nodes).collect());
         trust.map(Some).map_err(StartError::Invalid)
     }
-
-    /// Where every process listens.
-    pub(crate) fn addresses(&self) -> BTreeMap<ProcessId, SocketAddr> {
-        let nodes = self.nodes.iter().enumerate();
-        let all = nodes.flat_map(|(index, node)| self.plan.on_node(NodeId(index as u32)).map(|id| (id, node.address)));
-        all.collect()
-    }
 }
 
-/// The address of each node, by role and index.
-type Members = BTreeMap<(&'static str, usize), SocketAddr>;
+/// Addresses by the names of nodes.
+pub(crate) type AddressTable = BTreeMap<String, Address>;
 
-fn read_nodes(file: &Section<'_>, catalog: &Catalog) -> Result<Members, FileError> {
+/// The sections of the file that hold addresses.
+pub(crate) struct Ports {
+    pub(crate) nodes: AddressTable,
+    pub(crate) listen: AddressTable,
+    pub(crate) metrics: AddressTable,
+    /// These are the other protocols that the nodes serve.
+    pub(crate) frontends: Vec<(Frontend, AddressTable)>,
+}
+
+/// The role and index of each node.
+type Members = BTreeSet<(&'static str, usize)>;
+
+fn read_nodes(file: &Section<'_>, catalog: &Catalog) -> Result<(Members, AddressTable), FileError> {
     let mut places = Members::new();
+    let mut addresses = AddressTable::new();
     let mut seen = BTreeSet::new();
     let section = file.section("nodes", "nodes")?.filter(|section| !section.table.is_empty());
     let section = section
@@ -283,20 +291,38 @@ fn read_nodes(file: &Section<'_>, catalog: &Catalog) -> Result<Members, FileErro
     for (key, value) in section.table.iter() {
         let (role, index) = node_name(&section, key, catalog)?;
         let address = section.address(value)?;
-        if !seen.insert(address) {
+        if !seen.insert(address.to_string()) {
             let message = format!("{address} is the address of two nodes");
             return Err(section.text.error(&value.span(), message, "give each node a port of its own"));
         }
-        places.insert((role.name, index), address);
+        places.insert((role.name, index));
+        addresses.insert(key.get_ref().to_string(), address);
     }
-    for &(role, index) in places.keys() {
-        if index > 0 && !places.contains_key(&(role, index - 1)) {
-            let at = section.place(&format!("{role}-{index}"));
-            let message = format!("there is a node {role}-{index}, but no {role}-{}", index - 1);
-            return Err(section.text.error(&at, message, "number the nodes of a role from 0, without gaps"));
+    Ok((places, addresses))
+}
+
+/// A plan numbers the nodes of a role without gaps. Edges do not depend on their index, and must keep their names when
+/// another edge is removed, so they get the names in the file.
+fn name_edges(file: &Section<'_>, places: &Members, plan: &mut Plan) -> Result<(), FileError> {
+    let mut unnamed = places.clone();
+    for (id, node) in (0..).map(NodeId).zip(&mut plan.nodes) {
+        let Some(&(role, index)) = unnamed.range((node.role, 0)..).next() else { continue };
+        unnamed.remove(&(role, index));
+        let name = format!("{role}-{index}");
+        if name == node.name {
+            continue;
         }
+        if !plan.processes.iter().any(|it| it.node == id && it.blueprint.accepts(Protocol::of(EDGE_PROTOCOL))) {
+            let at = file.section("nodes", "nodes")?.map_or(0..0, |section| section.place(&name));
+            let message = format!("there is a node {name}, but no {role}-{}", index - 1);
+            return Err(file.text.error(&at, message, "number the nodes of a role from 0, without gaps"));
+        }
+        for process in plan.processes.iter_mut().filter(|process| process.node == id) {
+            process.name.replace_range(..node.name.len(), &name);
+        }
+        node.name = name;
     }
-    Ok(places)
+    Ok(())
 }
 
 /// The role and the index in a node's name.
@@ -330,21 +356,17 @@ fn is_service(role: &Role, catalog: &Catalog) -> bool {
     role.kind == RoleKind::System && !catalog.apart.contains(&role.name)
 }
 
-/// Reads the further ports of the nodes: sets those for metrics, and returns those of frontends.
-fn read_ports(
-    file: &Section<'_>,
-    nodes: &mut [Node],
-    catalog: &Catalog,
-) -> Result<Vec<(Frontend, Addresses)>, FileError> {
-    let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
-    let mut seen: BTreeSet<SocketAddr> = nodes.iter().map(|node| node.address).collect();
+/// Reads the further addresses of the nodes.
+fn read_ports(file: &Section<'_>, nodes: AddressTable, catalog: &Catalog) -> Result<Ports, FileError> {
+    let mut seen: BTreeSet<String> = nodes.values().map(Address::to_string).collect();
     let mut read = |key: &'static str, prefix: &str| {
-        let mut addresses = Addresses::new();
+        let mut addresses = AddressTable::new();
         let Some(section) = file.section(key, key)? else { return Ok(addresses) };
-        section.only(&names.iter().filter(|name| name.starts_with(prefix)).collect::<Vec<_>>())?;
+        section.only(&nodes.keys().filter(|name| name.starts_with(prefix)).collect::<Vec<_>>())?;
         for (name, value) in section.table {
             let address = section.address(value)?;
-            if !seen.insert(address) {
+            // Nodes on different machines may all listen on 0.0.0.0 and the same port.
+            if key != "listen" && !seen.insert(address.to_string()) {
                 let message = format!("{address} is used twice in this file");
                 return Err(section.text.error(&value.span(), message, "choose another port"));
             }
@@ -353,10 +375,10 @@ fn read_ports(
         Ok(addresses)
     };
     let metrics = read("metrics", "")?;
-    for node in &mut *nodes {
-        node.metrics = metrics.get(&node.name).copied();
-    }
-    catalog.frontends.iter().map(|it| Ok((*it, read(it.section, &format!("{}-", it.role))?))).collect()
+    let listen = read("listen", "")?;
+    let frontends = catalog.frontends.iter().map(|it| Ok((*it, read(it.section, &format!("{}-", it.role))?)));
+    let frontends = frontends.collect::<Result<_, FileError>>()?;
+    Ok(Ports { nodes, listen, metrics, frontends })
 }
 
 /// The settings of each role that the file mentions; defaults for the others of its settings.
@@ -367,7 +389,7 @@ fn read_settings(
 ) -> Result<BTreeMap<&'static str, Knobs>, FileError> {
     let mut all = BTreeMap::new();
     let Some(section) = file.section("settings", "settings")? else { return Ok(all) };
-    let roles: Vec<&Role> = catalog.roles.iter().filter(|role| places.contains_key(&(role.name, 0))).collect();
+    let roles: Vec<&Role> = catalog.roles.iter().filter(|role| places.iter().any(|it| it.0 == role.name)).collect();
     section.only(&roles.iter().map(|role| role.name).collect::<Vec<_>>())?;
     for role in roles {
         let Some(of_role) = section.section(role.name, role.name)? else { continue };
@@ -451,10 +473,10 @@ impl<'a> Section<'a> {
         value.get_ref().as_bool().ok_or_else(wrong)
     }
 
-    fn address(&self, value: &Spanned<DeValue<'_>>) -> Result<SocketAddr, FileError> {
-        let address = value.get_ref().as_str().and_then(|text| text.parse::<SocketAddr>().ok());
+    fn address(&self, value: &Spanned<DeValue<'_>>) -> Result<Address, FileError> {
+        let address = value.get_ref().as_str().and_then(|text| text.parse::<Address>().ok());
         address.filter(|address| address.port() != 0).ok_or_else(|| {
-            let help = "write IP and port, for example \"127.0.0.1:7100\" or \"[::1]:7100\"";
+            let help = "write host and port, for example \"localhost:7100\", \"127.0.0.1:7100\" or \"[::1]:7100\"";
             self.text.error(&value.span(), "this is not an address".to_owned(), help)
         })
     }
@@ -527,8 +549,8 @@ pub(crate) mod tests {
             (format!("{node}store-2 = \"127.0.0.1:2\""), 4, "there is a node store-2, but no store-1", "from 0"),
             (format!("{node}store-01 = \"127.0.0.1:2\""), 4, "`store-01` is not the name of a node", "ROLE-INDEX"),
             (format!("{node}store-1 = \"127.0.0.1:1\""), 4, "127.0.0.1:1 is the address of two nodes", "of its own"),
-            (format!("{node}store-1 = \"127.0.0.1\""), 4, "this is not an address", "write IP and port"),
-            (format!("{node}store-1 = \"127.0.0.1:0\""), 4, "this is not an address", "write IP and port"),
+            (format!("{node}store-1 = \"127.0.0.1\""), 4, "this is not an address", "write host and port"),
+            (format!("{node}store-1 = \"127.0.0.1:0\""), 4, "this is not an address", "write host and port"),
             (format!("{node}stor-0 = \"127.0.0.1:2\""), 4, "there is no role `stor`", "did you mean `store`?"),
             (format!("{node}load-0 = \"127.0.0.1:2\""), 4, "`load` is a workload of scenarios", "known: store"),
             (format!("{node}gate-0 = \"127.0.0.1:2\""), 4, "`gate` cannot be a service", "library"),

@@ -3,14 +3,14 @@
 //!
 //! Nodes are recognised by their protocols, because another program may have a role of its own named `edge`.
 
-use crate::Cluster;
+use crate::cluster::{Cluster, EDGE_PROTOCOL};
 use contract::Protocol;
 
 /// The names of the files that hold an edge's records begin with these.
 const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-", "backlog1.log-"];
 
 pub(crate) fn is_edge(cluster: &Cluster, node: &str) -> bool {
-    serves(cluster, node, "edge.drain/1")
+    serves(cluster, node, EDGE_PROTOCOL)
 }
 
 pub(crate) fn is_primary(cluster: &Cluster, node: &str) -> bool {

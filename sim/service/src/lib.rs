@@ -26,6 +26,7 @@ pub mod folder;
 mod identity;
 pub mod log;
 mod monitor;
+mod network;
 mod obstacles;
 mod otlp;
 pub mod recordings;
@@ -37,7 +38,7 @@ mod warnings;
 pub use cluster::{Cluster, FileError};
 pub use embedded::Embedded;
 pub use error::{StartError, UnknownNode};
-pub use host::ExitStatus;
+pub use host::{Address, ExitStatus};
 pub use monitor::Monitor;
 pub use supervisor::run;
 
@@ -66,7 +67,7 @@ pub struct Frontend {
     pub section: &'static str,
     /// The role whose nodes can have it.
     pub role: &'static str,
-    /// Starts it for the node of this name, given the whole section.
+    /// Starts it for the node of this name, given the whole section, except for host names that do not resolve.
     pub start: fn(&Cluster, &str, &Addresses) -> Result<Running, String>,
 }
 

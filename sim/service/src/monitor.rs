@@ -9,7 +9,9 @@ use component::metrics::{self, Meter, Metric, Reading};
 use contract::mark::Meaning;
 use contract::{Mark, Observed};
 use host::gateway::{Condition, Health};
+use host::internal::Problem;
 use host::{MarkSink, Node, Syncs};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime};
 
@@ -39,6 +41,8 @@ struct State {
     refused: Vec<String>,
     /// Peers that have yet to confirm a restore.
     awaited: Vec<String>,
+    /// Connections to these nodes keep failing.
+    links: BTreeMap<String, Problem>,
 }
 
 /// The state of the host, taken several times a second.
@@ -73,6 +77,7 @@ impl Monitor {
             announced: false,
             refused: Vec::new(),
             awaited: Vec::new(),
+            links: BTreeMap::new(),
         };
         Monitor { node: node.to_owned(), since, state: Mutex::new(state) }
     }
@@ -94,6 +99,10 @@ impl Monitor {
 
     pub(crate) fn set_refused(&self, peers: Vec<String>) {
         self.lock().refused = peers;
+    }
+
+    pub(crate) fn set_link_problems(&self, links: BTreeMap<String, Problem>) {
+        self.lock().links = links;
     }
 
     pub(crate) fn set_awaited(&self, peers: Vec<String>) {
@@ -124,6 +133,7 @@ impl Monitor {
 
     /// The processes have ended.
     pub(crate) fn ended(&self) {
+        self.lock().links.clear();
         for process in &mut self.lock().sample.processes {
             process.running = false;
         }
@@ -143,8 +153,12 @@ impl Monitor {
             _ => None,
         });
         let refused = state.refused.iter().map(|peer| format!("refuses={peer}"));
+        let links = state.links.iter().map(|(peer, problem)| match problem {
+            Problem::Unresolved => format!("unresolved={peer}"),
+            _ => format!("refused_by={peer}"),
+        });
         let says = if state.awaited.is_empty() {
-            gauges.chain(refused).chain(state.engine_error()).collect::<Vec<_>>().join(" ")
+            gauges.chain(refused).chain(links).chain(state.engine_error()).collect::<Vec<_>>().join(" ")
         } else {
             format!("{AWAITS}{}", state.awaited.join(","))
         };
@@ -159,7 +173,7 @@ impl Monitor {
 
     pub(crate) fn obstacles(&self) -> Obstacles {
         let state = self.lock();
-        Obstacles::new(&state.meter, state.needed_bytes)
+        Obstacles::new(&state.meter, state.needed_bytes, state.links.clone())
     }
 
     /// All metrics.

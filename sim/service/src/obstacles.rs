@@ -1,11 +1,14 @@
-//! What keeps a running node from storing new data.
+//! What keeps a running node from storing new data, or from talking to a peer.
 //!
 //! `cluster status` does not call such a node ready. `/readyz` and `cluster up` do, because it still serves the reads,
-//! deletes and deliveries that make room.
+//! deletes and deliveries that make room. A refused edge still takes records, and must not hold up the restart of
+//! the peer that refuses it.
 
 use crate::folder::{self, Status};
 use component::metrics::{Meter, Reading};
+use host::internal::Problem;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Nodes up to 0.1.1 report none.
@@ -17,6 +20,8 @@ pub(crate) struct Obstacles {
     pub(crate) is_cordoned: bool,
     /// The descriptions of the gauges `*_refuses_writes` that are above 0.
     refusals: Vec<String>,
+    /// Connections to these nodes keep failing.
+    links: BTreeMap<String, Problem>,
 }
 
 /// The content of `status.json`.
@@ -29,8 +34,8 @@ pub(crate) struct StatusFile {
 }
 
 impl Obstacles {
-    pub(crate) fn new(meter: &Meter, needed_bytes: Option<u64>) -> Obstacles {
-        let mut obstacles = Obstacles { needed_bytes, ..Obstacles::default() };
+    pub(crate) fn new(meter: &Meter, needed_bytes: Option<u64>, links: BTreeMap<String, Problem>) -> Obstacles {
+        let mut obstacles = Obstacles { needed_bytes, links, ..Obstacles::default() };
         for (metric, _) in meter.readings().filter(|(_, reading)| matches!(reading, Reading::Gauge(1..))) {
             obstacles.is_cordoned |= metric.name == "edge_cordoned";
             if metric.name.ends_with("_refuses_writes") {
@@ -61,6 +66,35 @@ impl Obstacles {
             reasons.push(format!("it is cordoned by `cluster check`: if it is to stay, run `cluster up {node}`"));
         }
         reasons.extend(self.refusals.iter().map(|why| format!("{why}: see `cluster logs {node}`")));
+        reasons.extend(self.explain_links(node));
         reasons
+    }
+
+    /// Returns the cause and the remedy for each peer that refuses `node`.
+    pub(crate) fn explain_links(&self, node: &str) -> Vec<String> {
+        let explain = |(peer, problem): (&String, &Problem)| {
+            let why = match problem {
+                // A peer whose name does not resolve is out of reach, which is no fault of this node.
+                Problem::Unresolved => return None,
+                Problem::UnknownSender => format!(
+                    "because its cluster file lacks {node} or has other settings: update that file, and restart {peer}"
+                ),
+                Problem::OtherCluster => {
+                    format!("because it is in another cluster: check `name` in both files, and the address of {peer}")
+                }
+                Problem::UnknownReceiver => {
+                    format!("because another node answers there, or its settings differ: check the address of {peer}")
+                }
+                Problem::Tls => {
+                    format!("because TLS fails: check `tls` and ca.pem on both nodes, and the address of {peer}")
+                }
+                Problem::Identity => format!("because one of them has the wrong disk: see `cluster logs {node}`"),
+                _ => format!(
+                    "without a reason: check the address and the log of {peer}; up to 0.1.1, nodes need the same [nodes]"
+                ),
+            };
+            Some(format!("{peer} refuses its connections {why}"))
+        };
+        self.links.iter().filter_map(explain).collect()
     }
 }

@@ -6,20 +6,22 @@ use crate::cluster::Cluster;
 use crate::folder::{self, Folder, Status};
 use crate::identity::{AWAIT_HELP, Interruption, Keeper};
 use crate::monitor::{MarkLogger, Monitor};
+use crate::network::local_address;
 use crate::obstacles::{Obstacles, StatusFile};
 use crate::warnings::Throttle;
-use crate::{Catalog, StartError, endpoint, otlp, recordings};
+use crate::{Addresses, Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
 use host::node::cannot_listen;
 use host::tls::Trust;
 use host::{ExitStatus, Limits, LocalProcess, NodeConfig};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 /// The pause before the first restart; doubled for each further one.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
@@ -33,6 +35,8 @@ const FAILURES_MAX: u32 = 10;
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 /// How often the status file is written, if only numbers have changed.
 const STATUS_EVERY: Duration = Duration::from_secs(1);
+/// A frontend starts without the address of a peer whose host name takes longer to resolve.
+const PEER_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often a restored node asks the peers that it awaits.
 const CONFIRM_EVERY: Duration = Duration::from_millis(500);
@@ -74,6 +78,7 @@ impl Monitor {
 struct Supervisor<'a> {
     cluster: &'a Cluster,
     node: usize,
+    listen: SocketAddr,
     folder: Folder,
     keeper: Keeper<'a>,
     trust: Option<Trust>,
@@ -103,15 +108,17 @@ async fn prepare(
     let described = &cluster.nodes[node];
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
     let trust = cluster.trust(node)?;
-    if trust.is_none() && !described.address.ip().is_loopback() {
-        tracing::warn!(address = %described.address, "anyone who can reach this address has full access: set `tls` in the cluster file");
+    let listen = cluster.listen_address(described).await?;
+    if trust.is_none() && !listen.ip().is_loopback() {
+        tracing::warn!(address = %listen, "anyone who can reach this address has full access: set `tls` in the cluster file");
     }
     // Before any port opens, so that a node on the wrong disk serves nobody.
     let keeper = Keeper::admit(cluster, node, trust.clone()).await?;
     let credentials = trust.as_ref().map(Trust::credentials);
     otlp::start(&monitor, &cluster.name).map_err(|why| StartError::Invalid(format!("{why:#}")))?;
-    let endpoint = match described.metrics {
+    let endpoint = match cluster.metrics_address_of(described) {
         Some(address) => {
+            let address = local_address(&address, "metrics").await?;
             let endpoint = endpoint::listen(address, Arc::clone(&monitor), credentials.cloned()).await;
             let endpoint =
                 endpoint.map_err(|error| StartError::of_listener(error.kind(), cannot_listen(address, &error)))?;
@@ -119,15 +126,11 @@ async fn prepare(
         }
         None => None,
     };
-    let mut frontends = Vec::new();
-    for (frontend, addresses) in &cluster.frontends {
-        let Some(&address) = addresses.get(&described.name) else { continue };
-        let running = (frontend.start)(cluster, &described.name, addresses);
-        frontends.push(running.map_err(|why| StartError::of_server(address, why, StartError::Invalid))?);
-    }
+    let frontends = start_frontends(cluster, &described.name).await?;
     Ok(Supervisor {
         cluster,
         node,
+        listen,
         folder,
         keeper,
         trust,
@@ -137,6 +140,23 @@ async fn prepare(
         _endpoint: endpoint,
         _frontends: frontends,
     })
+}
+
+async fn start_frontends(cluster: &Cluster, node: &str) -> Result<Vec<crate::Running>, StartError> {
+    let mut frontends = Vec::new();
+    for (frontend, section) in &cluster.ports.frontends {
+        let Some(own) = section.get(node) else { continue };
+        let own = local_address(own, frontend.section).await?;
+        let mut addresses = Addresses::from([(node.to_owned(), own)]);
+        for (peer, address) in section.iter().filter(|(peer, _)| *peer != node) {
+            if let Ok(Ok(found)) = timeout(PEER_LOOKUP_TIMEOUT, address.resolve()).await {
+                addresses.insert(peer.clone(), found[0]);
+            }
+        }
+        let running = (frontend.start)(cluster, node, &addresses);
+        frontends.push(running.map_err(|why| StartError::of_server(own, why, StartError::Invalid))?);
+    }
+    Ok(frontends)
 }
 
 /// How one start of the node ended.
@@ -218,10 +238,16 @@ impl Supervisor<'_> {
         let incarnation = self.folder.begin().map_err(|error| StartError::System(error.0))?;
         self.keeper.before_boot()?;
         self.monitor.begin(incarnation);
-        let address = self.cluster.nodes[self.node].address;
+        let address = self.listen;
         let config = self.config(incarnation)?;
-        let node =
-            host::Node::start_guarded(config, self.trust.clone(), Some(self.keeper.gate()), Some(&self.keeper.hook()));
+        let names = Some(self.cluster.names(self.node));
+        let node = host::Node::start_named(
+            config,
+            self.trust.clone(),
+            Some(self.keeper.gate()),
+            Some(&self.keeper.hook()),
+            names,
+        );
         let mut node = node.map_err(|error| StartError::of_server(address, error.0, StartError::System))?;
         tracing::info!(node = self.monitor.node, incarnation, %address, cluster = self.cluster.name, "started");
         let mut samples = interval(SAMPLE_EVERY);
@@ -239,7 +265,7 @@ impl Supervisor<'_> {
                 why = &mut watching => break Some(Ended::Interrupted(why)),
                 _ = stop.wait_for(|stop| *stop) => break None,
                 _ = samples.tick() => {
-                    self.monitor.sample(&node, |id| self.name(id));
+                    self.sample(&node);
                     let status = self.monitor.status();
                     let earlier = std::mem::replace(&mut obstacles, self.monitor.obstacles());
                     let has_changed = status.ready != shown.ready || obstacles != earlier;
@@ -290,15 +316,19 @@ impl Supervisor<'_> {
         }
         Ok(NodeConfig {
             cluster: self.cluster.number(),
-            listen: self.cluster.nodes[self.node].address,
+            listen: self.listen,
             peers: self.cluster.addresses(),
             limits: Limits::default(),
             processes,
         })
     }
 
-    fn name(&self, process: ProcessId) -> String {
-        self.cluster.plan.processes[process.0 as usize].name.clone()
+    fn sample(&self, node: &host::Node) {
+        let process = |id: ProcessId| &self.cluster.plan.processes[id.0 as usize];
+        let node_name = |id| self.cluster.nodes[process(id).node.0 as usize].name.clone();
+        self.monitor.sample(node, |id| process(id).name.clone());
+        let problems = node.link_problems().into_iter().map(|(id, problem)| (node_name(id), problem));
+        self.monitor.set_link_problems(problems.collect());
     }
 
     /// Writes the status file, unless the last write still hangs. Not on this thread, which also runs the network.

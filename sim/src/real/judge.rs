@@ -5,7 +5,7 @@
 
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
-use contract::{Duration, Observed, Time};
+use contract::{Duration, Observed, ProcessId, Time};
 use oracles::{OracleKind, Panel, Violation};
 use runner::internal::{Tested, is_history, judge_history, oracles_named};
 use runner::{Exit, Registry};
@@ -155,7 +155,7 @@ impl Reading {
                 folder.read_dir().map_err(missing)?.flatten().map(|entry| entry.path()).collect();
             for file in files.iter().filter(|file| file.extension().is_some_and(|it| it == "marks")) {
                 let place = self.files.entry(file.clone()).or_default();
-                let read = read(file, place, horizon, &mut marks);
+                let read = read(file, process_of(cluster, &node.name, file), place, horizon, &mut marks);
                 read.map_err(|error| {
                     anyhow!("{}:{}: cannot read a mark ({error}): restore the file", file.display(), place.lines + 1)
                 })?;
@@ -189,8 +189,20 @@ impl Reading {
     }
 }
 
+/// Finds the process of a file `PROCESS-START.marks`. The numbers in the file are stale once a node was added or removed.
+fn process_of(cluster: &Cluster, node: &str, file: &Path) -> Option<ProcessId> {
+    let (process, _) = file.file_stem()?.to_str()?.rsplit_once('-')?;
+    cluster.plan.process(&format!("{node}/{process}"))
+}
+
 /// Reads on from `place`. A line without its end is still being written, or was cut off by a kill.
-fn read(file: &Path, place: &mut Position, horizon: Time, marks: &mut Vec<Observed>) -> std::io::Result<()> {
+fn read(
+    file: &Path,
+    process: Option<ProcessId>,
+    place: &mut Position,
+    horizon: Time,
+    marks: &mut Vec<Observed>,
+) -> std::io::Result<()> {
     let mut file = BufReader::new(File::open(file)?);
     let mut line = Vec::new();
     file.seek(SeekFrom::Start(place.bytes))?;
@@ -199,7 +211,7 @@ fn read(file: &Path, place: &mut Position, horizon: Time, marks: &mut Vec<Observ
         if seen.at > horizon {
             break;
         }
-        marks.push(seen);
+        marks.push(Observed { process: process.unwrap_or(seen.process), ..seen });
         place.bytes += line.len() as u64;
         place.lines += 1;
         line.clear();

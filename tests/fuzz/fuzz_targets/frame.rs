@@ -1,5 +1,5 @@
 //! Frames of a stream: decoding never panics, and every decoded frame encodes to the same bytes.
-//! No cookie of a peer makes the admission rule panic.
+//! No cookie of a peer makes the admission rule panic, and no greeting or address its decoder.
 #![no_main]
 
 use contract::admission::Cookie;
@@ -10,6 +10,9 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok([ours, peers @ ..]) = codec::decode::<Vec<Cookie>>(bytes).as_deref_mut() {
         let _ = ours.admit(peers);
     }
+    let _ = codec::decode::<host::internal::NamedGreeting>(bytes);
+    let _ = codec::decode::<host::internal::NamedAnswer>(bytes);
+    let _ = String::from_utf8_lossy(bytes).parse::<host::Address>();
     let mut rest = bytes;
     while let Ok(Some((frame, used))) = Frame::read(rest) {
         let mut again = Vec::new();

@@ -150,6 +150,6 @@ impl Ledger {
     fn place(&self) -> String {
         let cluster = self.client.cluster().name();
         let node = &self.client.cluster().nodes()[0];
-        format!("the ledger of {} ({}, cluster {cluster})", node.name, node.address)
+        format!("the ledger of {} ({}, cluster {cluster})", node.name, self.client.cluster().address_of(node))
     }
 }

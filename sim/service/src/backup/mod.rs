@@ -104,7 +104,7 @@ fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>> {
         let in_use = || format!("{} is in use: stop all nodes first, with `cluster down`", node.name);
         locks.push(folder::reserve(&path).at(&path)?.with_context(in_use)?);
         // A node whose folder was removed holds no lock here.
-        check_stopped(node).map_err(|why| anyhow!("{why:#}: stop all nodes first"))?;
+        check_stopped(cluster, node).map_err(|why| anyhow!("{why:#}: stop all nodes first"))?;
     }
     Ok(locks)
 }
@@ -116,13 +116,16 @@ fn check_others(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
         if has_data(cluster, other) {
             bail!("{name} has data here too, and all nodes must be from the same moment: add it to the command");
         }
-        check_stopped(other).map_err(|why| anyhow!("{why:#}: stop the nodes on all machines first"))?;
+        check_stopped(cluster, other).map_err(|why| anyhow!("{why:#}: stop the nodes on all machines first"))?;
     }
     Ok(())
 }
 
 /// Checks that nothing listens at the node's address, which may be on another machine.
-pub(crate) fn check_stopped(Node { name, address, .. }: &Node) -> Result<()> {
-    ensure!(TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_err(), "{name} runs at {address}");
+pub(crate) fn check_stopped(cluster: &Cluster, node: &Node) -> Result<()> {
+    // A node whose name does not resolve is out of reach, like one whose machine is off.
+    for address in cluster.address_of(node).resolve_blocking().unwrap_or_default() {
+        ensure!(TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_err(), "{} runs at {address}", node.name);
+    }
     Ok(())
 }

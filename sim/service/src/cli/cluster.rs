@@ -284,7 +284,13 @@ fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
                 is_waiting = true;
             }
             Ok(machine::Progress::Ready) => {
-                output::say(format_args!("{} is ready at {}, process {}", node.name, node.address, process.child.id()));
+                let refusals = Obstacles::read(&cluster.folder(node)).explain_links(&node.name);
+                let state = if refusals.is_empty() { "is ready" } else { "runs" };
+                let address = cluster.address_of(node);
+                output::say(format_args!("{} {state} at {address}, process {}", node.name, process.child.id()));
+                for refusal in refusals {
+                    eprintln!("warning: {}: {refusal}", node.name);
+                }
             }
             Err(why) => failures.push(format!("{why:#}")),
         }
@@ -318,7 +324,8 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     for node in nodes {
         let state = machine::state_of(cluster, node);
         let path = cluster.folder(node);
-        let reasons = if state.is_ready() { Obstacles::read(&path).explain(&path, &node.name) } else { Vec::new() };
+        let is_up = matches!(&state, State::Up(_, status) if status.since > 0);
+        let reasons = if is_up { Obstacles::read(&path).explain(&path, &node.name) } else { Vec::new() };
         let is_ready = state.is_ready() && reasons.is_empty();
         explanations.extend(reasons.iter().map(|reason| format!("\n  {}: {reason}", node.name)));
         if !is_ready {
@@ -343,7 +350,8 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
             },
         };
         let StatusRow { state, pid, uptime, ready, details } = row;
-        let Node { name, address, .. } = node;
+        let name = &node.name;
+        let address = cluster.address_of(node);
         output::say(format_args!("{name:<16} {state:<10} {pid:>8} {uptime:>8}  {address:<22} {ready:<6} {details}"));
     }
     let reporting: Vec<&str> = under_replicated(cluster, nodes).map(|node| &*node.name).collect();

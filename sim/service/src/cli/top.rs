@@ -2,7 +2,7 @@
 
 use super::{USAGE, failed, parse};
 use crate::cluster::Node;
-use crate::{Catalog, Cluster};
+use crate::{Address, Catalog, Cluster};
 use clap::Parser;
 use host::tls::Credentials;
 use serde::Serialize;
@@ -100,7 +100,9 @@ async fn watch(cluster: &Cluster, credentials: Option<&Credentials>, json: bool)
 }
 
 async fn read_all(cluster: &Cluster, credentials: Option<&Credentials>) -> Vec<io::Result<Values>> {
-    let ask = |node: &Node| tokio::spawn(timeout(EVERY, read(node.clone(), credentials.cloned())));
+    let ask = |node: &Node| {
+        tokio::spawn(timeout(EVERY, read(node.clone(), cluster.metrics_address_of(node), credentials.cloned())))
+    };
     let mut all = Vec::new();
     for asked in cluster.nodes.iter().map(ask).collect::<Vec<_>>() {
         all.push(asked.await.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
@@ -108,10 +110,10 @@ async fn read_all(cluster: &Cluster, credentials: Option<&Credentials>) -> Vec<i
     all
 }
 
-async fn read(node: Node, credentials: Option<Credentials>) -> io::Result<Values> {
+async fn read(node: Node, address: Option<Address>, credentials: Option<Credentials>) -> io::Result<Values> {
     let address =
-        node.metrics.ok_or_else(|| io::Error::other("the node serves no metrics: add its address under [metrics]"))?;
-    let stream = TcpStream::connect(address).await?;
+        address.ok_or_else(|| io::Error::other("the node serves no metrics: add its address under [metrics]"))?;
+    let stream = TcpStream::connect(&*address.resolve().await?).await?;
     match credentials {
         Some(credentials) => get(credentials.connect(&node.name, stream).await?).await,
         None => get(stream).await,

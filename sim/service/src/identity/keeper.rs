@@ -99,11 +99,12 @@ impl<'a> Keeper<'a> {
     /// Presents this node's cookie at its address, while no actor runs.
     pub(crate) async fn serve_cookie(&self) -> Result<Network, StartError> {
         let cluster = self.cluster;
-        let address = self.cluster.nodes[self.node].address;
+        let address = cluster.listen_address(&cluster.nodes[self.node]).await?;
         let listener = TcpListener::bind(address).await;
         let listener = listener.map_err(|it| StartError::of_listener(it.kind(), cannot_listen(address, &it)))?;
         let processes = cluster.plan.on_node(NodeId(self.node as u32)).map(|process| (process, 0));
         let mut network = Network::new(cluster.number(), processes, cluster.addresses(), Limits::default());
+        network.use_names(cluster.names(self.node));
         if let Some(trust) = self.trust.clone() {
             network.secure(trust);
         }

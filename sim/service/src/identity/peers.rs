@@ -6,6 +6,7 @@ use contract::admission::Cookie;
 use contract::{Duration, NodeId};
 use host::gate::Prober;
 use host::tls::Trust;
+use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -25,14 +26,16 @@ pub(super) async fn running(
     let first_process = |node: usize| cluster.plan.on_node(NodeId(node as u32)).next();
     let Some(from) = first_process(node) else { return Vec::new() };
     let prober = Prober::new(cluster.number(), from, trust);
+    let names = cluster.names(node);
     let mut probes = JoinSet::new();
     for (index, peer) in cluster.nodes.iter().enumerate() {
         let Some(to) = first_process(index).filter(|_| index != node) else { continue };
         let prober = prober.clone();
         let peer = peer.clone();
+        let names = Arc::clone(&names);
         let ours = ours.clone();
         probes.spawn(async move {
-            let bytes = timeout(wait_max, prober.exchange(to, peer.address, ours)).await.ok()?.ok()?;
+            let bytes = timeout(wait_max, prober.exchange_by_name(to, &names, ours)).await.ok()?.ok()?;
             stored::decode::<Cookie>(&bytes).filter(|cookie| cookie.node == peer.name)
         });
     }

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result<Option<PathBuf>> {
     let name = &cluster.nodes[node].name;
     let path = cluster.folder(&cluster.nodes[node]);
-    crate::backup::check_stopped(&cluster.nodes[node]).map_err(|why| anyhow!("{why:#}: stop it first"))?;
+    crate::backup::check_stopped(cluster, &cluster.nodes[node]).map_err(|why| anyhow!("{why:#}: stop it first"))?;
     files::make_folder(&path)?;
     let _lock = folder::reserve(&path).at(&path)?.with_context(|| format!("{name} is in use: stop it first"))?;
     if let Some(flaw) = folder::flaw(&path, &cluster.name, name) {

@@ -2,7 +2,7 @@
 
 use super::{GetArgs, Which, connect, failure};
 use crate::status::{Member, State};
-use crate::{Change, Row};
+use crate::{Change, Cluster, Row};
 use clap::Args;
 use client::cli::{Common, Failure, bytes};
 use serde_json::{Value, json};
@@ -73,7 +73,9 @@ fn object(row: &Row) -> Value {
 }
 
 pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
-    let members = connect(common)?.status().await;
+    let client = connect(common)?;
+    let cluster = client.asks.cluster();
+    let members = client.status().await;
     let known = members.iter().filter_map(|member| member.state.as_ref().ok());
     let newest = known.max_by_key(|state| state.term);
     let leader = newest.and_then(|state| state.leader.clone());
@@ -92,9 +94,10 @@ pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
         "commit"
     );
     for member in &members {
-        text += &line(member, digits);
+        text += &line(cluster, member, digits);
     }
-    let json = json!({ "leader": leader, "members": members.iter().map(member_object).collect::<Vec<_>>() });
+    let objects: Vec<Value> = members.iter().map(|member| member_object(cluster, member)).collect();
+    let json = json!({ "leader": leader, "members": objects });
     let _ = common.print(text.as_bytes(), &json);
     // Without a leader nothing can be written, which scripts want to know.
     Ok(ExitCode::from(if leader.is_some() { 0 } else { 3 }))
@@ -115,9 +118,9 @@ fn counters<T: std::fmt::Display>(term: T, revision: T, digits: usize) -> String
     format!("{term:>0$} {revision:>1$}", digits.max(6), digits.max(10))
 }
 
-fn line(member: &Member, digits: usize) -> String {
+fn line(cluster: &Cluster, member: &Member, digits: usize) -> String {
     let name = &member.node.name;
-    let address = member.node.address.to_string();
+    let address = cluster.address_of(&member.node);
     match &member.state {
         Ok(state) => {
             let State { term, revision, commit, .. } = state;
@@ -131,8 +134,8 @@ fn line(member: &Member, digits: usize) -> String {
     }
 }
 
-fn member_object(member: &Member) -> Value {
-    let mut json = json!({ "member": member.node.name, "address": member.node.address.to_string() });
+fn member_object(cluster: &Cluster, member: &Member) -> Value {
+    let mut json = json!({ "member": member.node.name, "address": cluster.address_of(&member.node).to_string() });
     match &member.state {
         Ok(state) => {
             json["state"] = json!(part(member, state));

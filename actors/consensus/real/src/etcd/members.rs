@@ -51,7 +51,7 @@ impl Gateway {
             Some(Member {
                 id: id(member.slot),
                 name: node.name.clone(),
-                peer_urls: vec![format!("tcp://{}", node.address)],
+                peer_urls: vec![format!("tcp://{}", self.rcs.asks.cluster().address_of(node))],
                 client_urls: self
                     .config
                     .addresses

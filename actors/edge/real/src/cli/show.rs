@@ -2,7 +2,7 @@
 
 use super::{StatusArgs, connect};
 use crate::status::Holder;
-use crate::{Place, Status};
+use crate::{Cluster, Place, Status};
 use client::cli::Failure;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -21,9 +21,10 @@ fn heading(place: Place) -> &'static str {
 }
 
 pub(super) async fn run(args: &StatusArgs) -> Result<ExitCode, Failure> {
-    let status = connect(&args.common)?.status(&args.ids).await;
+    let client = connect(&args.common)?;
+    let status = client.status(&args.ids).await;
     let text = if args.ids.is_empty() { table(&status) } else { places(&args.ids, &status) };
-    let _ = args.common.print(text.as_bytes(), &object(&args.ids, &status));
+    let _ = args.common.print(text.as_bytes(), &object(&client.cluster, &args.ids, &status));
     let answered = status.nodes.iter().any(|holder| holder.held.is_ok());
     let found = status.records.iter().all(Option::is_some);
     Ok(ExitCode::from(if !answered { 3 } else { u8::from(!found) }))
@@ -62,9 +63,9 @@ fn places(ids: &[u64], status: &Status) -> String {
     lines.join("\n")
 }
 
-fn object(ids: &[u64], status: &Status) -> Value {
+fn object(cluster: &Cluster, ids: &[u64], status: &Status) -> Value {
     let nodes = status.nodes.iter().map(|Holder { node, held }| {
-        let mut json = json!({ "node": node.name, "address": node.address.to_string() });
+        let mut json = json!({ "node": node.name, "address": cluster.address_of(node).to_string() });
         match held {
             Ok(held) => {
                 for (place, count) in held {

@@ -1,0 +1,140 @@
+//! The dialling side of the handshake.
+//!
+//! A node greets by name. Releases up to 0.1.1 close the connection at that, so it then dials again and greets by
+//! number, which needs the same cluster file on both sides.
+
+use crate::address::{Address, connect_any};
+use crate::limits::Limits;
+use crate::names::{Names, Renumbering};
+use crate::problems::Problem;
+use crate::stats::End;
+use crate::tls::Credentials;
+use crate::wire::{self, FrameReader, Greeting, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf};
+use contract::ProcessId;
+use contract::codec::{self, Frame};
+use std::net::SocketAddr;
+use tokio::time::timeout;
+
+/// An attempt to connect.
+pub(crate) struct Dial<'a> {
+    pub(crate) address: &'a Address,
+    /// With credentials, the other end must prove that it is the named node.
+    pub(crate) tls: Option<(&'a Credentials, &'a str)>,
+    pub(crate) names: Option<&'a Names>,
+    pub(crate) from: ProcessId,
+    pub(crate) to: ProcessId,
+    pub(crate) greeting: Greeting,
+    pub(crate) limits: &'a Limits,
+}
+
+/// A connection whose greeting was accepted. `from` and `to` are the peer's numbers.
+pub(crate) struct Dialled {
+    pub(crate) reader: FrameReader<ReadHalf>,
+    pub(crate) writer: WriteHalf,
+    pub(crate) from: ProcessId,
+    pub(crate) to: ProcessId,
+    pub(crate) renumbering: Option<Renumbering>,
+    /// Whether a greeting by number has replaced one by name.
+    pub(crate) is_fallback: bool,
+}
+
+/// Why there is no connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Failure {
+    pub(crate) end: End,
+    pub(crate) problem: Option<Problem>,
+}
+
+impl From<End> for Failure {
+    fn from(end: End) -> Failure {
+        Failure { end, problem: None }
+    }
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Failure {
+        let end = match problem {
+            Problem::OtherCluster | Problem::Identity => End::Cluster,
+            Problem::UnknownSender => End::Stranger,
+            Problem::UnknownReceiver => End::Receiver,
+            Problem::Tls => End::Forbidden,
+            Problem::Unexplained => End::Greeting,
+            Problem::Unresolved => End::System,
+        };
+        Failure { end, problem: Some(problem) }
+    }
+}
+
+impl Dial<'_> {
+    /// Looks the address up, connects and greets.
+    pub(crate) async fn run(self) -> Result<Dialled, Failure> {
+        let addresses = self.address.resolve().await.map_err(|_| Problem::Unresolved)?;
+        if let Some(names) = self.names {
+            match self.by_name(&addresses, names).await {
+                Err(Failure { end: End::Closed | End::System, problem: Some(Problem::Unexplained) }) => {}
+                outcome => return outcome,
+            }
+        }
+        self.by_number(&addresses).await
+    }
+
+    async fn by_name(&self, addresses: &[SocketAddr], names: &Names) -> Result<Dialled, Failure> {
+        let greeting = NamedGreeting {
+            cluster: self.greeting.cluster,
+            from: names.name(self.from).to_owned(),
+            to: names.name(self.to).to_owned(),
+            digest: names.digest,
+        };
+        let (frame, reader, writer) = self.exchange(addresses, &wire::named(self.from, self.to, &greeting)?).await?;
+        let renumbering = match codec::decode(&frame.body).ok().filter(|_| frame.protocol == NAMED_GREETING) {
+            Some(NamedAnswer::SameNumbers) => None,
+            Some(NamedAnswer::OtherNumbers(theirs)) => Some(Renumbering::new(names, &theirs)),
+            Some(NamedAnswer::Refused(problem)) => return Err(problem.into()),
+            None => return Err(Problem::Unexplained.into()),
+        };
+        let [from, to] = [self.from, self.to].map(|ours| renumbering.as_ref().map_or(ours, |it| it.process(ours)));
+        if (frame.from, frame.to) != (to, from) {
+            return Err(Problem::UnknownReceiver.into());
+        }
+        Ok(Dialled { reader, writer, from, to, renumbering, is_fallback: false })
+    }
+
+    async fn by_number(&self, addresses: &[SocketAddr]) -> Result<Dialled, Failure> {
+        let &Dial { from, to, greeting, .. } = self;
+        let (frame, reader, writer) = self.exchange(addresses, &wire::greeting(from, to, greeting)).await?;
+        if Greeting::of(&frame).ok_or(Problem::Unexplained)?.cluster != greeting.cluster {
+            return Err(Problem::OtherCluster.into());
+        }
+        if (frame.from, frame.to) != (to, from) {
+            return Err(Problem::UnknownReceiver.into());
+        }
+        Ok(Dialled { reader, writer, from, to, renumbering: None, is_fallback: self.names.is_some() })
+    }
+
+    /// Opens a connection, sends `greeting`, and reads the frame that answers it.
+    async fn exchange(
+        &self,
+        addresses: &[SocketAddr],
+        greeting: &[u8],
+    ) -> Result<(Frame, FrameReader<ReadHalf>, WriteHalf), Failure> {
+        let connecting = timeout(self.limits.connect_timeout, connect_any(addresses)).await;
+        let stream = connecting.map_err(|_| End::HandshakeTimeout)?.ok_or(End::System)?;
+        stream.set_nodelay(true).map_err(|_| End::System)?;
+        let handshake = async {
+            let (reader, mut writer) = match self.tls {
+                Some((credentials, node)) => {
+                    wire::halves(credentials.connect(node, stream).await.map_err(|_| End::Tls)?)
+                }
+                None => wire::halves(stream),
+            };
+            wire::write(&mut writer, greeting, self.limits.write_timeout).await?;
+            let mut reader = FrameReader::new(reader);
+            Ok((reader.next().await?.ok_or(End::Closed)?, reader, writer))
+        };
+        let outcome = timeout(self.limits.handshake_timeout, handshake).await.map_err(|_| End::HandshakeTimeout)?;
+        outcome.map_err(|end| Failure {
+            end,
+            problem: Some(if end == End::Tls { Problem::Tls } else { Problem::Unexplained }),
+        })
+    }
+}
