@@ -193,9 +193,19 @@ impl<Q: Question> Asking<Q> {
     /// Asks `node` from now on.
     fn turn_to(&mut self, node: usize) {
         (self.node, self.state) = (node, State::Unsent);
+        self.note_late_failure(node);
         self.links.insert(node, self.client.link(node));
         let wait = self.retry.wait(self.attempts + 1, self.client.random());
         self.next = Instant::now() + wait + self.extra_wait;
+    }
+
+    /// A slow lookup or handshake can fail after the request has moved on to another node.
+    fn note_late_failure(&mut self, node: usize) {
+        if let Some(Stage::Ended(why)) = self.links.get(&node).map(|link| link::look(&mut link.stages()))
+            && self.attempts == 0
+        {
+            self.tried.insert(node, why);
+        }
     }
 
     /// Asks nobody for a while. Pauses grow slowly: most often the nodes will have a leader in a moment.
@@ -232,7 +242,10 @@ impl<Q: Question> Asking<Q> {
     /// The wait for a reply, or a pause, is over.
     fn move_on(&mut self) {
         if let Some(why) = self.silence() {
-            self.tried.insert(self.node, why);
+            // A connection that is still being made says less than the failure of the one before.
+            if self.state == State::Sent || !self.tried.contains_key(&self.node) {
+                self.tried.insert(self.node, why);
+            }
             self.silent = Some((self.node, Instant::now() + SILENCE));
             self.client.avoid(self.node);
         } else if self.is_silent(self.client.first()) {

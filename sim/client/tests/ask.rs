@@ -165,6 +165,25 @@ fn after_the_deadline_the_error_says_what_was_tried() {
 }
 
 #[test]
+fn a_slow_refusal_is_not_reported_as_a_timeout() {
+    in_system(async {
+        let slow = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let nodes = [("echo-0", slow.local_addr().unwrap()), ("echo-1", silent.local_addr().unwrap())];
+        let client = Client::new(&Cluster::new("test", nodes));
+        let refuse = async {
+            let connections = (slow.accept().await, silent.accept().await);
+            drop(connections.0);
+            connections.1
+        };
+        let (asked, _open) =
+            tokio::join!(client.ask(Shout(1), retry(20, 800)), tokio::time::timeout(Duration::from_secs(5), refuse));
+        let Err(AskError::Unreached(tried)) = asked else { panic!("no node has answered the greeting") };
+        assert!(!tried.nodes[0].2.contains("timed out") && tried.nodes[1].2.contains("timed out"), "{tried}");
+    });
+}
+
+#[test]
 fn a_client_outlives_the_runtime_that_served_it() {
     in_system(async {
         let rig = Rig::start(&roles(), &[("echo", 1)], &[]);
