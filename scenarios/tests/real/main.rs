@@ -14,6 +14,7 @@ mod identity;
 mod inputs;
 mod ledger;
 mod log;
+mod membership;
 mod operating;
 mod outbound;
 mod outcomes;
