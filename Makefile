@@ -22,6 +22,8 @@ DECODERS := $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
+# The records that an offline edge takes in `log-kills`.
+EDGE_RECORDS := 1000000
 KEYS := 1024 100000
 IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
@@ -225,8 +227,9 @@ outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no clie
 workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
 	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
 
-log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
+log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append, then an edge with EDGE_RECORDS (1000000) and its primary: nothing lost or repeated.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
+	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --locked -p stormproof-scenarios --test real ledger:: -- --ignored --nocapture
 
 procedures: $(RELEASED_PROGRAMS) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
 	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture
@@ -382,9 +385,10 @@ bench-log: ## Measures appends to a replicated log, to three files through a bar
 bench-workspace: ## Measures acknowledged events a second beside the disk's own fsync rate and beside SQLite, in one run.
 	cargo bench --quiet --locked -p stormproof-local --bench append
 
-bench-outbound: ## Measures what the gateway adds to a request, beside nginx as a reverse proxy; needs Python 3, nginx and wrk.
+bench-outbound: ## Measures what the gateway adds to a request, beside nginx, and its memory; needs Python 3, nginx, wrk and GNU time.
 	cargo build --release --locked
-	python3 -B tests/interop/outbound/bench.py $(TARGET)
+	python3 -B tests/interop/outbound/bench.py $(TARGET) latency
+	python3 -B tests/interop/outbound/bench.py $(TARGET) memory
 
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
