@@ -12,7 +12,9 @@ mod deployed;
 mod guards;
 mod identity;
 mod inputs;
+mod ledger;
 mod log;
+mod membership;
 mod operating;
 mod outbound;
 mod outcomes;
@@ -24,6 +26,7 @@ mod snapshot;
 mod territory;
 mod trusted;
 mod undelivered;
+mod unprivileged;
 mod workspace;
 
 use running::program;
