@@ -14,6 +14,7 @@ const MODELLED: [&str; 2] = ["P57", "P59"];
 pub fn defects() -> Vec<DefectInfo> {
     let mut titles: Vec<Title> = [
         archive::planted::Defect::ALL,
+        archive::planted::backfill::Defect::ALL,
         archive::planted::leaks::Defect::ALL,
         archive::planted::repairs::Defect::ALL,
         atproto::planted::Defect::ALL,
@@ -21,6 +22,7 @@ pub fn defects() -> Vec<DefectInfo> {
         atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
         edge::planted::storage::Defect::ALL,
+        edge::ledger::planted::Defect::ALL,
         edge::outbound::planted::Defect::ALL,
         workspace::planted::Defect::ALL,
         workspace::planted::storage::Defect::ALL,
