@@ -9,6 +9,7 @@ use super::state::{Change, Evidence, Open, State};
 use super::{Auditor, Question};
 use crate::identity::document::address;
 use crate::message::{Ask, Operations, Resolve, Standing};
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::standing::{CommitRequest, NotUnderstood, THROTTLED, UNKNOWN};
 use component::Ctx;
 use contract::plan::Directory;
@@ -109,16 +110,15 @@ impl Auditor {
 
     /// Settles an event if that needs no lookup, and returns whether the inquiry is done with it.
     fn explain(&mut self, id: u64, inquiry: &Inquiry, ctx: &mut Ctx<'_, Self>) -> bool {
-        let Some(Open { event, evidence, .. }) = self.state.open.get(&id) else { return true };
-        // Another relay may put its own date on an event that has no signature.
-        let may_be_redated = inquiry.is_by_account && event.commit().is_none();
-        let redated = self.state.recent.similar(event.name()).next().filter(|_| may_be_redated);
+        let Some(open @ Open { event, evidence, .. }) = self.state.open.get(&id) else { return true };
         if *evidence == Evidence::None {
             self.give_up(id, "gap", ctx);
         } else if inquiry.is_in_gap {
             // Evidence has come in since the request, which may have named another account.
             self.postpone(id, ctx);
-        } else if let Some(position) = redated {
+        } else if inquiry.is_by_account
+            && let Some(position) = find_redated(&self.state, open)
+        {
             self.apply(Change::Redated { id, position });
         } else if let Some(verdict) = verdict_by_reason(&event.kind, inquiry.reason.as_deref()) {
             self.judge(id, verdict, ctx);
@@ -200,6 +200,13 @@ impl Auditor {
     }
 }
 
+/// Another relay may put its own date on an event that has no signature. That date cannot be much earlier than the server's.
+fn find_redated(state: &State, Open { event, seen_us, .. }: &Open) -> Option<u64> {
+    let name = event.commit().is_none().then(|| event.name())?;
+    let earliest = name.order.min(*seen_us).saturating_sub(FUTURE_MICROSECONDS);
+    state.recent.find_similar(name, |found| found.order >= earliest)
+}
+
 /// The verdict that follows from the relay's reason; `None` if that does not explain why the event is missing.
 fn verdict_by_reason(kind: &Kind, reason: Option<&str>) -> Option<Verdict> {
     match (kind, reason) {
@@ -233,4 +240,27 @@ fn had_to_accept(event: &Event, mut homes: &[Option<(String, String)>], is_strea
     let Some(first) = homes.iter().position(fits) else { return false };
     let has_never_moved = event.did.starts_with("did:plc:") && homes[..first].iter().all(is_here);
     homes[first..].iter().all(fits) && (has_never_moved || !may_follow_move)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_status_is_not_taken_for_a_new_one_with_another_date() {
+        const HOUR: i64 = 3_600_000_000;
+        let event = |time| Event {
+            number: 1,
+            server: String::new(),
+            seq: 1,
+            did: String::new(),
+            kind: Kind::Account { status: None, time },
+        };
+        let open = Open { event: event(2 * HOUR), seen_us: 3 * HOUR as u64, evidence: Evidence::NotYet };
+        let mut state = State::default();
+        for (time, expected) in [(HOUR, None), (2 * HOUR + 1, Some(2))] {
+            state.apply(Change::Relayed { seq: 1, name: event(time).name(), is_commit: false, at_us: 0 });
+            assert_eq!(find_redated(&state, &open), expected);
+        }
+    }
 }

@@ -121,8 +121,12 @@ impl Auditor {
         let watch = self.agenda.watch(server);
         watch.is_asked = false;
         let Some(standing) = reply else { return self.agenda.poll_at(server, ctx.now()) };
-        let waiting = std::mem::take(&mut watch.waiting);
         self.asks_by_account = CommitRequest::read(standing.status.as_deref()).is_err();
+        if self.asks_by_account && ctx.now() < self.stream.stale_until {
+            watch.quiet_until = self.stream.stale_until;
+            return self.agenda.poll_at(server, ctx.now());
+        }
+        let waiting = std::mem::take(&mut watch.waiting);
         if watch.wants_base {
             self.take_base(server, Base { seq: standing.server_seq, position }, ctx);
         }

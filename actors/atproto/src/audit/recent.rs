@@ -58,13 +58,13 @@ impl Recent {
 
     /// The position of an unmatched event of this name.
     pub(super) fn find(&self, name: Name) -> Option<u64> {
-        self.similar(name)
-            .find(|position| self.index(*position).is_some_and(|index| self.unmatched[index].1.name == name))
+        self.find_similar(name, |found| found == name)
     }
 
-    /// The positions of the unmatched events whose names differ from this one at most by their date.
-    pub(super) fn similar(&self, name: Name) -> impl Iterator<Item = u64> {
-        self.positions.range((key(name), 0)..=(key(name), u64::MAX)).map(|(_, position)| *position)
+    /// The position of an unmatched event whose name `fits`, and differs from this one at most by its date.
+    pub(super) fn find_similar(&self, name: Name, fits: impl Fn(Name) -> bool) -> Option<u64> {
+        let mut positions = self.positions.range((key(name), 0)..=(key(name), u64::MAX)).map(|(_, position)| *position);
+        positions.find(|position| self.index(*position).is_some_and(|index| fits(self.unmatched[index].1.name)))
     }
 
     fn index(&self, position: u64) -> Option<usize> {

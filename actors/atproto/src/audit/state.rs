@@ -15,7 +15,7 @@ use std::ops::RangeBounds;
 pub(super) enum Change {
     /// The mesh has seen an event.
     Sighted {
-        event: Event,
+        event: Box<Event>,
         at_us: u64,
     },
     /// The mesh has gone back, and is followed after this number.
@@ -107,16 +107,16 @@ pub(super) struct Cursors {
     pub sightings: u64,
 }
 
-/// A part of a snapshot.
+/// A part of a snapshot. Events are boxed here and in [`Change`], because most entries of the log are much smaller.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Row {
     Cursors(Cursors),
-    Server(String, Server),
-    Open(u64, Open),
+    Server(String, Box<Server>),
+    Open(u64, Box<Open>),
     Unmatched(u64, Unmatched),
     Span(u64, Span),
     Count(String, Verdict, u64),
-    Finding(u64, Judged),
+    Finding(u64, Box<Judged>),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -135,7 +135,7 @@ impl State {
     /// Applies a change. If that gives an event its verdict, returns the event with its id.
     pub(super) fn apply(&mut self, change: Change) -> Option<(u64, Judged)> {
         match change {
-            Change::Sighted { event, at_us } => return self.on_sighted(event, at_us),
+            Change::Sighted { event, at_us } => return self.on_sighted(*event, at_us),
             Change::MeshRewound { after } => self.cursors.mesh = FollowEvents { after, name: None },
             Change::Relayed { seq, name, is_commit, at_us } => {
                 self.cursors.relay = seq;
@@ -311,23 +311,23 @@ impl State {
     pub(super) fn rows(&self) -> impl Iterator<Item = Row> {
         let counts = self.report.counts.iter();
         std::iter::once(Row::Cursors(self.cursors))
-            .chain(self.servers.iter().map(|(address, server)| Row::Server(address.clone(), server.clone())))
-            .chain(self.open.iter().map(|(id, open)| Row::Open(*id, open.clone())))
+            .chain(self.servers.iter().map(|(address, server)| Row::Server(address.clone(), server.clone().into())))
+            .chain(self.open.iter().map(|(id, open)| Row::Open(*id, open.clone().into())))
             .chain(self.recent.unmatched.iter().map(|(position, event)| Row::Unmatched(*position, *event)))
             .chain(self.recent.spans.iter().map(|(subject, span)| Row::Span(*subject, *span)))
             .chain(counts.map(|((server, verdict), count)| Row::Count(server.clone(), *verdict, *count)))
-            .chain(self.report.missing.iter().map(|(number, judged)| Row::Finding(*number, judged.clone())))
+            .chain(self.report.missing.iter().map(|(number, judged)| Row::Finding(*number, judged.clone().into())))
     }
 
     pub(super) fn restore(&mut self, row: Row) {
         match row {
             Row::Cursors(cursors) => self.cursors = cursors,
-            Row::Server(address, server) => _ = self.servers.insert(address, server),
-            Row::Open(id, open) => self.insert(id, open),
+            Row::Server(address, server) => _ = self.servers.insert(address, *server),
+            Row::Open(id, open) => self.insert(id, *open),
             Row::Unmatched(position, event) => _ = self.recent.add(position, event),
             Row::Span(subject, span) => self.recent.set_span(subject, span),
             Row::Count(server, verdict, count) => _ = self.report.counts.insert((server, verdict), count),
-            Row::Finding(number, judged) => self.report.keep(number, judged),
+            Row::Finding(number, judged) => self.report.keep(number, *judged),
         }
     }
 }

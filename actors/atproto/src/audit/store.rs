@@ -9,7 +9,8 @@ use journal::Log;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-const LOG: (&str, u64) = ("audit.log", 2 << 20);
+/// The files are small, because a start decodes each one whole.
+const LOG: (&str, u64) = ("audit.log", 512 << 10);
 /// Entries are appended in groups of about this size.
 const APPEND_BYTES: usize = 256 * 1024;
 /// A new snapshot is written once the log has this many entries beyond twice the size of the state.
@@ -18,6 +19,8 @@ const SLACK_ENTRIES: usize = if cfg!(test) { 10 } else { 50_000 };
 const RESTATED: usize = 1_000;
 
 /// An entry of the log. Another format, or another meaning of a change, needs a new variant.
+///
+/// The limits in `recent.rs` are part of that meaning: with lower ones, a replay could forget an event before its match.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
     Change(Change),

@@ -17,6 +17,8 @@ use contract::{Blob, Duration, Halt, Time, mark};
 const OPEN_MAX: usize = 200_000;
 /// After a gap, the audit reads at most this many old events. The public relay's window has over a hundred million.
 const BACKLOG_MAX: u64 = 50_000;
+/// The progress that another relay reports can be this old. The reference relay stores it every 4 s.
+const PROGRESS_AGE: Duration = Duration::from_secs(5);
 /// A mesh counts as one of an earlier release once it has ignored [`FollowEvents`] this often, but answered [`Follow`].
 const OLD_MESH_REPLIES: u32 = 3;
 
@@ -31,6 +33,8 @@ pub(super) struct RelayStream {
     pub alive: Duration,
     /// Whether the audit has yet to learn, after a gap, how far ahead the relay is.
     needs_head: bool,
+    /// Until this time, another relay may report its progress from before the end of the last gap, which is too low for a base.
+    pub stale_until: Time,
 }
 
 /// Which requests the mesh answers.
@@ -92,7 +96,7 @@ impl Auditor {
                 continue;
             }
             let server = event.server.clone();
-            self.apply(Change::Sighted { event, at_us: wall_us(ctx) });
+            self.apply(Change::Sighted { event: Box::new(event), at_us: wall_us(ctx) });
             let id = self.state.cursors.sightings;
             if self.state.open.contains_key(&id) {
                 self.agenda.fresh.insert(id, self.stream.alive);
@@ -188,6 +192,10 @@ impl Auditor {
 
     /// Events may have passed unseen, so every server needs a new base, and earlier replies of the relay prove nothing.
     fn note_gap(&mut self, cursor: u64, ctx: &mut Ctx<'_, Self>) {
+        // A first contact or a skipped backlog leaves a gap that ended long ago. Any other may have ended just now.
+        if cursor > 0 && cursor == self.state.cursors.relay {
+            self.stream.stale_until = ctx.now() + PROGRESS_AGE;
+        }
         self.apply(Change::Gap { cursor });
         ctx.emit(Fact::Gap {});
         self.stream.needs_head = true;

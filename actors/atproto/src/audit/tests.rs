@@ -233,7 +233,7 @@ fn a_gap_spoils_only_what_may_have_passed_in_it() {
     world.expire();
     world.pass_commit(ANNA);
     world.drop_commit(ANNA);
-    world.run(1);
+    world.run(6);
     world.drop_commit(WEB);
     assert_eq!(world.missing(), "3 hidden, 1 unverifiable");
 }
@@ -324,7 +324,11 @@ fn a_restored_mesh_causes_no_accusation() {
     world.pass_commit(ANNA);
     world.run(1);
     let lost = std::mem::take(&mut world.sightings);
-    world.run(1);
+    // The relay still reports its progress from before that commit.
+    world.lag = 1;
+    world.run(3);
+    world.lag = 0;
+    world.run(3);
     world.sightings = lost;
     world.drop_commit(ANNA);
     assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
@@ -354,7 +358,7 @@ fn change((choice, account, number): (u8, u8, u64)) -> Change {
         0 => Change::Gap { cursor: number },
         1 => Change::Based { server, base: Base { seq: number, position: u64::from(account) * 4 } },
         2 => Change::Judged { id: account.into(), verdict: Verdict::Hidden, at_us: number },
-        3..7 => Change::Sighted { event, at_us: number },
+        3..7 => Change::Sighted { event: Box::new(event), at_us: number },
         _ => Change::Relayed { seq: number, name, is_commit: true, at_us: number },
     }
 }
