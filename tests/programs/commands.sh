@@ -24,7 +24,8 @@ read_all() {
         case $from,$to in
             record-*) received "$from" ;;
             1,*)
-                received "record-$to"
+                # A weight may decay a little. A greater one than was sent counts as a second delivery.
+                [ "$weight" -lt $((WEIGHT - 1)) ] || received "record-$to"
                 [ "$weight" -le $WEIGHT ] || received "record-$to"
                 ;;
         esac

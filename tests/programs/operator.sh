@@ -54,9 +54,10 @@ store() {
     # shellcheck disable=SC2086 # The command has several words.
     until perform 34 $command --json --deadline 1 ${token:+--retry "$token"} "$@"; do
         member resume_line "$output"
-        shift $((${value:-1} - 1))
+        [ -n "$value" ] || continue
+        shift $((value - 1))
         member retry "$output"
-        token=${value:-$token}
+        token=$value
     done
     for record in $records; do fact delivery.acked "\"message\": \"$record\""; done
 }

@@ -10,7 +10,8 @@ remember() { until mktemp notes/synced-XXXXXXXX >/dev/null && sync notes; do sle
 # Faults also end this script. Like an operator, it then repeats the phase that it had not finished.
 begins() {
     phase=$1
-    [ ! -e "notes/$phase" ] && IFS=' ,}' read -r _ step _ delay _ fault _ <&3
+    [ ! -e "notes/$phase" ] || return 1
+    IFS=' ,}' read -r _ step _ delay _ fault _ <&3 || fail "each phase needs a step: raise limits.requests"
 }
 
 finished() {

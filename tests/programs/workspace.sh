@@ -28,7 +28,7 @@ insist 37 workspace log w --json
 digests=
 for event in $output; do
     member payload "$event"
-    digests=${digests:+$digests,}$value
+    [ -z "$value" ] || digests=${digests:+$digests,}$value
 done
 fact log.read "\"log\": \"w\", \"from\": 1, \"digests\": [$digests]"
 insist 37 workspace verify w

@@ -137,7 +137,7 @@ impl Appender<'_> {
         self.commit()
     }
 
-    /// Appends every event before the end of the input, a bad line or a signal.
+    /// Appends every event before the end of the input or a bad line. After a signal, it only finishes its batch.
     fn append_stream(&mut self) -> Result<(), Failure> {
         let (sender, input) = mpsc::sync_channel(READ_AHEAD);
         let signal = StopFlag::default();
