@@ -196,11 +196,13 @@ impl Os {
         }
     }
 
-    /// Notes that the running thread has made a system call.
-    #[cold]
-    pub(super) fn leave_busy_wait(&mut self) {
-        let has_slept = std::mem::take(&mut self.threads.running_mut().busy).sleeps > 0;
-        self.busy.has_left_a_loop |= has_slept;
+    /// Notes that the running thread has made a system call, and so has left any waiting loop.
+    #[inline]
+    pub(super) fn note_call(&mut self) {
+        if !self.outside.tape.overruns.is_empty() {
+            self.busy.has_left_a_loop |= std::mem::take(&mut self.threads.running_mut().busy).sleeps > 0;
+        }
+        self.preemption.note_call();
     }
 
     /// Fails the run of a thread whose slice has ended near the time limit.

@@ -293,12 +293,7 @@ impl Os {
             (_, private::PREEMPT) => return self.preempt(),
             (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
             (_, private::BUSY_WAIT) => return self.sleep_in_loop(),
-            _ => {
-                if !self.outside.tape.overruns.is_empty() {
-                    self.leave_busy_wait();
-                }
-                self.preemption.note_call();
-            }
+            _ => self.note_call(),
         }
         let before = self.outside.now;
         if !call.has_waited {
