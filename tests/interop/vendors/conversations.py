@@ -144,11 +144,12 @@ def fees(gpt: OpenAI, claude: Anthropic) -> None:
     """Searches and a fixed region cost extra, and a stream with only an error costs nothing."""
     gpt.responses.create(model="model", input=PROMPT, tools=[{"type": "web_search"}])
     assert list(gpt.responses.create(model="model", input=PROMPT, tools=[{"type": "web_search"}], stream=True))
-    request = SHORT | {"max_tokens": 200, "tools": [{"type": "web_search_20250305", "name": "web_search"}]}
+    request: Json = SHORT | {"max_tokens": 200, "tools": [{"type": "web_search_20250305", "name": "web_search"}]}
     assert claude.messages.create(**request, inference_geo="us").usage.inference_geo == "us"
     assert list(claude.messages.create(**request, inference_geo="us", stream=True))
+    request["model"] = "model-overloaded"
     with rejected("Overloaded"):
-        list(claude.messages.create(**request | {"model": "model-overloaded"}, stream=True))
+        list(claude.messages.create(**request, stream=True))
 
 
 def parallel(client: OpenAI) -> None:

@@ -7,6 +7,8 @@ use crate::tariff::Charge;
 pub(super) const TIMEOUTS: [u16; 2] = [504, 524];
 /// The lines of a stream that carry no data begin with one of these.
 const FRAMING: [&[u8]; 4] = [b":", b"event:", b"id:", b"retry:"];
+/// The lists in which services return their work. An error beside one of them is only a partial failure.
+const RESULTS: [&str; 6] = ["output", "content", "candidates", "data", "results", "embeddings"];
 
 /// Follows a reply until it shows anything other than an error.
 #[derive(Debug, Default)]
@@ -38,7 +40,7 @@ impl EarlyFailure {
             || !error.is_empty()
             || !event.field("error").get::<String>().is_empty();
         match event.word("type") {
-            _ if event.has_items("output") || event.has_items("data") || response.has_items("output") => {
+            _ if RESULTS.iter().any(|list| event.has_items(list) || response.has_items(list)) => {
                 self.has_content = true;
             }
             _ if is_error => {

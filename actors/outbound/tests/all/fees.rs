@@ -110,6 +110,7 @@ fn a_reply_with_only_an_error_costs_what_an_error_reply_costs() {
         (stream(&[used(error.clone())]), "2 for 12"),
         (stream(&[beside("a")]), "2017 for about 13058"),
         (stream(&[typed("response.output_item.added"), error]), "2016 for about 13048"),
+        (json!({ "error": "cut short", "content": [{ "text": "a" }] }).to_string(), "reserved"),
         (json!({ "error": null }).to_string(), "reserved"),
     ] {
         assert_eq!(charged(FULL, &body), expected, "{body}");
