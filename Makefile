@@ -22,6 +22,8 @@ DECODERS := $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
+# The records that an offline edge takes in `log-kills`.
+EDGE_RECORDS := 1000000
 KEYS := 1024 100000
 IDENTITIES := 10000000
 # What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
@@ -36,7 +38,7 @@ MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The programs from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released
-RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6)
+RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6 1ecfe18)
 PROCEDURES := idle load
 # Where the servers that Debian lacks are installed.
 SERVERS := $(TARGET)/servers
@@ -185,7 +187,7 @@ guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and re
 hosted: ## Sweeps tokio programs, ours among them, over HOSTED_SEEDS (0..1000).
 	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
-programs: ## Sweeps SQLite, Redis, NATS, etcd and our own node over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
+programs: ## Sweeps SQLite, Redis, NATS, etcd and our own nodes and commands over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
 	cargo build --release --locked
 	python3 -B tests/programs/check.py $(TARGET)/release/stormproof $(HOSTED_SEEDS) $(CASES)
 
@@ -225,8 +227,9 @@ outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no clie
 workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
 	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
 
-log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append: nothing lost, nothing repeated, no gap.
+log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append, then an edge with EDGE_RECORDS (1000000) and its primary: nothing lost or repeated.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
+	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --locked -p stormproof-scenarios --test real ledger:: -- --ignored --nocapture
 
 procedures: $(RELEASED_PROGRAMS) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
 	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture
@@ -390,9 +393,10 @@ bench-outbound: ## Measures what the gateway adds to a request, beside nginx, an
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
 
-bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
+bench-archive: ## Compares archive layouts for size and read cost, and checks how commits, memory and repairs scale.
 	cargo build --release --locked -p stormproof-archive --example reduction
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
+	cargo run --release --locked -p stormproof-archives --example growth
 
 bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
 	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)

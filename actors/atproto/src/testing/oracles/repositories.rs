@@ -1,8 +1,10 @@
 //! Compares the archive with the servers' repositories, behind a relay that bars and hides nothing. Needs the workload `comparison`.
 //!
 //! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
+//!   An account from before the run counts once the relay has passed on a commit of it, or it has written and has never moved.
 //! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
 //! - **V4** The archive takes no tree that no server had.
+//! - **V5** When the archive stops warning of an account, it shows no record that was deleted by the last commit that it knows of.
 //!
 //! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
 
@@ -20,7 +22,12 @@ component::facts! {
         Requested {} = "comparison.requested",
         Wrote { did: String, rev: String, before: u64, tree: u64, records: Vec<String> } = "server.wrote",
         Status { did: String, moves: u32, is_active: bool } = "server.status",
+        /// The events of an account up to this revision expired before the run.
+        Old { did: String, rev: String } = "server.old_account",
+        Relayed { did: String } = "relay.sent",
         Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
+        /// The archive no longer warns of an account that it knew to have reached this revision.
+        Unmarked { did: String, rev: Option<String> } = "archive.unmarked",
     }
 }
 
@@ -52,6 +59,18 @@ struct Hosted {
     tree: u64,
     moves: u32,
     is_active: bool,
+    /// The last revision from before the run, if the account is that old.
+    old_rev: Option<String>,
+    is_relayed: bool,
+    /// The tree of each revision.
+    trees: BTreeMap<String, u64>,
+}
+
+impl Hosted {
+    /// Whether the relay has to know the account. A move may void the only commits that an old account has made in the run.
+    fn is_due(&self) -> bool {
+        self.is_relayed || self.old_rev.as_ref().is_none_or(|old| *old < self.rev && self.moves == 0)
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -72,6 +91,23 @@ pub(super) fn apply(records: &mut Records, changes: &[String]) {
 }
 
 impl Repositories {
+    fn check_unmarked(&self, did: &str, rev: &str) -> Result<(), Violation> {
+        let Some(account) = self.archived.get(did).and_then(|history| history.values().next_back()) else {
+            return Ok(());
+        };
+        let revisions = self.hosted.get(did).into_iter().flat_map(|hosted| &hosted.trees);
+        let since = Vec::from_iter(revisions.skip_while(|(known, _)| *known != rev).map(|(_, tree)| *tree));
+        // The archive's own tree counts unless it is older than that revision.
+        let tree = since.first().filter(|_| !since.contains(&account.tree)).unwrap_or(&account.tree);
+        let Some(signed) = self.trees.get(tree).filter(|_| self.is_requested) else { return Ok(()) };
+        match account.records.iter().find(|(path, contents)| signed.get(*path) != Some(contents)) {
+            Some((path, _)) => {
+                Err(Self::broken("V5", "the archive shows a deleted record without a warning", format!("{did}/{path}")))
+            }
+            None => Ok(()),
+        }
+    }
+
     fn take(&mut self, seq: u64, did: String, kind: &str, changes: &[String], tree: u64) {
         // After a restart or a restore, the archive goes on from an earlier message.
         for history in self.archived.values_mut() {
@@ -96,7 +132,7 @@ impl Oracle for Repositories {
     type Fact = Fact;
     const NAME: &'static str = "repositories";
     const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";
-    const INVARIANTS: &'static [&'static str] = &["V4", Violation::MARKS];
+    const INVARIANTS: &'static [&'static str] = &["V4", "V5", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
         match fact {
@@ -106,9 +142,16 @@ impl Oracle for Repositories {
                 apply(&mut all, &records);
                 self.trees.insert(tree, all);
                 let account = self.hosted.entry(did).or_default();
+                account.trees.insert(rev.clone(), tree);
                 if rev > account.rev {
                     account.rev = rev;
                     account.tree = tree;
+                }
+            }
+            Fact::Old { did, rev } => self.hosted.entry(did).or_default().old_rev = Some(rev),
+            Fact::Relayed { did } => {
+                if let Some(account) = self.hosted.get_mut(&did) {
+                    account.is_relayed = true;
                 }
             }
             Fact::Status { did, moves, is_active } => {
@@ -122,6 +165,7 @@ impl Oracle for Repositories {
                 return Err(Self::broken("V4", "the archive has a forged tree", format!("message {seq} of {did}")));
             }
             Fact::Took { seq, did, kind, records, tree } => self.take(seq, did, &kind, &records, tree),
+            Fact::Unmarked { did, rev } => return self.check_unmarked(&did, &rev.unwrap_or_default()),
         }
         Ok(())
     }
@@ -135,7 +179,7 @@ impl Oracle for Repositories {
             return None;
         }
         let none = Records::new();
-        for (did, hosted) in &self.hosted {
+        for (did, hosted) in self.hosted.iter().filter(|(_, hosted)| hosted.is_due()) {
             let expected = self.trees.get(&hosted.tree).filter(|_| hosted.is_active).unwrap_or(&none);
             let archived = self.archived.get(did).and_then(|history| history.values().next_back());
             let shown = archived.filter(|account| !account.is_off).map_or(&none, |account| &account.records);
@@ -151,8 +195,9 @@ impl Oracle for Repositories {
     fn promises(&self) -> Option<Promises> {
         // Empty repositories match any archive, so a run without records is inconclusive.
         let is_tested = self.is_requested && !self.trees.values().all(Records::is_empty);
-        let compared = self.hosted.keys().filter(|did| is_tested && self.archived.contains_key(*did)).count();
-        let promises = Promises::new(self.hosted.len(), "hosted", compared, "compared with the archive");
+        let due = self.hosted.iter().filter(|(_, hosted)| hosted.is_due());
+        let compared = due.clone().filter(|(did, _)| is_tested && self.archived.contains_key(*did)).count();
+        let promises = Promises::new(due.count(), "hosted", compared, "compared with the archive");
         Some(if self.is_requested { promises.expecting_some() } else { promises })
     }
 }

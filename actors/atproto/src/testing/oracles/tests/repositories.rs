@@ -5,6 +5,21 @@ use component::oracle;
 use component::trial::check;
 
 #[test]
+fn an_account_without_a_mark_may_lack_records_but_shows_no_deleted_one() {
+    let history = "client comparison.requested
+        pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5 a/2:6]
+        archive archive.took seq=1 did=anna kind=commit records=[a/1:5] tree=1
+        pds server.wrote did=anna rev=b before=1 tree=2 records=[a/1:0]
+        archive archive.unmarked did=anna";
+    let listed = "archive archive.unmarked did=anna rev=b";
+    let streamed = "archive archive.took seq=2 did=anna kind=commit records=[] tree=2
+        archive archive.unmarked did=anna";
+    for end in [listed, streamed] {
+        check(oracle::<Repositories>(), &format!("{history}\n{end} <- V5"));
+    }
+}
+
+#[test]
 fn the_archive_must_come_to_equal_the_repositories() {
     check(
         oracle::<Repositories>(),
@@ -39,4 +54,20 @@ fn a_run_without_records_tests_nothing_and_is_no_stall() {
     }
     let report = component::internal::Report::of(repositories.promises().unwrap());
     assert_eq!((report.made, report.tested, report.expects_some), (1, 0, true));
+}
+
+#[test]
+fn an_old_account_counts_whole_once_it_has_written_or_was_relayed() {
+    for wakes in ["pds server.wrote did=anna rev=b before=1 tree=2 records=[a/2:6]", "relay relay.sent did=anna"] {
+        let history = format!(
+            "client comparison.requested
+            pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5]
+            pds server.old_account did=anna rev=a
+            pds server.status did=anna moves=0 is_active=true
+            pending nothing
+            {wakes}
+            pending the archive lacks a/1"
+        );
+        check(oracle::<Repositories>(), &history);
+    }
 }
