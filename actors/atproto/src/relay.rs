@@ -11,6 +11,7 @@ mod entry;
 mod tests;
 mod window;
 
+use crate::audit::internal::WasRefused;
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
@@ -125,6 +126,7 @@ impl Service for Relay {
         for server in &servers {
             relay.intake.open(server, ctx);
         }
+        relay.intake.reconsider_left_out();
         ctx.set_timer(Timer::KeepAlive, config.outlet.keep_alive);
         Ok(relay)
     }
@@ -177,6 +179,7 @@ impl Service for Relay {
                 }
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
+                self.intake.mark_left_out(self.config.server_accounts, ctx)?;
                 self.pace(ctx);
                 self.window.reply_to_waiting(ctx);
                 self.watchdog.check(&self.intake, ctx);
@@ -202,13 +205,28 @@ component::config! {
     }
 }
 
-/// A relay with the settings that [`Config`] cannot take, because programs construct it.
+component::hears! {
+    /// [`Heard`], and the request that only the audit sends.
+    pub(crate) enum Input {
+        Subscribe(Request<Subscribe>),
+        Standing(Request<message::Ask>),
+        Crawl(Request<Crawl>),
+        Hosts(Request<Hosts>),
+        Repos(Request<Repos>),
+        Batch(Reply<Subscribe>),
+        Resolved(Reply<Resolve>),
+        Verified(Reply<Verify>),
+        WasRefused(Request<WasRefused>),
+    }
+}
+
+/// A relay with the settings and requests that the released [`Config`] and [`Heard`] cannot take.
 #[derive(Clone, Debug)]
 pub(crate) struct RelayV2(Relay);
 
 impl Service for RelayV2 {
     type Config = ConfigV2;
-    type Heard = Heard;
+    type Heard = Input;
     type Timer = Timer;
 
     fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -217,7 +235,26 @@ impl Service for RelayV2 {
         Ok(RelayV2(relay))
     }
 
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let heard = match input {
+            Input::Subscribe(message) => Heard::Subscribe(message),
+            Input::Standing(message) => Heard::Standing(message),
+            Input::Crawl(message) => Heard::Crawl(message),
+            Input::Hosts(message) => Heard::Hosts(message),
+            Input::Repos(message) => Heard::Repos(message),
+            Input::Batch(message) => Heard::Batch(message),
+            Input::Resolved(message) => Heard::Resolved(message),
+            Input::Verified(message) => Heard::Verified(message),
+            Input::WasRefused(Request { call, question: WasRefused { server, seq } }) => {
+                self.0.write_all(&mut ctx.lend())?;
+                let was_refused = self.0.intake.may_have_refused(&server, seq);
+                if was_refused {
+                    ctx.mark(mark!("relay.refusal_admitted", server = server, seq = seq));
+                }
+                call.reply(was_refused, ctx);
+                return Ok(());
+            }
+        };
         self.0.hear(heard, &mut ctx.lend())
     }
 
@@ -249,7 +286,8 @@ impl Relay {
             return;
         }
         let server = arrival.server.0;
-        let sync = self.sync_after(&arrival);
+        let was_left_out = self.intake.readmit(&arrival, ctx);
+        let sync = self.sync_after(&arrival, was_left_out);
         for arrival in [arrival].into_iter().chain(sync) {
             self.intake.note(server, &arrival.did, &arrival.what);
             let event = self.event(arrival, self.window.next() + self.unwritten.len() as u64);
@@ -259,9 +297,13 @@ impl Relay {
     }
 
     /// The `#sync` that tells consumers to fetch a repository, if this commit does not follow from the last one.
-    fn sync_after(&self, arrival: &Arrival) -> Option<Arrival> {
+    fn sync_after(&self, arrival: &Arrival, was_left_out: bool) -> Option<Arrival> {
         let Ok(Frame::Commit(event)) = Frame::decode(&arrival.message) else { return None };
-        if event.prev_data? == self.intake.head(&arrival.did)?.data {
+        let is_broken = match self.intake.head(&arrival.did) {
+            Some(head) => event.prev_data? != head.data,
+            None => was_left_out && event.since.is_some(),
+        };
+        if !is_broken {
             return None;
         }
         let block = Blocks::read(event.blocks).ok()?.get(&event.commit)?;
@@ -343,9 +385,14 @@ impl Relay {
             return true;
         }
         if let Some(why) = self.bars(server.0, did) {
+            self.intake.note_decision(server.0, server.1, true);
             if why == THROTTLED {
                 if let Some(New { head, .. }) = new {
                     self.intake.note_throttled(server.0, did, since(message), head.rev);
+                }
+                // Any server may send an `#identity`, so that does not show that the account is there.
+                if !matches!(what, What::Identity) {
+                    self.intake.note_left_out(server.0, did);
                 }
                 let server = self.intake.address(server.0).to_owned();
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));

@@ -4,6 +4,7 @@
 //! account's events from its stream, so a relay that lags passes their numbers without ever getting them.
 
 use super::Intake;
+use super::refusals::Refusals;
 use crate::identity::syntax::Tid;
 use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
 use crate::stream::store::records::{OnceThrottled, Record, Skipped, Throttled, Upgrade};
@@ -14,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Omissions {
+    pub(super) refusals: Refusals,
     upgrade: Upgrade,
     is_upgrade_new: bool,
     /// By the server's address.
@@ -40,6 +42,7 @@ impl Omissions {
     pub(super) fn rows(&mut self, store: &Store, disk: &mut Disk<'_>) -> Result<Vec<Row>, Halt> {
         let mut rows = Vec::from_iter(std::mem::take(&mut self.is_upgrade_new).then(|| self.upgrade.row("")));
         rows.extend(std::mem::take(&mut self.changed).iter().map(|server| self.skipped[server].row(server)));
+        rows.extend(self.refusals.take_rows());
         for (key, links) in std::mem::take(&mut self.throttled) {
             let Throttled(mut revs) = Throttled::get(&key, store, disk)?.unwrap_or_default();
             for Link { since, rev } in links {
@@ -84,7 +87,9 @@ impl Intake {
         for (server, row) in store.with_prefix(&Skipped::key(""), &mut ctx.disk())? {
             skipped.insert(String::from_utf8_lossy(&server).into_owned(), Skipped::decode(&row)?);
         }
-        self.accounts.omissions = Some(Omissions { upgrade, is_upgrade_new, skipped, ..Omissions::default() });
+        let refusals = Refusals::read(store, &mut ctx.disk())?;
+        self.accounts.omissions =
+            Some(Omissions { refusals, upgrade, is_upgrade_new, skipped, ..Omissions::default() });
         Ok(())
     }
 
@@ -93,6 +98,28 @@ impl Intake {
         let key = Throttled::key(did, self.address(server));
         if let Some(omissions) = &mut self.accounts.omissions {
             omissions.throttled.entry(key).or_default().push(Link { since, rev });
+        }
+    }
+
+    /// Remembers that an account has found no room, even if none of its commits was barred.
+    pub(crate) fn note_left_out(&mut self, server: u32, did: &str) {
+        let key = Throttled::key(did, self.address(server));
+        if let Some(omissions) = &mut self.accounts.omissions {
+            omissions.throttled.entry(key).or_default();
+        }
+        self.resync.readmissions.request(server as usize);
+    }
+
+    /// Whether the account has ever found no room on this server. After a failed read, the owner halts before it writes.
+    pub(super) fn was_left_out(&mut self, server: u32, did: &str, disk: &mut Disk<'_>) -> bool {
+        let (Some(store), Some(omissions)) = (&self.accounts.store, &self.accounts.omissions) else { return false };
+        let key = Throttled::key(did, self.address(server));
+        match Throttled::get(&key, store, disk) {
+            Ok(stored) => stored.is_some() || omissions.throttled.contains_key(&key),
+            Err(failure) => {
+                self.accounts.failure = Some(failure);
+                false
+            }
         }
     }
 
@@ -119,6 +146,6 @@ impl Intake {
 }
 
 /// Keeps the order of revisions.
-fn number(rev: Tid) -> u64 {
+pub(super) fn number(rev: Tid) -> u64 {
     rev.microseconds() << 10 | u64::from(rev.clock())
 }
