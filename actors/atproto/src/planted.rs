@@ -16,10 +16,12 @@ mod commits {
     }
 }
 
-/// Defects of a relay that joins an old network.
+/// Defects of a relay or an audit that joins an old network.
 pub mod joining {
     component::defects! {
         P207 FirstContactIsGap = "the relay takes the events from before its first contact with a server for lost",
+        P208 LateBase = "the audit takes a server's base only when one of its events is already missing",
+        P209 ForgetsAtRestart = "the audit forgets its cursors and findings when it restarts",
     }
 }
 
