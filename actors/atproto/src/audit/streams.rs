@@ -227,8 +227,8 @@ impl Auditor {
     }
 
     /// Skips most of a long backlog. The bases cover only new events, and those would have to wait behind it.
-    pub(super) fn on_head(&mut self, reply: Option<Standing>, ctx: &mut Ctx<'_, Self>) {
-        let start = reply.as_ref().map_or(0, |standing| standing.seq.saturating_sub(BACKLOG_MAX));
+    pub(super) fn on_head(&mut self, reply: Option<&Standing>, ctx: &mut Ctx<'_, Self>) {
+        let start = reply.map_or(0, |standing| standing.seq.saturating_sub(BACKLOG_MAX));
         if start > self.state.cursors.relay {
             self.note_gap(start, ctx);
             self.subscribe(true, ctx);

@@ -379,3 +379,13 @@ proptest! {
         prop_assert_eq!(restored, state);
     }
 }
+
+#[test]
+fn a_sync_after_a_move_may_have_passed_from_the_earlier_server() {
+    for (homes, expected) in [(vec![ELSEWHERE, SERVER], "1 unverifiable"), (vec![SERVER], "1 hidden")] {
+        let mut world = World { homes, ..World::new() };
+        let (rev, commit) = (Tid::new(1, 0).unwrap(), Cid::of_raw(b""));
+        world.sight(ANNA, Kind::Commit { rev, commit, key: KEY.to_owned(), may_be_sync: true });
+        assert_eq!(world.missing(), expected);
+    }
+}
