@@ -227,10 +227,12 @@ impl Image {
                     assert!(next > at, "reading goes forward");
                     let place = self.start + at as u64..self.start + next as u64;
                     if let Ok(group) = Group::decode(body, scan.wanted, place.clone()) {
-                        // An earlier attempt may have found this record already.
-                        if let Err(index) = found.binary_search_by_key(&place.start, |known| known.place.start) {
-                            found.insert(index, group);
-                        }
+                        // An earlier attempt may have found this record already. It may also have got bytes from
+                        // before a `patch`, which keeps the file's checksums but moves its records.
+                        let before = found.partition_point(|known| known.place.end <= place.start);
+                        let after = found.partition_point(|known| known.place.start < place.end);
+                        found.drain(before..after);
+                        found.insert(before, group);
                     } else {
                         damaged_to = damaged_to.max(place.end);
                     }

@@ -90,3 +90,21 @@ fn the_bytes_of_another_file_are_no_records_here() {
     let (_, contents) = Segment::open::<u8>(paths[0], &mut Disk::new(&mut disk)).unwrap();
     assert!(contents.groups.is_empty());
 }
+
+#[test]
+fn a_stale_read_from_before_a_patch_is_corrected_by_the_next_read() {
+    let mut disk = FakeDisk::default();
+    let name = Names::new(0).next("patched.log");
+    let write = |first: &str, disk: &mut FakeDisk| {
+        let entries = [first, "second", "third"];
+        Segment::create(name, &mut Disk::new(disk), |draft| entries.iter().try_for_each(|it| draft.add(&[it])))
+            .unwrap();
+    };
+    write("lost", &mut disk);
+    let mut stale = disk.bytes(&name.to_string()).to_vec();
+    stale[0] ^= 1;
+    write("", &mut disk);
+    disk.misread(&name.to_string(), stale);
+    let (_, contents) = Segment::open::<String>(name, &mut Disk::new(&mut disk)).unwrap();
+    assert_eq!(Vec::from_iter(contents.into_entries()), ["", "second", "third"]);
+}
