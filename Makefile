@@ -38,7 +38,7 @@ MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The programs from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
 RELEASED := $(abspath $(TARGET))/released
-RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6)
+RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6 1ecfe18)
 PROCEDURES := idle load
 # Where the servers that Debian lacks are installed.
 SERVERS := $(TARGET)/servers
@@ -187,7 +187,7 @@ guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and re
 hosted: ## Sweeps tokio programs, ours among them, over HOSTED_SEEDS (0..1000).
 	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
-programs: ## Sweeps SQLite, Redis, NATS, etcd and our own node over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
+programs: ## Sweeps SQLite, Redis, NATS, etcd and our own nodes and commands over HOSTED_SEEDS, or only CASES; needs Python 3.11, apt and micromamba.
 	cargo build --release --locked
 	python3 -B tests/programs/check.py $(TARGET)/release/stormproof $(HOSTED_SEEDS) $(CASES)
 
@@ -393,9 +393,10 @@ bench-outbound: ## Measures what the gateway adds to a request, beside nginx, an
 bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
 	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
 
-bench-archive: ## Compares archive layouts (by account, stream order, columnar) for size and read cost, with 100,000 accounts.
+bench-archive: ## Compares archive layouts for size and read cost, and checks how commits, memory and repairs scale.
 	cargo build --release --locked -p stormproof-archive --example reduction
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
+	cargo run --release --locked -p stormproof-archives --example growth
 
 bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
 	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
