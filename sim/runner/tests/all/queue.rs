@@ -281,7 +281,7 @@ fn a_result_that_was_left_in_the_queue_is_run_again_once_a_missing_file_appears(
     static HAS_RUN: AtomicBool = AtomicBool::new(false);
     let folder = Folder::new("queue-inputs");
     let passing = folder.write("passing.toml", &PASSING.replace("requests = 40", "requests = 1"));
-    let file = FILE.get_or_init(|| format!("{passing}.conf"));
+    FILE.get_or_init(|| format!("{passing}.conf"));
     let mut seeking = registry();
     // Each run makes its oracles, and then looks for the file as an executable would.
     let make = || {
@@ -297,6 +297,6 @@ fn a_result_that_was_left_in_the_queue_is_run_again_once_a_missing_file_appears(
         HAS_RUN.swap(false, Relaxed)
     };
     assert_eq!([has_run(), has_run()], [true, false]);
-    std::fs::write(file, "").unwrap();
+    folder.write("passing.toml.conf", "");
     assert!(has_run());
 }
