@@ -45,6 +45,13 @@ running="$running $!"
 "$stormproof" atproto crawl --cluster "$cluster" $server > /dev/null
 node "$peers/consume.js" $relay $directory > "$folder/relayed" 2> "$folder/consumer" &
 running="$running $!"
+# A replay leaves out deleted records, so the client must follow live before the first deletion. One empty account shows that it does.
+node "$peers/act.js" $server 1 0 > /dev/null
+waited=0
+until [ -s "$folder/relayed" ]; do
+    [ $((waited += 1)) -le 120 ] || { echo "the protocol's client gets no event from the relay" >&2; fail "$folder/consumer"; }
+    sleep 1
+done
 
 follow() { exec "$stormproof" atproto follow "ws://localhost:2583" --directory $directory --from 0 --json "$@"; }
 follow > "$folder/all" 2> "$folder/errors" &
