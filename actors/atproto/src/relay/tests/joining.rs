@@ -65,6 +65,14 @@ impl World {
         self.rig.boot_relay_with(server_accounts);
     }
 
+    /// Gives the first contact a date, because that of the test host is always 0.
+    fn date_contact(&mut self, microseconds: u64) {
+        let contact = Contact::Late { microseconds, is_calibrated: false }.row(SERVER);
+        let disk = &mut Disk::new(&mut self.rig.host.disk);
+        Store::open(7, disk).unwrap().put_durably(vec![contact], disk).unwrap();
+        self.restart(9);
+    }
+
     fn post(&mut self, names: &str) {
         let (key, _) = self.rig.account.signer();
         for did in names.chars().map(did) {
@@ -194,11 +202,7 @@ fn the_first_events_of_a_server_that_was_empty_can_be_lost() {
 #[test]
 fn a_later_gap_costs_requests_only_for_the_accounts_that_changed() {
     let mut world = World::new("abcd", 9);
-    // The test host's date is always 0, so the contact is given a later one, which the first commit then corrects.
-    let contact = Contact::Late { microseconds: 1_000, is_calibrated: false }.row(SERVER);
-    let disk = &mut Disk::new(&mut world.rig.host.disk);
-    Store::open(7, disk).unwrap().put_durably(vec![contact], disk).unwrap();
-    world.restart(9);
+    world.date_contact(1_000);
     world.post("ab");
     world.run();
     world.lose("bc");
@@ -208,6 +212,16 @@ fn a_later_gap_costs_requests_only_for_the_accounts_that_changed() {
     world.lose("a");
     world.repositories.remove(&did('a'));
     assert_eq!(world.run(), "a b !b +c !c -a", "an account that is no longer listed is checked");
+}
+
+#[test]
+fn one_ancient_commit_does_not_make_other_old_accounts_recent() {
+    let mut world = World::new("a", 9);
+    world.date_contact(365 * 86_400_000_000);
+    world.post("a");
+    world.run();
+    world.lose("b");
+    assert_eq!(world.run(), "a");
 }
 
 #[test]

@@ -12,6 +12,9 @@ use crate::wire::Frame;
 use component::{Ctx, Service};
 use contract::{Blob, mark};
 
+/// How far a server's first commit may move the end of its past back. That commit is not verified yet, and may have any date.
+const CORRECTION_MICROSECONDS_MAX: u64 = 30 * 86_400_000_000;
+
 impl Intake {
     /// Examines a reply before its events are queued, and removes the notice that only reports the server's past.
     pub(super) fn note_contact<S: Service>(&mut self, server: usize, messages: &mut Vec<Blob>, ctx: &mut Ctx<'_, S>) {
@@ -44,8 +47,9 @@ impl Intake {
         if let Some(Contact::Late { microseconds, is_calibrated: false }) = source.contact
             && let Some(rev) = frames(messages).find_map(|frame| revision(&frame))
         {
-            source.contact =
-                Some(Contact::Late { microseconds: microseconds.min(rev.microseconds()), is_calibrated: true });
+            let earliest = microseconds.saturating_sub(CORRECTION_MICROSECONDS_MAX);
+            let microseconds = rev.microseconds().clamp(earliest, microseconds);
+            source.contact = Some(Contact::Late { microseconds, is_calibrated: true });
         }
         if source.contact != before {
             self.resync.store_contact(server);
