@@ -94,7 +94,7 @@ impl ServerV2 {
             }
             Mishap::Carry => self.faults.carries = true,
             Mishap::Gap if !self.past.awaits_commit => {
-                self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?
+                self.write(vec![Entry::Expiring(1 + ctx.random_below(5))], ctx)?;
             }
             Mishap::BrokenChain => self.break_chain(&own, ctx)?,
             Mishap::BadResponses => {

@@ -155,7 +155,7 @@ impl Intake {
         match check.step {
             // A check that always started again would never end on a server that allows only two requests in a row.
             Step::Commit { looked_up, .. } if backlog.paused_until <= looked_up + RESUMED_WITHIN => {
-                self.resync.checks.push(check)
+                self.resync.checks.push(check);
             }
             _ => backlog.schedule.add(check.task, ctx.now()),
         }

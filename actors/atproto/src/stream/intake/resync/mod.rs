@@ -290,7 +290,7 @@ impl Intake {
             Task::Account(did) if backlog.findings.contains_key(did) => backlog.schedule.add(task, ctx.now()),
             Task::List { pass, .. } if *pass != backlog.pass => self.resync.backlog(server).schedule.finish(&task),
             Task::List { .. } if !backlog.has_room(self.resync.tasks_max) => {
-                backlog.schedule.add(task, ctx.now() + PAUSE)
+                backlog.schedule.add(task, ctx.now() + PAUSE);
             }
             _ => self.start_check(server, task, ctx),
         }
