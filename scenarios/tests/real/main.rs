@@ -12,6 +12,7 @@ mod deployed;
 mod guards;
 mod identity;
 mod inputs;
+mod ledger;
 mod log;
 mod membership;
 mod operating;
@@ -25,6 +26,7 @@ mod snapshot;
 mod territory;
 mod trusted;
 mod undelivered;
+mod unprivileged;
 mod workspace;
 
 use running::program;

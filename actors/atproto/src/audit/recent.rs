@@ -1,0 +1,91 @@
+//! What the audit remembers of the relay's stream, in bounded memory.
+//!
+//! A *position* counts the events and gaps that the audit has met. Unlike the relay's numbers, it never goes back.
+
+use super::internal::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The audit remembers this many of the relay's events that the mesh has not seen, which is how far the mesh may lag.
+pub(super) const UNMATCHED_MAX: usize = if cfg!(test) { 100 } else { 100_000 };
+/// The number of accounts whose [`Span`] is remembered.
+pub(super) const SPANS_MAX: usize = if cfg!(test) { 50 } else { 10_000 };
+
+/// An event of the relay that the mesh has not seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Unmatched {
+    pub name: Name,
+    /// When it arrived, in microseconds since 1970.
+    pub at_us: u64,
+}
+
+/// The revisions of the first and last commit of one account on an unbroken part of the stream. A relay keeps each account's
+/// commits in order, so a later commit cannot have passed before this part, and one in between cannot pass after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Span {
+    /// The position of the first commit.
+    pub position: u64,
+    pub first: u64,
+    pub last: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Recent {
+    /// The unmatched events with their positions, oldest first. A map would take twice the memory.
+    pub unmatched: VecDeque<(u64, Unmatched)>,
+    /// Their positions, by [`key`].
+    positions: BTreeSet<(u64, u64)>,
+    /// The spans, by [`Name::subject`].
+    pub spans: BTreeMap<u64, Span>,
+    /// The subjects of the spans, by position.
+    subjects: BTreeMap<u64, u64>,
+}
+
+/// A hash of a name without its date.
+fn key(name: Name) -> u64 {
+    name.subject ^ name.commit
+}
+
+impl Recent {
+    /// Returns the position of the event that was forgotten to make room, if any.
+    pub(super) fn add(&mut self, position: u64, event: Unmatched) -> Option<u64> {
+        self.unmatched.push_back((position, event));
+        self.positions.insert((key(event.name), position));
+        let (oldest, _) = *self.unmatched.front().filter(|_| self.unmatched.len() > UNMATCHED_MAX)?;
+        self.remove(oldest);
+        Some(oldest)
+    }
+
+    /// The position of an unmatched event of this name.
+    pub(super) fn find(&self, name: Name) -> Option<u64> {
+        self.similar(name)
+            .find(|position| self.index(*position).is_some_and(|index| self.unmatched[index].1.name == name))
+    }
+
+    /// The positions of the unmatched events whose names differ from this one at most by their date.
+    pub(super) fn similar(&self, name: Name) -> impl Iterator<Item = u64> {
+        self.positions.range((key(name), 0)..=(key(name), u64::MAX)).map(|(_, position)| *position)
+    }
+
+    fn index(&self, position: u64) -> Option<usize> {
+        self.unmatched.binary_search_by_key(&position, |(position, _)| *position).ok()
+    }
+
+    pub(super) fn remove(&mut self, position: u64) -> Option<Unmatched> {
+        let (_, event) = self.unmatched.remove(self.index(position)?)?;
+        self.positions.remove(&(key(event.name), position));
+        Some(event)
+    }
+
+    pub(super) fn set_span(&mut self, subject: u64, span: Span) {
+        if let Some(before) = self.spans.insert(subject, span) {
+            self.subjects.remove(&before.position);
+        }
+        self.subjects.insert(span.position, subject);
+        if self.spans.len() > SPANS_MAX
+            && let Some((_, oldest)) = self.subjects.pop_first()
+        {
+            self.spans.remove(&oldest);
+        }
+    }
+}
