@@ -44,8 +44,9 @@ impl Store {
             self.marks.set_inactive(did, is_inactive);
         }
         let is_sync = matches!(effect, Effect::Restart(_));
-        let Outdated { paths, is_certain } = self.outdated(did, seq, effect, disk)?;
-        self.window.hide(did, &paths);
+        let Outdated { mut paths, is_certain } = self.outdated(did, seq, effect, disk)?;
+        // A version in the window has hidden the sealed ones, so a record that changes often costs one search in each window.
+        paths.retain(|path| !self.window.hide(did, path.as_deref()) || path.is_none());
         let segments = if paths.contains(&None) {
             self.segments_of(did, disk)?
         } else {

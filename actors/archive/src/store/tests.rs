@@ -76,7 +76,7 @@ fn a_commit_opens_only_the_segment_with_the_earlier_version() {
     let (mut store, mut fake) = archive(12);
     store.marks.is_checking = true;
     // Reading a record takes its segment's manifest, an index and a data file.
-    for (message, opened) in [(commit(13, 99), 0), (commit(14, 5), 3)] {
+    for (message, opened) in [(commit(13, 99), 0), (commit(14, 5), 3), (commit(15, 5), 0)] {
         fake.calls.clear();
         store.add(0, vec![message], &mut Disk::new(&mut fake)).unwrap();
         assert_eq!(fake.calls.iter().filter(|call| *call == "open archive-segment").count(), opened);

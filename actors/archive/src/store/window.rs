@@ -68,18 +68,17 @@ impl Window {
         Some(&self.messages[index].0)
     }
 
-    /// Hides all versions of these records. `None` stands for everything from the account.
-    pub fn hide(&mut self, did: &str, paths: &[Option<String>]) {
-        let Some(Account { visible, .. }) = self.accounts.get_mut(did) else { return };
-        for path in paths {
-            let records = match path {
-                Some(path) => visible.remove(path).unwrap_or_default(),
-                None => std::mem::take(visible).into_values().flatten().collect(),
-            };
-            for (place, nth) in records {
-                self.messages[place].1[nth] = true;
-            }
+    /// Hides all versions of a record, and returns whether any was visible. `None` stands for everything from the account.
+    pub fn hide(&mut self, did: &str, path: Option<&str>) -> bool {
+        let Some(Account { visible, .. }) = self.accounts.get_mut(did) else { return false };
+        let records = match path {
+            Some(path) => visible.remove(path).unwrap_or_default(),
+            None => std::mem::take(visible).into_values().flatten().collect(),
+        };
+        for &(place, nth) in &records {
+            self.messages[place].1[nth] = true;
         }
+        !records.is_empty()
     }
 
     /// The messages of an account, latest first.
