@@ -1,9 +1,10 @@
 //! Collects a window of the stream and turns it into the files of a segment.
 
 use super::Config;
-use super::cluster::Preset;
+use super::cluster::{Preset, join};
 use super::dictionary::Dictionary;
 use super::index::{Cluster, DID_BYTES_MAX};
+use super::links::shrink;
 use super::manifest::{Accounts, Manifest, SHARDS_MAX, SegmentId, ShardSums, Sum, path_hash, shard_of};
 use super::merkle::{Hash, leaf, root};
 use super::message::{Message, Subject};
@@ -26,6 +27,8 @@ pub struct Builder {
     leaves: Vec<Hash>,
     records: usize,
     bytes: usize,
+    /// Clusters that [`compress`] has made with the same dictionary, by their first and last message.
+    pub(crate) compressed: BTreeMap<(u64, u64), Vec<u8>>,
 }
 
 /// A shard that is compressed.
@@ -75,7 +78,16 @@ impl Builder {
     /// An empty window. It begins with message `first_seq`, and its records are counted from `first_record`.
     pub fn new(config: Config, first_seq: u64, first_record: u64) -> Builder {
         let shards = vec![BTreeMap::new(); config.segment_shards.clamp(1, SHARDS_MAX)];
-        Builder { config, first_record, first_seq, shards, leaves: Vec::new(), records: 0, bytes: 0 }
+        Builder {
+            config,
+            first_record,
+            first_seq,
+            shards,
+            leaves: Vec::new(),
+            records: 0,
+            bytes: 0,
+            compressed: BTreeMap::new(),
+        }
     }
 
     /// Adds the next message.
@@ -139,7 +151,9 @@ impl Builder {
                     packed.places.push((entry.seq, place));
                     place += entry.paths.len() as u32;
                 }
-                packed.shard.push(head(did, entries), entries);
+                let cluster = head(did, entries);
+                let compressed = self.compressed.get(&cluster.seqs).cloned();
+                packed.shard.push_with(cluster, entries, compressed);
             }
         }
         packed
@@ -202,6 +216,12 @@ impl Sealed {
         let files = self.shards.iter().flatten().map(Vec::len).sum::<usize>();
         self.manifest.to_bytes().len() + self.messages.len() + files
     }
+}
+
+/// Compresses the messages of one cluster ahead of its segment.
+pub(crate) fn compress(messages: &[&Message], config: &Config, dictionary: Option<&Dictionary>) -> Vec<u8> {
+    let (plain, offsets) = join(messages.iter().map(|message| (message.seq, message.time_us, &message.bytes[..])));
+    Preset::new(config.compression_level as i32, dictionary).packer().pack(&shrink(plain, &offsets))
 }
 
 /// Cuts an account's messages into clusters. The message with which a cluster reaches that length is its last.

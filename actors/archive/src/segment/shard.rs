@@ -32,9 +32,18 @@ impl Shard {
     /// Adds a cluster. Clusters come sorted by DID, then by `seq`. The entry says whose it is, and the first and last `seq`
     /// and time; everything else in it is replaced.
     pub fn push(&mut self, cluster: Cluster, entries: &[Entry]) {
+        self.push_with(cluster, entries, None);
+    }
+
+    /// Like [`Shard::push`], and saves the compression if the caller has the `packed` cluster.
+    pub fn push_with(&mut self, cluster: Cluster, entries: &[Entry], packed: Option<Vec<u8>>) {
         let kept = entries.iter().filter(|entry| !entry.bytes.is_empty());
         let (plain, offsets) = join(kept.map(|entry| (entry.seq, entry.time_us, &entry.bytes[..])));
-        let packed = if offsets.is_empty() { Vec::new() } else { self.packer.pack(&shrink(plain, &offsets)) };
+        let packed = if offsets.is_empty() {
+            Vec::new()
+        } else {
+            packed.unwrap_or_else(|| self.packer.pack(&shrink(plain, &offsets)))
+        };
         let mut offsets = offsets.into_iter();
         let mut records = Vec::new();
         for Entry { bytes, paths, .. } in entries {

@@ -4,7 +4,7 @@ use super::entries::Entry;
 use super::{News, Store, StoreError};
 use crate::budget::Budget;
 use crate::rules::{self, Effect, Head};
-use crate::segment::Message;
+use crate::segment::{Message, Subject};
 use atproto::wire::{Cid, Frame};
 use contract::{Blob, Disk};
 use std::collections::{BTreeMap, BTreeSet};
@@ -155,11 +155,13 @@ impl Store {
         message: Blob,
         disk: &mut Disk<'_>,
     ) -> Result<Vec<News>, StoreError> {
-        assert!(Frame::decode(&message).is_ok_and(|frame| rules::is_repair(&frame)), "a repair is a valid frame");
+        let frame = Frame::decode(&message).ok().filter(rules::is_repair).expect("a repair is a valid frame");
         if !self.is_begun {
             self.begin_window(disk)?;
         }
-        self.commit(vec![Entry::Message(time_us, message)], disk)?;
+        self.commit(vec![Entry::Message(time_us, message.clone())], disk)?;
+        self.window.compress_ahead(Subject::in_frame(&frame).did, &self.config);
+        self.is_repairing = true;
         Ok(self.news())
     }
 }

@@ -1,10 +1,12 @@
 //! The messages that are not part of a segment yet.
 
+use super::Config;
 use super::accounts::add_rows;
 use super::table::Rows;
 use crate::rules::{self, Head};
+use crate::segment::builder::compress;
 use crate::segment::mask::mask;
-use crate::segment::{Message, Subject};
+use crate::segment::{Dictionary, Message, Subject};
 use atproto::wire::Frame;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,12 +22,16 @@ pub struct Window {
     pub repair_bytes: usize,
     /// The rows that the table of accounts gets when the window is sealed.
     pub rows: Rows,
+    /// The clusters that are compressed already, by their first and last message.
+    pub compressed: BTreeMap<(u64, u64), Vec<u8>>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Account {
     /// The places of its messages in the window.
     messages: Vec<usize>,
+    /// How many of them are in compressed clusters.
+    compressed: usize,
     /// The visible records of each path: the place of the message, and that of the record in it.
     visible: BTreeMap<String, Vec<(usize, usize)>>,
     /// The last head, and the number of its message.
@@ -50,6 +56,24 @@ impl Window {
             self.repair_bytes += message.bytes.len();
         }
         self.messages.push((message, vec![false; subject.paths.len()]));
+    }
+
+    /// Compresses an account's next cluster if it is full, which spreads the cost of sealing over the steps of a repair.
+    pub fn compress_ahead(&mut self, did: &str, config: &Config) {
+        let Some(account) = self.accounts.get_mut(did) else { return };
+        let mut cluster = Vec::new();
+        let mut bytes = 0;
+        for (message, _) in account.messages[account.compressed..].iter().map(|place| &self.messages[*place]) {
+            cluster.push(message);
+            bytes += message.bytes.len();
+            if bytes >= config.segments.cluster_bytes {
+                let packed =
+                    compress(&cluster, &config.segments, Dictionary::standard(config.dictionary_bytes).as_ref());
+                self.compressed.insert((cluster[0].seq, message.seq), packed);
+                account.compressed += cluster.len();
+                return;
+            }
+        }
     }
 
     /// How many messages there are.
