@@ -249,7 +249,7 @@ impl Repairs {
         let did = reply.question.did;
         let is_found = self.config.servers.0.is_some() && !ctx.choose("archive.lookup_fails");
         let Some((key, server)) = home.filter(|_| is_found) else {
-            return self.fail(did, &FetchError::Transient("its server was not found".to_owned()), store, ctx);
+            return self.fail(&did, &FetchError::Transient("its server was not found".to_owned()), store, ctx);
         };
         let Some(task) = self.tasks.get_mut(&did) else { return Ok(()) };
         let home = Home { server, key, found_at: ctx.now() };
@@ -293,7 +293,7 @@ impl Repairs {
                 let waits_since = known.is_none_or(|rev| rev < patch.head().rev).then(|| ctx.now());
                 task.stage = Stage::Patch { patch: Box::new(patch), waits_since };
             }
-            Err(error) => self.fail(did, &error, store, ctx)?,
+            Err(error) => self.fail(&did, &error, store, ctx)?,
         }
         Ok(())
     }
@@ -325,7 +325,7 @@ impl Repairs {
             Outcome::Pending => Ok(()),
             Outcome::Message(message) => keeper.add_repair(message, ctx),
             Outcome::Checked(checked) => self.on_checked(mark, &checked, &mut keeper.store, ctx),
-            Outcome::Failed(error) => self.fail(did, &error, &mut keeper.store, ctx),
+            Outcome::Failed(error) => self.fail(&did, &error, &mut keeper.store, ctx),
         }
     }
 
@@ -357,68 +357,62 @@ impl Repairs {
             store.defer(mark, &mut ctx.disk())?;
             self.finish(&did, ctx);
         } else if is_in_step {
-            self.postpone(did, None, store, ctx)?;
+            self.postpone(&did, None, store, ctx)?;
         } else if has_fetched {
             let error = FetchError::Transient("the repository is out of date, or has an oversized record".to_owned());
-            self.fail(did, &error, store, ctx)?;
+            self.fail(&did, &error, store, ctx)?;
         } else {
             task.stage = look_up(&self.config, &did, ctx);
         }
         Ok(())
     }
 
-    fn fail(
-        &mut self,
-        did: String,
-        error: &FetchError,
-        store: &mut Store,
-        ctx: &mut Ctx<'_, Node>,
-    ) -> Result<(), Halt> {
-        if let (FetchError::RateLimited(pause), Some(seat)) = (error, self.stop(&did, ctx)) {
+    fn fail(&mut self, did: &str, error: &FetchError, store: &mut Store, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+        if let (FetchError::RateLimited(pause), Some(seat)) = (error, self.stop(did, ctx)) {
             ctx.mark(mark!("archive.rate_limited", server = seat.server.clone(), seconds = pause.as_secs()));
             let until = self.paused.entry(seat.server).or_default();
             *until = (*until).max(ctx.now() + *pause);
             // A server that never lifts its limit must not keep a full lane's room.
-            let has_room = store.marks.accounts.get(&did).is_some_and(|mark| store.marks.has_room(mark.is_urgent));
+            let has_room = store.marks.accounts.get(did).is_some_and(|mark| store.marks.has_room(mark.is_urgent));
             return self.postpone(did, has_room.then_some(*pause), store, ctx);
         }
         let is_too_large = matches!(error, FetchError::TooLarge(_));
         let remedy = if is_too_large { ": raise `repository_bytes`" } else { "" };
-        ctx.mark(mark!("archive.repair_failed", did = did.clone(), why = format!("{error}{remedy}")));
+        ctx.mark(mark!("archive.repair_failed", did = did.to_owned(), why = format!("{error}{remedy}")));
         self.postpone(did, is_too_large.then_some(TOO_LARGE_PAUSE), store, ctx)
     }
 
     /// Tries an account again after `pause`, or else with exponential backoff.
     fn postpone(
         &mut self,
-        did: String,
+        did: &str,
         pause: Option<Duration>,
         store: &mut Store,
         ctx: &mut Ctx<'_, Node>,
     ) -> Result<(), Halt> {
-        if let Some(mark) = store.marks.accounts.get(&did).cloned() {
+        if let Some(mark) = store.marks.accounts.get(did).cloned() {
             let is_urgent = mark.is_urgent;
             let stays_urgent =
                 is_urgent && !self.config.planted_backfill.has(planted::backfill::Defect::EvictsUrgentMarks);
             if let Some(pause) = pause {
-                self.lane(is_urgent).schedule.add(did.clone(), ctx.now() + pause);
+                self.lane(is_urgent).schedule.add(did.to_owned(), ctx.now() + pause);
             } else if !store.marks.has_room(stays_urgent) || ctx.choose("archive.evict_mark") {
                 // Accounts of dead servers must not use up their lane's room.
                 store.evict(vec![Mark { is_urgent: stays_urgent, ..mark.clone() }], &mut ctx.disk())?;
                 report_if_unmarked(&mark, store, ctx)?;
             } else {
-                self.lane(is_urgent).schedule.fail(did.clone(), ctx.now());
+                self.lane(is_urgent).schedule.fail(did.to_owned(), ctx.now());
             }
         }
-        self.finish(&did, ctx);
+        self.finish(did, ctx);
         Ok(())
     }
 
     /// Ends an account's task. The account stays in a schedule only if it was added again.
-    fn finish(&mut self, did: &String, ctx: &mut Ctx<'_, Node>) {
+    fn finish(&mut self, did: &str, ctx: &mut Ctx<'_, Node>) {
         self.stop(did, ctx);
         for lane in &mut self.lanes {
-            lane.schedule.finish(did);
+            lane.schedule.finish(&did.to_owned());
         }
     }
 
