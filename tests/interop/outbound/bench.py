@@ -97,7 +97,7 @@ def memory():
         while sent < size:
             burst = min(size - sent, BURST_REQUESTS)
             url = f"http://127.0.0.1:{rig.GATEWAY}/model/v1"
-            command = ["wrk", "-t1", "-c4", "-d1h", "-s", "fill.lua", url, str(burst), str(sent)]
+            command = ["wrk", "-t1", f"-c{args.clients}", "-d1h", "-s", "fill.lua", url, str(burst), str(sent)]
             subprocess.run(command, cwd=rig.FOLDER, stdout=subprocess.DEVNULL, check=True)
             sent += burst
             assert rig.report("destination")["total"]["answered"] >= sent, "every answer has its evidence"
@@ -115,6 +115,7 @@ parser.add_argument("target", help="the build folder")
 parser.add_argument("part", nargs="?", choices=("latency", "memory"), default="latency")
 parser.add_argument("--seconds", type=int, default=30, help="how long a single client sends short requests")
 parser.add_argument("--requests", type=int, default=20_000, help="the size of the smaller ledger")
+parser.add_argument("--clients", type=int, default=4, help="the connections that fill the ledger")
 args = parser.parse_args()
 os.environ["PATH"] += ":/usr/sbin"
 rig.prepare(["nginx", "wrk", "time"], f"""version = 1

@@ -213,7 +213,7 @@ impl Service for BoundaryV2 {
             }
             Input::Reserved(Reply { question, answer, .. }) => self.on_reserved(question.transmission, answer, ctx),
             Input::ReservedInTurn(Reply { question, answer, .. }) => {
-                self.end_wait(question.0.transmission, answer, ctx)
+                self.end_wait(question.0.transmission, answer, ctx);
             }
             Input::GaveUp(Reply { question: Delayed { transmission, account }, .. }) => {
                 self.end_wait(transmission, Some(Grant::Refused(Refusal::Budget(account))), ctx);
