@@ -40,5 +40,5 @@ const ROLES: &[&str] = &[
     "purse", "rcs", "rcs_admin", "rcs_bulk", "rcs_client", "rcs_exam", "rcs_reader", "rcs_resource", "rcs_writer",
     "reader", "recrawl", "relay", "rls", "rls_client", "sender", "shadow", "snapshot_verify", "spool", "spool_client",
     "stream", "team", "team_client", "territory", "territory_check", "territory_client", "watcher", "workspace",
-    "world",
+    "workspace_admin", "workspace_author", "workspace_shell", "world",
 ];
