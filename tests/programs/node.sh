@@ -3,8 +3,9 @@
 # Usage: node.sh NODE
 
 until said=$(stormproof node --node "$1" 2>&1); do
+    code=$?
     echo "$said" >&2
-    # A failed sync has the same exit code, but only a refusal offers this remedy.
-    case $said in *"cluster replace"*) kill -ABRT $$ ;; esac
+    # The code 2 reports a bad cluster file. A refusal shares its code with a failed sync, but offers this remedy.
+    case $code,$said in 2,* | *"cluster replace"*) kill -ABRT $$ ;; esac
     sleep 0.01
 done
