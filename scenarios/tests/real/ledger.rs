@@ -12,6 +12,8 @@ const NODES: &[&str] = &["edge-0", "primary-0"];
 const SETTINGS: &str = "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '100ms'\n";
 /// An outage has this many kills of the edge, and the delivery after it as many of either node.
 const KILLS: usize = 4;
+/// With fewer records, the time of a start is only noise.
+const MEASURED_FROM: usize = 100_000;
 
 #[test]
 fn the_ledger_is_printed_and_trimmed() {
@@ -29,23 +31,30 @@ fn the_ledger_is_printed_and_trimmed() {
     setup.expect(&format!("edge status {}", ids.trim().replace('\n', " ")), 0, "");
 }
 
-/// `make log-kills` runs this. `STORMPROOF_RUN_IN` names the folder for the data, in which each record takes one sync.
+/// `make log-kills` is the long form. `STORMPROOF_RUN_IN` names the folder for the data, in which each record takes one sync.
 #[test]
-#[ignore = "it takes minutes"]
 fn an_offline_edge_delivers_each_record_once_and_the_primary_starts_as_fast_with_ten_times_as_many() {
-    let records = std::env::var("STORMPROOF_EDGE_RECORDS").map_or(1_000_000, |count| count.parse().unwrap());
+    let records = std::env::var("STORMPROOF_EDGE_RECORDS").map_or(200, |count| count.parse().unwrap());
     let setup = Running::start("outage", NODES, &format!("{SETTINGS}records_max = {records}\n"));
     let total = records / 10 + records;
+    if records < MEASURED_FROM {
+        outage(&setup, &(0..records));
+        return assert_each_once(&setup, records);
+    }
     let [small, large] = [0..records / 10, records / 10..total].map(|numbers| {
         outage(&setup, &numbers);
         measure_start(&setup, "primary-0", numbers.end)
     });
+    assert_each_once(&setup, total);
+    assert!(large.0 <= 2 * small.0 && large.1 <= 2 * small.1, "{small:?} grew to {large:?}");
+}
+
+fn assert_each_once(setup: &Running, total: usize) {
     let printed = setup.expect("edge ledger", 0, "");
     let mut numbers: Vec<usize> =
         printed.lines().map(|line| line.rsplit(' ').next().unwrap().parse().unwrap()).collect();
     numbers.sort_unstable();
     assert!(numbers.into_iter().eq(0..total), "each record is in the ledger once");
-    assert!(large.0 <= 2 * small.0 && large.1 <= 2 * small.1, "{small:?} grew to {large:?}");
 }
 
 /// Hands the records in while the primary is down, and then has them delivered.
@@ -65,7 +74,9 @@ fn outage(setup: &Running, numbers: &Range<usize>) {
         restart(setup, "edge-0");
         assert!(put.wait().unwrap().success());
     }
-    measure_start(setup, "edge-0", numbers.len());
+    if numbers.len() >= MEASURED_FROM / 10 {
+        measure_start(setup, "edge-0", numbers.len());
+    }
     setup.expect("cluster up primary-0", 0, "");
     for (first, node) in numbers.clone().step_by(part).zip(NODES.iter().cycle()) {
         await_delivered(setup, first + part / 2);
