@@ -156,11 +156,12 @@ impl Store {
         disk: &mut Disk<'_>,
     ) -> Result<Vec<News>, StoreError> {
         let frame = Frame::decode(&message).ok().filter(rules::is_repair).expect("a repair is a valid frame");
+        let did = Subject::in_frame(&frame).did.to_owned();
         if !self.is_begun {
             self.begin_window(disk)?;
         }
-        self.commit(vec![Entry::Message(time_us, message.clone())], disk)?;
-        self.window.compress_ahead(Subject::in_frame(&frame).did, &self.config);
+        self.commit(vec![Entry::Message(time_us, message)], disk)?;
+        self.window.compress_ahead(&did, &self.config);
         self.is_repairing = true;
         Ok(self.news())
     }
