@@ -280,6 +280,7 @@ pub(crate) mod tests {
         assert_eq!(LOOKUPS.load(Ordering::Relaxed), 5, "a hanging lookup is not started twice");
     }
 
+    #[cfg(not(madsim))] // Its tokio cannot bind a socket without listening.
     #[tokio::test]
     async fn a_later_address_is_tried_if_the_first_refuses() {
         let closed = tokio::net::TcpSocket::new_v4().unwrap();
