@@ -3,7 +3,7 @@
 
 use contract::{Disk, FileProtocol, Open, codec};
 use edge::cursor::Cursor;
-use edge::testing::crash_points::ledger::LedgerFiles;
+use edge::testing::crash_points::LedgerFiles;
 use kit::FakeDisk;
 use libfuzzer_sys::fuzz_target;
 
