@@ -9,7 +9,7 @@ const WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// Hosts whose `Retry-After` is remembered.
 const HOSTS_MAX: usize = 10_000;
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -3,6 +3,7 @@
 //! Addresses come from strangers: accounts name their servers themselves. So by default, connections lead only to public addresses,
 //! and never into the network in which this program runs.
 
+use crate::admission::Waits;
 use anyhow::{Error, anyhow, ensure};
 use host::gateway::access::Tls;
 use hyper::Uri;
@@ -45,6 +46,8 @@ pub struct Dialer {
     tls: TlsConnector,
     reach: Reach,
     private: Option<Arc<Private>>,
+    /// The pauses that servers have asked for when they refused a WebSocket.
+    pub(crate) stream_waits: Waits,
 }
 
 /// A service that the operator has named, with its own settings for TLS. It may be at any address.
@@ -98,7 +101,7 @@ impl Dialer {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = config.map_err(|error| error.to_string())?.with_root_certificates(roots).with_no_client_auth();
-        Ok(Dialer { tls: TlsConnector::from(Arc::new(config)), reach, private: None })
+        Ok(Dialer { tls: TlsConnector::from(Arc::new(config)), reach, private: None, stream_waits: Waits::default() })
     }
 
     pub(crate) fn with_private(self, target: Target, tls: Tls) -> Dialer {

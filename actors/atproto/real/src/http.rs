@@ -157,7 +157,7 @@ fn is_overload(status: StatusCode) -> bool {
 }
 
 /// The pause that a response asks for. `wall` is in microseconds since 1970.
-fn named_pause(status: StatusCode, headers: &HeaderMap, wall: i64) -> Option<Duration> {
+pub(crate) fn named_pause(status: StatusCode, headers: &HeaderMap, wall: i64) -> Option<Duration> {
     let header = |name: &str| headers.get(name)?.to_str().ok();
     // The host names times by its own clock, which may be wrong.
     let date = header(DATE.as_str()).and_then(|date| i64::try_from(retry_after(date, 0)?.as_micros()).ok());

@@ -32,6 +32,7 @@ mod downloads;
 pub mod engine;
 pub mod follow;
 pub mod front;
+mod handshake;
 mod http;
 pub mod relays;
 pub mod servers;

@@ -2,7 +2,8 @@
 //!
 //! A connection that fails is made again, after a pause that gets longer. It goes on after the last event that has come.
 
-use crate::dial::{Dialer, Stream, Target};
+use crate::dial::{Dialer, Target};
+use crate::handshake::{Recorded, ResponseHead};
 use crate::http::AGENT;
 use atproto::wire::Frame;
 use atproto::wire::frame::FRAME_BYTES_MAX;
@@ -140,6 +141,8 @@ pub(crate) enum UpstreamError {
     Dial(String),
     #[error("it does not answer as a WebSocket should")]
     HandshakeTimeout,
+    #[error("it refuses connections, and asks for a pause of {} s", .0.as_secs())]
+    Paused(Duration),
     #[error("{0}")]
     Socket(tokio_websockets::Error),
     #[error("the server has closed the connection")]
@@ -157,7 +160,7 @@ impl UpstreamError {
 
 /// A connection to a server.
 pub(crate) struct Upstream {
-    socket: WebSocketStream<Stream>,
+    socket: WebSocketStream<Recorded>,
     /// The last sign of life.
     heard: Instant,
     /// Whether the server was asked for one.
@@ -166,17 +169,28 @@ pub(crate) struct Upstream {
     pub(crate) is_relay: bool,
 }
 
+/// Waits first for as long as the server has asked in its last refusal.
 pub(crate) async fn connect(server: &Server, dialer: &Dialer, dials: &Semaphore) -> Result<Upstream, UpstreamError> {
+    while let Some(wait) = dialer.stream_waits.left(&server.address, Instant::now()) {
+        sleep(wait).await;
+    }
     // The semaphore is never closed, so this holds a permit.
     let _permit = dials.acquire().await;
     let uri = stream(&server.address, server.cursor).map_err(UpstreamError::Dial)?;
     let target = Target::of(&uri).map_err(UpstreamError::Dial)?;
-    let stream = dialer.dial(&target).await.map_err(UpstreamError::Dial)?;
+    let head = ResponseHead::default();
+    let stream = head.record(dialer.dial(&target).await.map_err(UpstreamError::Dial)?);
     let limits = Limits::default().max_payload_len(Some(READ_BYTES_MAX));
     let client = ClientBuilder::from_uri(uri).limits(limits);
     let client = client.add_header(USER_AGENT, HeaderValue::from_static(AGENT)).map_err(UpstreamError::Socket)?;
     let handshake =
         timeout(HANDSHAKE_TIMEOUT, client.connect_on(stream)).await.map_err(|_| UpstreamError::HandshakeTimeout)?;
+    if handshake.is_err()
+        && let Some(pause) = head.pause()
+    {
+        dialer.stream_waits.extend(&server.address, pause, Instant::now());
+        return Err(UpstreamError::Paused(pause));
+    }
     let (socket, response) = handshake.map_err(UpstreamError::Socket)?;
     let name = response.headers().get("server").and_then(|name| name.to_str().ok()).unwrap_or_default();
     Ok(Upstream { socket, heard: Instant::now(), is_pinged: false, is_relay: name.contains(RELAY) })
@@ -209,7 +223,31 @@ impl Upstream {
 
 #[cfg(test)]
 mod tests {
-    use super::stream;
+    use super::*;
+    use crate::dial::Reach;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn a_refused_handshake_is_not_repeated_before_the_time_that_it_names() {
+        let (dialer, dials) = (Dialer::new(Reach::Everywhere).unwrap(), Semaphore::new(1));
+        for head in ["429 Slow Down\r\nRetry-After: 600", "503 Busy\r\nretry-after:600", "429 \r\nRateLimit-Reset: 600"]
+        {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let server = Server { address: format!("ws://{}", listener.local_addr().unwrap()), cursor: None };
+            tokio::spawn(async move {
+                while let Ok((mut stream, _)) = listener.accept().await {
+                    assert!(stream.read(&mut [0; 1_000]).await.unwrap() > 0);
+                    stream.write_all(format!("HTTP/1.1 {head}\r\n\r\n").as_bytes()).await.unwrap();
+                }
+            });
+            let refused = connect(&server, &dialer, &dials).await;
+            assert!(matches!(refused, Err(UpstreamError::Paused(pause)) if pause.as_secs() == 600), "{head}");
+            let mut again = Box::pin(connect(&server, &dialer, &dials));
+            assert!(futures_util::FutureExt::now_or_never(&mut again).is_none());
+            assert_eq!(dials.available_permits(), 1, "it waits without dialling");
+        }
+    }
 
     #[test]
     fn an_address_leads_to_the_stream() {
