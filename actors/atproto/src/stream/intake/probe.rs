@@ -42,8 +42,8 @@ pub(super) struct Probe {
 enum Finding {
     /// The anchor is at this index of the batch.
     Anchor(usize),
-    /// The stream has passed the anchor's number without it.
-    Skipped,
+    /// The stream has passed the anchor's number without it. The messages from this index on are new.
+    Skipped(usize),
     /// The server no longer keeps events that old.
     Expired,
     WentBack,
@@ -109,8 +109,16 @@ impl Source {
                 batch.messages.drain(..index);
                 return Some(batch);
             }
-            Finding::Skipped if !probe.is_searching => self.continuity = search(self.anchor().saturating_sub(SEARCHED)),
-            Finding::Anchor(_) | Finding::Skipped => self.continuity = Continuity::Returning,
+            Finding::Skipped(_) if !probe.is_searching => {
+                self.continuity = search(self.anchor().saturating_sub(SEARCHED))
+            }
+            // Another connection would be unchecked, and the server may go back before it is made.
+            Finding::Skipped(index) if batch.cursor >= self.cursor => {
+                self.continuity = Continuity::Confirmed;
+                batch.messages.drain(..index);
+                return Some(batch);
+            }
+            Finding::Anchor(_) | Finding::Skipped(_) => self.continuity = Continuity::Returning,
             // Nothing shows whether the server has gone back, so its accounts are checked.
             Finding::Expired => (self.continuity, self.has_gap) = (Continuity::Returning, true),
             Finding::WentBack => self.rewind("the server has gone back to earlier numbers", ctx),
@@ -128,6 +136,7 @@ impl Source {
     fn inspect(&self, probe: &mut Probe, batch: &Batch, wall_microseconds: i64) -> Finding {
         let latest = self.queue.iter().map(Event::stamp).fold(self.latest, Stamp::max);
         let horizon = wall_microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS);
+        let mut earlier = 0;
         for (index, message) in batch.messages.iter().enumerate() {
             let event = match Frame::decode(message) {
                 Ok(Frame::Error(_)) => return Finding::Error(index),
@@ -136,7 +145,7 @@ impl Source {
                 _ => continue,
             };
             if event.seq > self.anchor() {
-                return Finding::Skipped;
+                return Finding::Skipped(earlier);
             }
             let is_new = match &self.last_queued {
                 Some(known) if event.seq == self.anchor() => *known != event.fingerprint(),
@@ -149,12 +158,13 @@ impl Source {
                 return Finding::Anchor(index);
             }
             probe.has_seen_earlier = true;
+            earlier = index + 1;
         }
         let is_idle = batch.messages.is_empty() && !self.joiner.is_joining();
         probe.idle_replies = if is_idle { probe.idle_replies + 1 } else { 0 };
         probe.cursor = batch.cursor;
         if probe.cursor >= self.anchor() {
-            Finding::Skipped
+            Finding::Skipped(earlier)
         } else if probe.has_seen_earlier && probe.idle_replies >= IDLE_REPLIES {
             Finding::WentBack
         } else {
