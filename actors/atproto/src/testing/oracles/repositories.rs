@@ -2,6 +2,7 @@
 //!
 //! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
 //!   An account from before the run counts once the relay has passed on a commit of it, or it has written and has never moved.
+//!   So does one whose commits had all left its server's window before the relay's first contact.
 //! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
 //! - **V4** The archive takes no tree that no server had.
 //! - **V5** When the archive stops warning of an account, it shows no record that was deleted by the last commit that it knows of.
@@ -9,6 +10,7 @@
 //! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
 
 use crate::fact::id;
+use crate::testing::server::address;
 use crate::wire::Cid;
 use crate::wire::frame::CommitEvent;
 use component::Oracle;
@@ -24,6 +26,10 @@ component::facts! {
         Status { did: String, moves: u32, is_active: bool } = "server.status",
         /// The events of an account up to this revision expired before the run.
         Old { did: String, rev: String } = "server.old_account",
+        Sent { server: u32, seq: u64, did: String, rev: String } = "server.sent",
+        /// A consumer asks for everything, but the events up to this one have left the window during the run.
+        Expired { server: u32, seq: u64 } = "server.expired",
+        JoinedLate { server: String } = "intake.joined_late",
         Relayed { did: String } = "relay.sent",
         Took { seq: u64, did: String, kind: String, records: Vec<String>, tree: u64 } = "archive.took",
         /// The archive no longer warns of an account that it knew to have reached this revision.
@@ -49,6 +55,10 @@ pub(crate) struct Repositories {
     is_requested: bool,
     trees: BTreeMap<u64, Records>,
     hosted: BTreeMap<String, Hosted>,
+    /// The account and revision of each commit, by its server and number.
+    sent: BTreeMap<(u32, u64), (String, String)>,
+    /// The last event that each server could not give to a new consumer.
+    expired: BTreeMap<u32, u64>,
     /// Each account's state after each of its messages.
     archived: BTreeMap<String, BTreeMap<u64, Archived>>,
 }
@@ -59,7 +69,7 @@ struct Hosted {
     tree: u64,
     moves: u32,
     is_active: bool,
-    /// The last revision from before the run, if the account is that old.
+    /// The last revision that expired before the relay's first contact, if the account is that old.
     old_rev: Option<String>,
     is_relayed: bool,
     /// The tree of each revision.
@@ -91,6 +101,16 @@ pub(super) fn apply(records: &mut Records, changes: &[String]) {
 }
 
 impl Repositories {
+    fn join(&mut self, joined: &str) {
+        let Some((&server, &last)) = self.expired.iter().find(|(server, _)| address(**server) == joined) else {
+            return;
+        };
+        for (_, (did, rev)) in self.sent.range((server, 0)..=(server, last)) {
+            let account = self.hosted.entry(did.clone()).or_default();
+            account.old_rev = account.old_rev.take().max(Some(rev.clone()));
+        }
+    }
+
     fn check_unmarked(&self, did: &str, rev: &str) -> Result<(), Violation> {
         let Some(account) = self.archived.get(did).and_then(|history| history.values().next_back()) else {
             return Ok(());
@@ -148,7 +168,10 @@ impl Oracle for Repositories {
                     account.tree = tree;
                 }
             }
-            Fact::Old { did, rev } => self.hosted.entry(did).or_default().old_rev = Some(rev),
+            Fact::Old { did, rev } => _ = self.hosted.entry(did).or_default().old_rev.get_or_insert(rev),
+            Fact::Sent { server, seq, did, rev } => _ = self.sent.insert((server, seq), (did, rev)),
+            Fact::Expired { server, seq } => _ = self.expired.insert(server, seq),
+            Fact::JoinedLate { server } => self.join(&server),
             Fact::Relayed { did } => {
                 if let Some(account) = self.hosted.get_mut(&did) {
                     account.is_relayed = true;

@@ -187,6 +187,9 @@ impl ServerV2 {
 
     /// Serves the stream, or reports a lost connection as the gateway to real servers does.
     pub(super) fn serve(&mut self, ask: &Request<Subscribe>, ctx: &mut Ctx<'_, Self>) {
+        if ask.question.cursor == Some(0) && ChunkRequest::of(&ask.question).is_none() {
+            self.report_expired(ctx);
+        }
         if let Some(request) = ChunkRequest::of(&ask.question) {
             ask.call.reply(self.chunk(request, ctx).into(), ctx);
         } else if self.faults.closed.contains(&ask.question.connection) {

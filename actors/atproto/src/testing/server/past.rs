@@ -79,6 +79,13 @@ impl Service for ServerWithPast {
 }
 
 impl ServerV2 {
+    /// Tells the oracle how much of the run belongs to the past of a consumer that starts now.
+    pub(super) fn report_expired(&self, ctx: &mut Ctx<'_, Self>) {
+        if self.outlet.gone() > self.past.expired {
+            ctx.emit(Fact::Expired { server: self.config.index, seq: self.outlet.gone() });
+        }
+    }
+
     /// Creates an account whose records have the paths that authors use, so that they also change and delete old ones.
     pub(super) fn create_old(&self, number: u32, records: usize, ctx: &mut Ctx<'_, Self>) -> Entry {
         let created = self.rev(None, ctx).microseconds().saturating_sub(YEAR_MICROSECONDS);

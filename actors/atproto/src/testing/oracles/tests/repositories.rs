@@ -71,3 +71,20 @@ fn an_old_account_counts_whole_once_it_has_written_or_was_relayed() {
         check(oracle::<Repositories>(), &history);
     }
 }
+
+#[test]
+fn only_commits_that_expired_before_the_first_contact_belong_to_the_past() {
+    for (expired, pending) in [(6, "the archive lacks a/1"), (7, "nothing")] {
+        let history = format!(
+            "client comparison.requested
+            pds server.wrote did=anna rev=a before=0 tree=1 records=[a/1:5]
+            pds server.sent server=0 seq=7 did=anna rev=a
+            pds server.status did=anna moves=0 is_active=true
+            pds server.expired server=0 seq={expired}
+            pending the archive lacks a/1
+            relay intake.joined_late server=https://pds-0.test
+            pending {pending}"
+        );
+        check(oracle::<Repositories>(), &history);
+    }
+}
