@@ -99,37 +99,7 @@ impl Service for Mesh {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut entries = Vec::new();
-        let log = Log::open("mesh.log", ctx, |entry| entries.push(entry))?;
-        let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
-        intake.attach(ctx)?;
-        let first = log.start();
-        let mut mesh = Mesh {
-            config: Arc::clone(config),
-            log,
-            intake,
-            watchdog: Watchdog::default(),
-            unwritten: VecDeque::new(),
-            sightings: Sightings::default(),
-        };
-        for (number, entry) in (first..).zip(entries) {
-            match &entry {
-                Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
-                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
-                    mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
-                }
-                Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
-            }
-            mesh.add_sighting(number, entry, ctx);
-        }
-        mesh.intake.trim(mesh.log.next() - 1, ctx)?;
-        // The others follow when the crawler names them again.
-        let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
-        for server in &known {
-            mesh.intake.open(server, ctx);
-        }
-        mesh.watchdog.progress(ctx);
-        Ok(mesh)
+        Mesh::start(config, Sightings::default(), ctx)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -193,6 +163,40 @@ impl Service for Mesh {
 }
 
 impl Mesh {
+    fn start(config: &Arc<Config>, sightings: Sightings, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let mut entries = Vec::new();
+        let log = Log::open("mesh.log", ctx, |entry| entries.push(entry))?;
+        let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
+        intake.attach(ctx)?;
+        let first = log.start();
+        let mut mesh = Mesh {
+            config: Arc::clone(config),
+            log,
+            intake,
+            watchdog: Watchdog::default(),
+            unwritten: VecDeque::new(),
+            sightings,
+        };
+        for (number, entry) in (first..).zip(entries) {
+            match &entry {
+                Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
+                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
+                    mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
+                }
+                Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
+            }
+            mesh.add_sighting(number, entry, ctx);
+        }
+        mesh.intake.trim(mesh.log.next() - 1, ctx)?;
+        // The others follow when the crawler names them again.
+        let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
+        for server in &known {
+            mesh.intake.open(server, ctx);
+        }
+        mesh.watchdog.progress(ctx);
+        Ok(mesh)
+    }
+
     fn origin(&mut self, server: u32, message: &[u8]) -> Origin {
         match Frame::decode(message) {
             Ok(Frame::Commit(_)) => Origin::Commit,
@@ -241,6 +245,13 @@ impl Mesh {
     }
 }
 
+component::config! {
+    pub(crate) struct ConfigV2 {
+        mesh: Arc<Config> = part(),
+        audits: usize = nodes_of("audit"),
+    }
+}
+
 component::hears! {
     /// [`Heard`], and the request that only the audit sends.
     pub(crate) enum Input {
@@ -259,12 +270,13 @@ component::hears! {
 pub(crate) struct MeshV2(Mesh);
 
 impl Service for MeshV2 {
-    type Config = Config;
+    type Config = ConfigV2;
     type Heard = Input;
     type Timer = ();
 
-    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Mesh::boot(config, &mut ctx.lend()).map(MeshV2)
+    fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        let sightings = if config.audits > 0 { Sightings::for_audit() } else { Sightings::default() };
+        Mesh::start(&config.mesh, sightings, &mut ctx.lend()).map(MeshV2)
     }
 
     fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {

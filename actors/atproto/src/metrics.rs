@@ -47,6 +47,13 @@ pub const METRICS: &[Role] = &[
     Role {
         role: "audit",
         metrics: &[
+            switch(
+                "audit_storing",
+                "whether its disk has space for more events",
+                &["audit.storing"],
+                &["audit.disk_full"],
+            )
+            .needed(),
             count("audit_verdicts", "commits that were compared with the relay's stream", &["audit.verdict"]),
             count("audit_gaps", "times that a part of the relay's stream may have been missed", &["audit.gap"]),
         ],

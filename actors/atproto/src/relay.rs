@@ -11,14 +11,14 @@ mod entry;
 mod tests;
 mod window;
 
-use crate::audit::internal::WasRefused;
+use crate::audit::internal::{Introduction, WasRefused};
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
 use crate::planted::trust;
 use crate::repair::ChunkRequest;
 use crate::stream::intake::{self, Arrival, Intake, New, What};
-use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
+use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED};
 use crate::stream::watchdog::Watchdog;
 use crate::stream::{limits, outlet, parts};
 use crate::wire::car::write_car;
@@ -92,6 +92,7 @@ pub struct Relay {
     /// Events that are passed on as soon as they are durable.
     unwritten: Vec<Unwritten>,
     watchdog: Watchdog,
+    introduction: Introduction,
 }
 
 impl Service for Relay {
@@ -107,7 +108,8 @@ impl Service for Relay {
         let intake = Intake::new("relay", &config.intake, None, Some(Arc::clone(&config.limits))).overtaking();
         let unwritten = Vec::new();
         let watchdog = Watchdog::default();
-        let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog };
+        let introduction = Introduction::default();
+        let mut relay = Relay { config: Arc::clone(config), window, named, intake, unwritten, watchdog, introduction };
         relay.intake.attach(ctx)?;
         relay.intake.record_omissions(relay.window.next() > 1, ctx)?;
         relay.intake.enable_resync(ctx)?;
@@ -134,7 +136,10 @@ impl Service for Relay {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let arrival = match heard {
             Heard::Subscribe(ask) => {
-                self.window.serve(&ask, ctx);
+                match self.introduction.reply(&ask.question) {
+                    Some(name) => ask.call.reply(name, ctx),
+                    None => self.window.serve(&ask, ctx),
+                }
                 self.pace(ctx);
                 return Ok(());
             }
@@ -366,7 +371,7 @@ impl Relay {
         let has_room =
             self.intake.accounts(server) < self.config.server_accounts || self.intake.has_account(server, did);
         if self.draw(did.as_bytes()) < self.config.taken_down {
-            Some("takendown")
+            Some(TAKEN_DOWN)
         } else {
             (!has_room).then_some(THROTTLED)
         }
@@ -387,9 +392,6 @@ impl Relay {
         if let Some(why) = self.bars(server.0, did) {
             self.intake.note_decision(server.0, server.1, true);
             if why == THROTTLED {
-                if let Some(New { head, .. }) = new {
-                    self.intake.note_throttled(server.0, did, since(message), head.rev);
-                }
                 // Any server may send an `#identity`, so that does not show that the account is there.
                 if !matches!(what, What::Identity) {
                     self.intake.note_left_out(server.0, did);
@@ -398,6 +400,7 @@ impl Relay {
                 ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
             }
             if let Some(New { head, .. }) = new {
+                self.intake.note_barred(server.0, did, why, since(message), head.rev);
                 ctx.emit(Fact::Barred { did: did.clone(), commit: id(&head.commit), why: why.to_owned() });
             }
             return false;
@@ -452,12 +455,7 @@ impl Relay {
         let barred = server.and_then(|server| self.bars(server, did));
         let status = match commit {
             None => barred.map(str::to_owned),
-            Some(commit) => {
-                let omission = self.intake.omission(commit, barred == Some(THROTTLED), &mut ctx.disk())?;
-                // No policy explains a commit that the relay may never have read.
-                let policy = barred.filter(|why| *why != THROTTLED && omission != Some(UNKNOWN));
-                Some(CommitRequest::reply(policy.or(omission)))
-            }
+            Some(commit) => Some(CommitRequest::reply(self.intake.omission(commit, barred, &mut ctx.disk())?)),
         };
         Ok(Standing {
             server_seq: server.map_or(0, |server| self.intake.dealt(server, did)),
@@ -471,7 +469,7 @@ impl Relay {
         let count = (*count as usize).min(limit!(ctx, PAGE, 2));
         let mut repos = self.intake.list(from, count, &mut ctx.disk())?;
         for repo in repos.iter_mut().filter(|repo| self.draw(repo.did.as_bytes()) < self.config.taken_down) {
-            repo.status.get_or_insert_with(|| "takendown".to_owned());
+            repo.status.get_or_insert_with(|| TAKEN_DOWN.to_owned());
         }
         Ok(repos)
     }

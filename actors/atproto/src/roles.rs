@@ -30,7 +30,7 @@ component::roles! {
         "crawler" => Crawler,
         "worker"[workers = count(1, 1..=64, "processes that verify commits")] => Worker,
     }
-    system "audit": "finds out what the relay hides" only 1 node, { "audit" => Auditor }
+    system "audit": "finds out what the relay hides" only 1 node, ready METRICS, { "audit" => Auditor }
     client "author": "users who write records, change their accounts, and move to other servers" { "author" => Driver<Author> }
     client "consumer": "follows the relay through a front, from various cursors" { "consumer" => Consumer }
     client "mishaps": "large commits, bursts, a slow directory, servers that roll back" { "mishaps" => Mishaps }

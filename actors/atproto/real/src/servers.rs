@@ -9,6 +9,7 @@ use crate::dial::{Dialer, Reach};
 use crate::downloads::Downloads;
 use crate::http::{Http, HttpError};
 use crate::upstream::{Backoff, DIALS, Server, Upstream, connect};
+use atproto::audit::internal::Introduction;
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;
@@ -106,7 +107,12 @@ pub(crate) async fn follow(
     let http = Http::new(dialer.clone());
     let pools = Pools::default();
     let mut downloads = Downloads::default();
+    let mut introduction = only.as_deref().map(Introduction::of);
     while let Some(mut asked) = requests.recv().await {
+        if let Some(answer) = introduction.as_mut().and_then(|it| it.reply(&asked.question)) {
+            mailbox.put(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer }));
+            continue;
+        }
         if let Some(only) = &only {
             asked.question.server.clone_from(only);
         }

@@ -3,7 +3,8 @@
 //! An inquiry has up to four steps, and each may end it: ask the relay for its reason, read its stream up to that reply, look up
 //! the account's history, and ask the relay whether it refused the event. After a timeout, it starts again with a poll.
 
-use super::internal::{Event, Kind, WasRefused};
+use super::internal::{Event, Kind, Name, WasRefused};
+use super::recent::Unmatched;
 use super::report::Verdict;
 use super::state::{Change, Evidence, Open, State};
 use super::{Auditor, Question};
@@ -122,6 +123,8 @@ impl Auditor {
             self.apply(Change::Redated { id, position });
         } else if let Some(verdict) = verdict_by_reason(&event.kind, inquiry.reason.as_deref()) {
             self.judge(id, verdict, ctx);
+        } else if inquiry.is_by_account && was_reinstated(&self.state, open) {
+            self.give_up(id, "reinstated", ctx);
         } else {
             return false;
         }
@@ -204,7 +207,14 @@ impl Auditor {
 fn find_redated(state: &State, Open { event, seen_us, .. }: &Open) -> Option<u64> {
     let name = event.commit().is_none().then(|| event.name())?;
     let earliest = name.order.min(*seen_us).saturating_sub(FUTURE_MICROSECONDS);
-    state.recent.find_similar(name, |found| found.order >= earliest)
+    state.recent.find_similar(name, |found| found.name.order >= earliest)
+}
+
+/// Whether another relay has itself declared the account active since this commit, as after a takedown that it has lifted.
+fn was_reinstated(state: &State, Open { event, seen_us, .. }: &Open) -> bool {
+    let Kind::Commit { rev, .. } = event.kind else { return false };
+    let is_later = |found: Unmatched| found.at_us >= *seen_us || found.name.order >= rev.microseconds();
+    state.recent.find_similar(Name::account(&event.did, None, 0), is_later).is_some()
 }
 
 /// The verdict that follows from the relay's reason; `None` if that does not explain why the event is missing.

@@ -2,6 +2,8 @@
 //!
 //! Nodes of 0.1.1 and earlier do not reply to them, so each sender can do without the reply.
 
+pub use super::introduction::Introduction;
+
 use crate::fact::id;
 use crate::identity::syntax::{Datetime, Tid};
 use crate::message::Sighting;
@@ -83,7 +85,7 @@ impl Name {
         Name::new([did, "commit", ""], rev.microseconds() << 10 | u64::from(rev.clock()), id(commit))
     }
 
-    fn account(did: &str, status: Option<&str>, time: i64) -> Name {
+    pub fn account(did: &str, status: Option<&str>, time: i64) -> Name {
         let kind = if status.is_some() { "inactive" } else { "active" };
         let status: String = status.unwrap_or_default().chars().take(STATUS_CHARS).collect();
         Name::new([did, kind, &status], time.cast_unsigned(), 0)

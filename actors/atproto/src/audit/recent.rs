@@ -58,13 +58,13 @@ impl Recent {
 
     /// The position of an unmatched event of this name.
     pub(super) fn find(&self, name: Name) -> Option<u64> {
-        self.find_similar(name, |found| found == name)
+        self.find_similar(name, |found| found.name == name)
     }
 
-    /// The position of an unmatched event whose name `fits`, and differs from this one at most by its date.
-    pub(super) fn find_similar(&self, name: Name, fits: impl Fn(Name) -> bool) -> Option<u64> {
+    /// The position of an unmatched event that `fits`, and whose name differs from this one at most by its date.
+    pub(super) fn find_similar(&self, name: Name, fits: impl Fn(Unmatched) -> bool) -> Option<u64> {
         let mut positions = self.positions.range((key(name), 0)..=(key(name), u64::MAX)).map(|(_, position)| *position);
-        positions.find(|position| self.index(*position).is_some_and(|index| fits(self.unmatched[index].1.name)))
+        positions.find(|position| self.index(*position).is_some_and(|index| fits(self.unmatched[index].1)))
     }
 
     fn index(&self, position: u64) -> Option<usize> {

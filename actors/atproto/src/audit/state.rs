@@ -4,6 +4,7 @@
 //! it. A missing event counts against the relay only if a [`Base`] or a [`Span`] shows that it cannot have passed before that.
 
 use super::internal::{Event, FollowEvents, Name};
+use super::introduction::RelayName;
 use super::recent::{Recent, Span, UNMATCHED_MAX, Unmatched};
 use super::report::{Judged, Report, Verdict};
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,8 @@ pub(super) enum Change {
         verdict: Verdict,
         at_us: u64,
     },
+    /// The stream is that of this relay.
+    Named(RelayName),
 }
 
 /// When the audit was at `position`, the relay had processed no event of a server after `seq`.
@@ -117,10 +120,12 @@ pub(super) enum Row {
     Span(u64, Span),
     Count(String, Verdict, u64),
     Finding(u64, Box<Judged>),
+    Relay(RelayName),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct State {
+    pub relay: Option<RelayName>,
     pub cursors: Cursors,
     pub servers: BTreeMap<String, Server>,
     /// The open events, by id.
@@ -152,6 +157,7 @@ impl State {
                 return self.close(id, Verdict::ArrivedLater, at_us);
             }
             Change::Judged { id, verdict, at_us } => return self.close(id, verdict, at_us),
+            Change::Named(name) => self.relay = Some(name),
         }
         None
     }
@@ -311,6 +317,7 @@ impl State {
     pub(super) fn rows(&self) -> impl Iterator<Item = Row> {
         let counts = self.report.counts.iter();
         std::iter::once(Row::Cursors(self.cursors))
+            .chain(self.relay.clone().map(Row::Relay))
             .chain(self.servers.iter().map(|(address, server)| Row::Server(address.clone(), server.clone().into())))
             .chain(self.open.iter().map(|(id, open)| Row::Open(*id, open.clone().into())))
             .chain(self.recent.unmatched.iter().map(|(position, event)| Row::Unmatched(*position, *event)))
@@ -328,6 +335,7 @@ impl State {
             Row::Span(subject, span) => self.recent.set_span(subject, span),
             Row::Count(server, verdict, count) => _ = self.report.counts.insert((server, verdict), count),
             Row::Finding(number, judged) => self.report.keep(number, *judged),
+            Row::Relay(name) => self.relay = Some(name),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the mesh's sightings and the relay's stream.
 
 use super::internal::{Event, FollowEvents, Followed, Name};
+use super::introduction::{self, RelayName};
 use super::report::Verdict;
 use super::state::Change;
 use super::{Auditor, Question, planted, wall_us};
@@ -27,6 +28,10 @@ const OLD_MESH_REPLIES: u32 = 3;
 pub(super) struct RelayStream {
     connection: u64,
     joiner: Joiner,
+    /// Whether the last request has ended, and the next one waits until its events are durable.
+    is_due: bool,
+    /// Whether the relay has replied since the start. Until then it may be another one than the state describes.
+    pub has_replied: bool,
     /// The last sign of life.
     heard: Option<Time>,
     /// How long the stream has been alive in all. Events become overdue by this clock.
@@ -74,7 +79,6 @@ impl Auditor {
             }
         }
         self.mesh = MeshVersion::Current;
-        self.follow(ctx);
     }
 
     pub(super) fn on_commits(&mut self, sightings: Vec<Sighting>, ctx: &mut Ctx<'_, Self>) {
@@ -85,7 +89,6 @@ impl Auditor {
             MeshVersion::Unknown { .. } | MeshVersion::Old => {
                 self.mesh = MeshVersion::Old;
                 self.add_sightings(sightings.into_iter().map(Event::from).collect(), ctx);
-                self.follow(ctx);
             }
         }
     }
@@ -117,12 +120,18 @@ impl Auditor {
 
 /// The relay.
 impl Auditor {
-    pub(super) fn subscribe(&mut self, is_new: bool, ctx: &mut Ctx<'_, Self>) {
-        if is_new {
-            self.stream.connection = ctx.random();
+    fn reconnect(&mut self, ctx: &mut Ctx<'_, Self>) {
+        self.stream.connection = ctx.random();
+        self.stream.is_due = true;
+    }
+
+    /// Requests the next events, unless a request is open.
+    pub(super) fn subscribe(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if !std::mem::take(&mut self.stream.is_due) {
+            return;
         }
         let cursor = Some(self.stream.joiner.cursor(self.state.cursors.relay));
-        let request = Subscribe { server: String::new(), connection: self.stream.connection, cursor };
+        let request = Subscribe { server: introduction::VIEW.to_owned(), connection: self.stream.connection, cursor };
         ctx.request(self.config.relay, request, once(self.config.patience));
     }
 
@@ -130,10 +139,29 @@ impl Auditor {
         if reply.question.connection != self.stream.connection {
             return Ok(());
         }
-        let is_broken = reply.answer.is_none_or(|batch| self.read_batch(batch, ctx));
-        // The next request lets the relay discard these events, so a restart must not need them again.
-        self.store.write(&self.state, ctx)?;
-        self.subscribe(is_broken, ctx);
+        self.stream.is_due = true;
+        self.stream.has_replied |= reply.answer.is_some();
+        if let Some(name) = reply.answer.as_ref().and_then(RelayName::of) {
+            return self.check_name(name);
+        }
+        if reply.answer.is_none_or(|batch| self.read_batch(batch, ctx)) {
+            self.reconnect(ctx);
+        }
+        Ok(())
+    }
+
+    fn check_name(&mut self, name: RelayName) -> Result<(), Halt> {
+        match &self.state.relay {
+            Some(known) if *known == name => {}
+            // Before the first event, the URL may still be corrected.
+            Some(known) if self.state.cursors.position > 0 => {
+                return Err(Halt::new(format!(
+                    "audit.log describes {known}, not {name}: undo the change of `relay` under [engines], \
+                     or stop this node and move its files audit.log* away to start a new audit"
+                )));
+            }
+            _ => self.apply(Change::Named(name)),
+        }
         Ok(())
     }
 
@@ -210,13 +238,13 @@ impl Auditor {
     /// Subscribes for the first time. That request is lost if the relay starts later, and a subscription cannot be repeated
     /// before its timeout. A question can, so its reply shows when the relay is up.
     pub(super) fn connect(&mut self, ctx: &mut Ctx<'_, Self>) {
-        self.subscribe(true, ctx);
+        self.reconnect(ctx);
         self.ask(Ask { did: String::new(), server: String::new() }, Question::Presence, ctx);
     }
 
     pub(super) fn on_presence(&mut self, is_up: bool, ctx: &mut Ctx<'_, Self>) {
-        if is_up && self.stream.heard.is_none() {
-            self.subscribe(true, ctx);
+        if is_up && !self.stream.has_replied {
+            self.reconnect(ctx);
         }
     }
 
@@ -231,7 +259,7 @@ impl Auditor {
         let start = reply.map_or(0, |standing| standing.seq.saturating_sub(BACKLOG_MAX));
         if start > self.state.cursors.relay {
             self.note_gap(start, ctx);
-            self.subscribe(true, ctx);
+            self.reconnect(ctx);
         }
         self.stream.needs_head = reply.is_none();
     }

@@ -1,6 +1,6 @@
 //! The audit beside somebody else's old relay, which scenarios do not simulate.
 
-use super::internal::{AccountFindings, Event, FollowEvents, Followed, Kind, microseconds};
+use super::internal::{AccountFindings, Event, FollowEvents, Followed, Introduction, Kind, microseconds};
 use super::recent::{SPANS_MAX, UNMATCHED_MAX};
 use super::report::Verdict;
 use super::state::{Base, Change, State};
@@ -49,6 +49,7 @@ struct World {
     /// The servers that every account has had.
     homes: Vec<&'static str>,
     questions: usize,
+    introduction: Introduction,
 }
 
 impl World {
@@ -161,8 +162,11 @@ impl World {
             };
             Some(Vec::from_iter(from.is_empty().then_some(host)))
         });
-        self.serve(message, |world, Subscribe { cursor, .. }| {
-            let after = (*cursor)?;
+        self.serve(message, |world, request: &Subscribe| {
+            if let Some(name) = world.introduction.reply(request) {
+                return Some(name);
+            }
+            let after = request.cursor?;
             let cursor = world.head.min(after + 10_000);
             let events = world.window.iter().filter(|(seq, _)| (after + 1..=cursor).contains(seq));
             let notice = (after < world.expired).then(|| outdated(""));
@@ -358,7 +362,8 @@ fn change((choice, account, number): (u8, u8, u64)) -> Change {
         0 => Change::Gap { cursor: number },
         1 => Change::Based { server, base: Base { seq: number, position: u64::from(account) * 4 } },
         2 => Change::Judged { id: account.into(), verdict: Verdict::Hidden, at_us: number },
-        3..7 => Change::Sighted { event: Box::new(event), at_us: number },
+        3 => Change::Named(super::introduction::RelayName::default()),
+        4..8 => Change::Sighted { event: Box::new(event), at_us: number },
         _ => Change::Relayed { seq: number, name, is_commit: true, at_us: number },
     }
 }
@@ -387,5 +392,52 @@ fn a_sync_after_a_move_may_have_passed_from_the_earlier_server() {
         let (rev, commit) = (Tid::new(1, 0).unwrap(), Cid::of_raw(b""));
         world.sight(ANNA, Kind::Commit { rev, commit, key: KEY.to_owned(), may_be_sync: true });
         assert_eq!(world.missing(), expected);
+    }
+}
+
+#[test]
+fn a_takedown_that_another_relay_has_lifted_causes_no_accusation() {
+    let mut world = World::new();
+    world.drop_commit(ANNA);
+    world.drop_commit(WEB);
+    world.relay_status(ANNA, None, TIME);
+    assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
+}
+
+#[test]
+fn a_full_disk_only_delays_the_audit() {
+    for (free, restarts) in [(0, true), (0, false), (3_000, false), (9_000, false)] {
+        let mut world = World::new();
+        world.drop_commit(ANNA);
+        assert_eq!(world.missing(), "1 hidden");
+        world.restart::<Auditor>();
+        world.host.disk.set_capacity(world.host.disk.used() + free);
+        for _ in 0..100 {
+            world.pass_commit(ANNA);
+        }
+        world.drop_commit(ANNA);
+        if restarts {
+            world.restart::<Auditor>();
+        }
+        assert_eq!(world.missing(), "1 hidden");
+        assert_eq!(world.host.count("audit.disk_full"), 1);
+        world.host.disk.set_capacity(1 << 30);
+        assert_eq!(world.missing(), "2 hidden");
+        let before = world.ask(Findings { after: 0 });
+        world.restart::<Auditor>();
+        assert_eq!(world.ask(Findings { after: 0 }), before);
+    }
+}
+
+#[test]
+#[should_panic(expected = "audit.log describes https://a.test, not https://b.test")]
+fn the_log_of_another_relay_is_refused() {
+    let mut world = World::default();
+    for (url, head) in
+        [("https://typo.test", 0), ("https://a.test", 1), ("https://A.test:443/", 2), ("https://b.test", 3)]
+    {
+        (world.introduction, world.head) = (Introduction::of(url), head);
+        world.restart::<Auditor>();
+        world.run(1);
     }
 }

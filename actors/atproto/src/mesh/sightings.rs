@@ -4,19 +4,25 @@ use crate::audit::internal::{Event, FollowEvents, Followed};
 use crate::message::Follow;
 use crate::stream::parts::fitting;
 use component::{Call, Ctx, Request, Service};
-use contract::limit;
+use contract::{limit, mark};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Sightings in one reply.
 const PAGE: usize = 100;
 /// At least this many events other than commits are kept, however few commits the settings ask for.
 const OTHERS_MIN: usize = 10_000;
+/// Up to this many commits are kept beyond the setting while the audit has not read them.
+const UNAUDITED_MAX: usize = if cfg!(test) { 20 } else { 100_000 };
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sightings {
     events: VecDeque<Event>,
     /// How many of the events are commits.
     commits: usize,
+    /// The last sighting that the audit is known to have stored; `None` if the cluster has no audit.
+    audited: Option<u64>,
+    /// The last sighting that was dropped since the start.
+    forgotten: u64,
     /// The readers that wait, each with its last sighting. The key is the id of the request, so a repeat replaces it.
     waiting: BTreeMap<u64, (Reader, u64)>,
 }
@@ -28,6 +34,10 @@ pub(super) enum Reader {
 }
 
 impl Sightings {
+    pub(super) fn for_audit() -> Sightings {
+        Sightings { audited: Some(0), ..Sightings::default() }
+    }
+
     /// The number of the oldest sighting that is kept.
     pub(super) fn oldest(&self) -> Option<u64> {
         self.events.front().map(|event| event.number)
@@ -36,9 +46,16 @@ impl Sightings {
     pub(super) fn add(&mut self, event: Event, commits_max: usize) {
         self.commits += usize::from(event.commit().is_some());
         self.events.push_back(event);
-        while self.commits > commits_max || self.events.len() - self.commits > commits_max.max(OTHERS_MIN) {
+        while self.has_too_many(commits_max) {
+            self.forgotten = self.oldest().unwrap_or(self.forgotten);
             self.commits -= usize::from(self.events.pop_front().is_some_and(|event| event.commit().is_some()));
         }
+    }
+
+    fn has_too_many(&self, commits_max: usize) -> bool {
+        let is_awaited = self.audited.zip(self.oldest()).is_some_and(|(audited, oldest)| oldest > audited);
+        let commits_max = if is_awaited { commits_max.max(UNAUDITED_MAX) } else { commits_max };
+        self.commits > commits_max || self.events.len() - self.commits > commits_max.max(OTHERS_MIN)
     }
 
     /// Serves a reader of all events, unless it has one that the log, which ends at entry `last`, has lost.
@@ -46,7 +63,13 @@ impl Sightings {
         if self.has_lost(request.question, last) {
             return request.call.reply(Followed::Diverged { last }, ctx);
         }
-        self.serve(Reader::Events(request.call), request.question.after, ctx);
+        let after = request.question.after;
+        // A delayed copy of an old request shows no loss.
+        if after > 0 && after < self.forgotten && self.audited <= Some(after) {
+            ctx.mark(mark!("mesh.sightings_lost", count = self.forgotten - after, limit = "sightings"));
+        }
+        self.audited = self.audited.max(Some(after));
+        self.serve(Reader::Events(request.call), after, ctx);
     }
 
     fn has_lost(&self, FollowEvents { after, name }: FollowEvents, last: u64) -> bool {
@@ -90,6 +113,22 @@ impl Sightings {
 mod tests {
     use super::*;
     use crate::audit::internal::Kind;
+    use crate::identity::syntax::Tid;
+    use crate::message::Sighting;
+    use crate::wire::Cid;
+
+    #[test]
+    fn sightings_wait_for_the_audit_up_to_a_limit() {
+        for (audited, oldest) in [(None, 21), (Some(30), 21), (Some(15), 16), (Some(0), 11)] {
+            let mut sightings = Sightings { audited, ..Sightings::default() };
+            for number in 1..=30 {
+                let (server, did, key) = Default::default();
+                let (rev, commit) = (Tid::new(1, 0).unwrap(), Cid::of_raw(b""));
+                sightings.add(Sighting { number, server, did, rev, commit, key }.into(), 10);
+            }
+            assert_eq!(sightings.oldest(), Some(oldest));
+        }
+    }
 
     #[test]
     fn a_reader_learns_that_the_mesh_has_gone_back() {

@@ -12,7 +12,7 @@ use crate::planted::Planted;
 use crate::stream::intake::{self, Progress, StatusChange, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
-use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
+use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED, UNKNOWN};
 use crate::stream::store::Store;
 use crate::stream::store::records::{OnceThrottled, Record, Throttled, Upgrade};
 use crate::testing::server::account::Account;
@@ -275,6 +275,10 @@ impl Rig {
     }
 
     fn boot_relay_with(&mut self, server_accounts: u64) {
+        self.boot_relay_after(|config| config.server_accounts = server_accounts);
+    }
+
+    fn boot_relay_after(&mut self, change: impl FnOnce(&mut Config)) {
         let intake = Arc::new(intake::Config {
             servers: vec![Directory::known(PEER)],
             directory: Directory::known(PEER),
@@ -284,7 +288,8 @@ impl Rig {
             planted: Planted::default(),
         });
         let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
-        let config = Config { intake, outlet, limits, server_accounts, taken_down: 0, hidden: 0 };
+        let mut config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
+        change(&mut config);
         self.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut self.host).unwrap();
     }
 

@@ -8,6 +8,8 @@ use crate::message::Ask;
 
 /// The status of an account beyond `server_accounts`.
 pub(crate) const THROTTLED: &str = "throttled";
+/// The status of an account that the relay has taken down.
+pub(crate) const TAKEN_DOWN: &str = "takendown";
 /// The relay cannot tell why something is missing.
 pub(crate) const UNKNOWN: &str = "unknown";
 
@@ -25,6 +27,11 @@ impl<'a> CommitRequest<'a> {
     pub(crate) fn without_commit(did: &'a str, server: &'a str, seq: u64) -> Self {
         let rev = Tid::new(0, 0).unwrap_or_else(|| unreachable!("0 is a valid revision"));
         CommitRequest { did, server, seq, rev }
+    }
+
+    /// False for a request from [`Self::without_commit`].
+    pub(crate) fn has_commit(self) -> bool {
+        self != Self::without_commit(self.did, self.server, self.seq)
     }
 
     /// `None` if `request` is about an account.

@@ -186,3 +186,21 @@ fn a_server_that_goes_back_silently_is_read_again() {
         }
     }
 }
+
+#[test]
+fn a_takedown_explains_only_the_commits_that_came_while_it_lasted() {
+    for (before, after, expected) in [(1_000, 0, Some(TAKEN_DOWN)), (0, 1_000, None)] {
+        let mut world = World::new();
+        let rev = world.clock as u64;
+        world.commit(SERVER, ANNA);
+        // This event is passed on, so the restart does not read the commit again.
+        world.status(SERVER, Some("deactivated"));
+        for taken_down in [before, after] {
+            world.rig.host.disk.power_loss();
+            world.rig.host.alarms.clear();
+            world.rig.boot_relay_after(|config| (config.taken_down, config.hidden) = (taken_down, 1_000));
+            assert_eq!(world.relayed(), "commit deactivated");
+            assert_eq!(world.rig.omission(ANNA, 2, rev).as_deref(), expected);
+        }
+    }
+}

@@ -1,13 +1,14 @@
 //! A relay's record of commits that it did not pass on, because its present state no longer explains them.
 //!
-//! A move or a deletion makes room for an account that was throttled. And a server that deletes an account also removes the
-//! account's events from its stream, so a relay that lags passes their numbers without ever getting them.
+//! A move or a deletion makes room for an account that was throttled, and a takedown can be lifted. A server that deletes an
+//! account also removes the account's events from its stream, so a relay that lags passes their numbers without getting them.
 
 use super::Intake;
 use super::refusals::Refusals;
 use crate::identity::syntax::Tid;
-use crate::stream::standing::{CommitRequest, THROTTLED, UNKNOWN};
-use crate::stream::store::records::{OnceThrottled, Record, Skipped, Throttled, Upgrade};
+use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED, UNKNOWN};
+use crate::stream::store::records::{OnceThrottled, Record, Skipped, TakenDown, Throttled, Upgrade};
+use crate::stream::store::spans::Spans;
 use crate::stream::store::{Row, Store};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, mark};
@@ -24,6 +25,8 @@ pub(super) struct Omissions {
     changed: BTreeSet<String>,
     /// Commits that were throttled since the last write, by [`Throttled::key`].
     throttled: BTreeMap<String, Vec<Link>>,
+    /// Commits that were withheld because of a takedown since the last write, by the same key.
+    taken_down: BTreeMap<String, Vec<Link>>,
 }
 
 /// A commit's revision, and that of the commit before it.
@@ -33,9 +36,18 @@ struct Link {
     rev: Tid,
 }
 
+fn with_links(mut revs: Spans, links: Vec<Link>) -> Spans {
+    for Link { since, rev } in links {
+        // Only consecutive commits share a range, so none that the policy allowed is in one.
+        let since = since.filter(|since| *since < rev && revs.contains(number(*since)) == Some(true));
+        revs.add(number(since.unwrap_or(rev))..=number(rev));
+    }
+    revs
+}
+
 impl Omissions {
     pub(super) fn needs_write(&self) -> bool {
-        !self.changed.is_empty() || !self.throttled.is_empty()
+        !self.changed.is_empty() || !self.throttled.is_empty() || !self.taken_down.is_empty()
     }
 
     /// The rows that have changed since the last call.
@@ -44,13 +56,12 @@ impl Omissions {
         rows.extend(std::mem::take(&mut self.changed).iter().map(|server| self.skipped[server].row(server)));
         rows.extend(self.refusals.take_rows());
         for (key, links) in std::mem::take(&mut self.throttled) {
-            let Throttled(mut revs) = Throttled::get(&key, store, disk)?.unwrap_or_default();
-            for Link { since, rev } in links {
-                // Only consecutive commits share a range, so none that had room is in one.
-                let since = since.filter(|since| *since < rev && revs.contains(number(*since)) == Some(true));
-                revs.add(number(since.unwrap_or(rev))..=number(rev));
-            }
-            rows.push(Throttled(revs).row(&key));
+            let Throttled(revs) = Throttled::get(&key, store, disk)?.unwrap_or_default();
+            rows.push(Throttled(with_links(revs, links)).row(&key));
+        }
+        for (key, links) in std::mem::take(&mut self.taken_down) {
+            let TakenDown(revs) = TakenDown::get(&key, store, disk)?.unwrap_or_default();
+            rows.push(TakenDown(with_links(revs, links)).row(&key));
         }
         Ok(rows)
     }
@@ -93,11 +104,12 @@ impl Intake {
         Ok(())
     }
 
-    /// Remembers that a commit was barred for lack of room. `since` is the revision before it.
-    pub(crate) fn note_throttled(&mut self, server: u32, did: &str, since: Option<Tid>, rev: Tid) {
+    /// Remembers that a commit was barred, because of a takedown or for lack of room. `since` is the revision before it.
+    pub(crate) fn note_barred(&mut self, server: u32, did: &str, why: &str, since: Option<Tid>, rev: Tid) {
         let key = Throttled::key(did, self.address(server));
         if let Some(omissions) = &mut self.accounts.omissions {
-            omissions.throttled.entry(key).or_default().push(Link { since, rev });
+            let links = if why == THROTTLED { &mut omissions.throttled } else { &mut omissions.taken_down };
+            links.entry(key).or_default().push(Link { since, rev });
         }
     }
 
@@ -123,11 +135,11 @@ impl Intake {
         }
     }
 
-    /// Why a commit was omitted, as of the last write. `is_full` says whether its account is throttled now.
+    /// Why a commit was omitted, as of the last write. `barred` says why its account is barred now.
     pub(crate) fn omission(
         &self,
         commit: CommitRequest<'_>,
-        is_full: bool,
+        barred: Option<&str>,
         disk: &mut Disk<'_>,
     ) -> Result<Option<&'static str>, Halt> {
         let (Some(store), Some(omissions)) = (&self.accounts.store, &self.accounts.omissions) else { return Ok(None) };
@@ -135,9 +147,17 @@ impl Intake {
         let was_throttled = Throttled::get(&key, store, disk)?.unwrap_or_default().0.contains(number(commit.rev));
         let was_read = omissions.skipped.get(commit.server).is_none_or(|it| it.0.contains(commit.seq) == Some(false));
         let is_unrecorded = commit.rev.microseconds() < omissions.upgrade.microseconds;
-        Ok(match was_throttled {
-            Some(true) => Some(THROTTLED),
-            Some(false) if was_read => {
+        let was_taken_down = TakenDown::get(&key, store, disk)?.unwrap_or_default().0.contains(number(commit.rev));
+        // Takedowns are recorded only for commits, and earlier releases recorded none.
+        let may_lack_record = !commit.has_commit() || self.may_have_refused(commit.server, commit.seq);
+        Ok(match (was_throttled, was_taken_down) {
+            (Some(true), _) => Some(THROTTLED),
+            (_, Some(true)) => Some(TAKEN_DOWN),
+            // No policy explains a commit that the relay may never have read.
+            _ if !was_read => Some(UNKNOWN),
+            _ if barred == Some(TAKEN_DOWN) && may_lack_record => Some(TAKEN_DOWN),
+            (Some(false), Some(false)) => {
+                let is_full = barred == Some(THROTTLED);
                 (is_unrecorded && (is_full || OnceThrottled::get(&key, store, disk)?.is_some())).then_some(THROTTLED)
             }
             _ => Some(UNKNOWN),

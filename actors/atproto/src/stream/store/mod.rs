@@ -9,7 +9,7 @@ pub mod keys;
 pub(crate) mod progress;
 pub(crate) mod records;
 mod run;
-mod spans;
+pub(crate) mod spans;
 #[cfg(test)]
 mod tests;
 

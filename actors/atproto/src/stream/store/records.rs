@@ -140,6 +140,14 @@ impl Record for Throttled {
     const TAG: u8 = b't';
 }
 
+/// The revisions of an account that the relay withheld because of a takedown. The key is [`Throttled::key`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct TakenDown(pub Spans);
+
+impl Record for TakenDown {
+    const TAG: u8 = b'd';
+}
+
 /// An older form of [`Throttled`], without the revisions. It is only read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OnceThrottled;

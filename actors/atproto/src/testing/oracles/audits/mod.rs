@@ -28,8 +28,8 @@ pub struct Audits {
     relayed: BTreeSet<u64>,
     hidden: BTreeSet<u64>,
     barred: BTreeSet<u64>,
-    /// The barred commits for whose account there was no room.
-    throttled: BTreeSet<u64>,
+    /// The commits that the relay's policy has barred, each with the verdict that says so.
+    withheld: BTreeSet<(u64, &'static str)>,
     /// Commits that servers have removed from their streams.
     purged: BTreeSet<u64>,
     /// Commits with a number that the relay had skipped, and that it had not hidden when they got their verdict.
@@ -88,9 +88,7 @@ impl Oracle for Audits {
             Fact::Hidden { commit, .. } => _ = self.hidden.insert(commit),
             Fact::Barred { commit, why, .. } => {
                 self.barred.insert(commit);
-                if why == THROTTLED {
-                    self.throttled.insert(commit);
-                }
+                self.withheld.insert((commit, if why == THROTTLED { THROTTLED } else { "policy" }));
             }
             Fact::Gap {} => self.has_gap = true,
             Fact::Verdict { commit, verdict, .. } => {
@@ -119,9 +117,9 @@ impl Oracle for Audits {
             let has_arrived = self.relayed.contains(commit) && verdict.starts_with("arrived");
             // After a restart, the relay reads again what it has hidden, and may then find it gone.
             let is_lost = (self.purged.contains(commit) || self.unread.contains(commit)) && verdict == "unverifiable";
-            // A commit that is read twice can be throttled once and hidden once. Both verdicts are then true.
-            let was_throttled = self.throttled.contains(commit) && verdict == THROTTLED;
-            if verdict != "hidden" && !has_arrived && !is_lost && !was_throttled && !may_be_unknown {
+            // A commit that is read twice can be barred once and hidden once. Both verdicts are then true.
+            let was_barred = self.withheld.contains(&(*commit, &**verdict));
+            if verdict != "hidden" && !has_arrived && !is_lost && !was_barred && !may_be_unknown {
                 let facts = format!("the relay has hidden commit {commit}, and the audit says: {verdict}");
                 return Err(Self::broken("M3", "a hidden commit is not found", facts).seen_in(&[*event]));
             }
