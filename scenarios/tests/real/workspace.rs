@@ -178,6 +178,18 @@ fn damage_is_reported_with_the_way_back() {
 }
 
 #[test]
+fn another_programs_events_are_neither_repaired_nor_migrated() {
+    let here = Scratch::new();
+    let foreign = "{\"user\":1}\n{\"user\":2}\n";
+    std::fs::create_dir(here.0.path().join("w")).unwrap();
+    std::fs::write(here.file("events.jsonl"), foreign).unwrap();
+    for command in ["init w", "repair w", "repair w --salvage", "migrate w"] {
+        assert!(!here.run(command).ends_with("exit 0"), "{command}");
+        assert_eq!(std::fs::read_to_string(here.file("events.jsonl")).unwrap(), foreign, "{command}");
+    }
+}
+
+#[test]
 fn formats_are_migrated_or_refused() {
     let here = Scratch::new();
     std::fs::create_dir(here.0.path().join("w")).unwrap();
@@ -185,6 +197,7 @@ fn formats_are_migrated_or_refused() {
     let needs = "error: NEEDS_MIGRATION: the workspace has format 1, and this program writes format 2\n  \
                  bring it up to date: stormproof workspace migrate w\nexit 4";
     here.expect("log w", needs);
+    here.expect("repair w", needs);
     here.expect("status w", &format!("format 1, needs a migration to 2\n{needs}"));
     let migrated = "migrated from format 1 to 2: 1 events\nleft behind 10 bytes that were never acknowledged\nexit 0";
     here.expect("migrate w", migrated);

@@ -117,7 +117,8 @@ impl Workspace {
     /// needed to use it; this repairs the rest.
     ///
     /// # Errors
-    /// When the ledger is damaged, a lock is held, or the disk refuses. Unacknowledged data may then remain.
+    /// When the ledger is damaged or needs a migration, a lock is held, or the disk refuses.
+    /// Unacknowledged data may then remain.
     pub fn repair(&self) -> Result<Repaired, Error> {
         let restored = self.finish_restore()?;
         self.under_events(|turn, locker| {
@@ -125,6 +126,10 @@ impl Workspace {
             // These free space, which the ledger's repair may need.
             let unfinished_snapshots = snapshot::sweep(turn, paths)?;
             let residue_left = sweep(turn, locker)?;
+            // Without checksums, another program's file of that name would look like one unfinished append.
+            if let old @ Status::NeedsMigration { .. } = format::status(turn, paths)? {
+                return Err(Error::Format(old).into());
+            }
             let before = turn.stat(&paths.ledger)?.map_or(0, |stat| stat.len);
             let tail = ledger::catch_up(turn, paths, None)?;
             ledger::forget(turn, &tail)?;
