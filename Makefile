@@ -229,7 +229,7 @@ workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothi
 
 log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append, then an edge with EDGE_RECORDS (1000000) and its primary: nothing lost or repeated.
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
-	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --locked -p stormproof-scenarios --test real ledger:: -- --nocapture
+	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --release --locked -p stormproof-scenarios --test real ledger:: -- --nocapture
 
 procedures: $(RELEASED_PROGRAMS) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
 	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture

@@ -72,7 +72,17 @@ pub const METRICS: &[Role] = &[
                 &["disk.full"],
                 &["disk.has_room"],
             ),
-            count("primary_write_errors", "writes that the disk refused", &["edge.ledger_write_failed", "disk.full"]),
+            switch(
+                "primary_refuses_writes",
+                "its disk has failed the last append",
+                &["edge.ledger_write_failed"],
+                &["edge.ledger_applied"],
+            ),
+            count(
+                "primary_write_errors",
+                "writes that the disk refused",
+                &["edge.ledger_write_failed", "edge.ledger_upkeep_failed", "disk.full"],
+            ),
         ],
     },
     outbound::METRICS[0],
@@ -140,7 +150,22 @@ fn records(mark: &Mark) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::records_in;
+    use component::metrics::{Meter, Reading};
     use contract::mark;
+
+    #[test]
+    fn the_primary_refuses_writes_from_a_failed_append_until_the_next_record() {
+        let mut meter = Meter::new(&super::METRICS[1]);
+        let marks =
+            [mark!("edge.ledger_upkeep_failed"), mark!("edge.ledger_write_failed"), mark!("edge.ledger_applied")];
+        let refuses = marks.map(|mark| {
+            meter.see(&mark);
+            meter
+                .readings()
+                .any(|(metric, value)| metric.name.ends_with("_refuses_writes") && matches!(value, Reading::Gauge(1)))
+        });
+        assert_eq!(refuses, [false, true, false]);
+    }
 
     #[test]
     fn the_level_follows_records_from_place_to_place() {

@@ -36,4 +36,6 @@ pub enum Trimmed {
     Replaced,
     /// The disk has no room to record the trim.
     NoSpace,
+    /// The records before this log sequence number are deleted. Repeat the request for the next step.
+    Unfinished(u64),
 }

@@ -29,6 +29,8 @@ fn the_ledger_is_printed_and_trimmed() {
     setup.expect("edge ledger --from 1", 0, "LSN 1 to 2 are trimmed");
     setup.expect("edge ledger --json", 0, "\"lsn\":3");
     setup.expect(&format!("edge status {}", ids.trim().replace('\n', " ")), 0, "");
+    setup.expect("cluster kill primary-0", 0, "");
+    setup.expect("edge status 0000000000000007", 1, "0000000000000007 unknown");
 }
 
 /// `make log-kills` is the long form. `STORMPROOF_RUN_IN` names the folder for the data, in which each record takes one sync.
@@ -46,7 +48,9 @@ fn an_offline_edge_delivers_each_record_once_and_the_primary_starts_as_fast_with
         measure_start(&setup, "primary-0", numbers.end)
     });
     assert_each_once(&setup, total);
-    assert!(large.0 <= 2 * small.0 && large.1 <= 2 * small.1, "{small:?} grew to {large:?}");
+    assert!(large.peak_kib <= 2 * small.peak_kib, "the memory grew from {small:?} to {large:?}");
+    assert!(large.processor <= 2 * small.processor, "the processor time grew from {small:?} to {large:?}");
+    assert!(large.wall <= 2 * small.wall, "the wall time grew from {small:?} to {large:?}");
 }
 
 fn assert_each_once(setup: &Running, total: usize) {
@@ -102,10 +106,28 @@ fn await_delivered(setup: &Running, count: usize) {
     }
 }
 
-/// Returns the shortest of five starts up to the end of recovery, and its peak memory in KiB.
-fn measure_start(setup: &Running, node: &str, records: usize) -> (Duration, u64) {
+/// The cost of a node's start, up to the end of its recovery.
+#[derive(Debug)]
+struct Start {
+    wall: Duration,
+    processor: Duration,
+    peak_kib: u64,
+}
+
+impl Start {
+    fn least(self, other: Start) -> Start {
+        Start {
+            wall: self.wall.min(other.wall),
+            processor: self.processor.min(other.processor),
+            peak_kib: self.peak_kib.min(other.peak_kib),
+        }
+    }
+}
+
+/// Returns the least cost of several starts, because other programs can only add to it.
+fn measure_start(setup: &Running, node: &str, records: usize) -> Start {
     setup.check(&["cluster", "kill", node], 0);
-    let starts = (0..5).map(|_| {
+    let starts = (0..15).map(|_| {
         let (output, writer) = std::io::pipe().unwrap();
         let began = Instant::now();
         let mut child = (setup.command(&["node", "--node", node]).env("RUST_LOG", "debug"))
@@ -114,15 +136,22 @@ fn measure_start(setup: &Running, node: &str, records: usize) -> (Duration, u64)
             .spawn()
             .unwrap();
         assert!(BufReader::new(&output).lines().any(|line| line.unwrap().contains("custody.recovered")));
-        let time = began.elapsed();
+        let (wall, processor) = (began.elapsed(), processor_time(child.id()));
         let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
         child.kill().unwrap();
         child.wait().unwrap();
         let peak = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
-        (time, peak.unwrap().parse().unwrap())
+        Start { wall, processor, peak_kib: peak.unwrap().parse().unwrap() }
     });
-    let (time, kib) = starts.min().unwrap();
-    println!("{node} with {records} records starts in {time:.1?}, and needs {kib} KiB");
+    let shortest = starts.reduce(Start::least).unwrap();
+    println!("{node} with {records} records: {shortest:.1?}");
     setup.check(&["cluster", "up", node], 0);
-    (time, kib)
+    shortest
+}
+
+/// Adds up the running time of a process's threads. `schedstat` has it in nanoseconds, and `stat` only in ticks of 10 ms.
+fn processor_time(pid: u32) -> Duration {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap();
+    let counters = threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("schedstat")).ok());
+    counters.map(|line| Duration::from_nanos(line.split(' ').next().unwrap().parse().unwrap())).sum()
 }

@@ -144,7 +144,7 @@ impl Primary {
         }
         let first = self.ledger.sealed.manifest().first;
         ctx.mark(mark!("edge.ledger_trimmed", first_lsn = first).with_meaning(Meaning::Notice));
-        Ok(Some(Trimmed::BeginsAt(first)))
+        Ok(Some(if first < keep_from.lsn { Trimmed::Unfinished(first) } else { Trimmed::BeginsAt(first) }))
     }
 
     /// Says who still needs a record before `lsn`. The intake's last record stays too, since it proves its cursor.

@@ -267,3 +267,29 @@ fn a_trim_first_repairs_the_index_and_spares_an_operators_copies() {
     rig.restart(0).unwrap().submit(1..=8, Submitted::Duplicate);
     assert!(copies.iter().all(|copy| rig.files(copy).len() == 1));
 }
+
+#[test]
+fn a_long_trim_takes_steps_that_each_read_a_part_of_the_index() {
+    let file = SEAL_RECORDS as u64;
+    let mut disk = FakeDisk::default();
+    let mut log = Log::recover((LOG, 100_000), 7, &mut Disk::new(&mut disk), |_, _: Record| {}).unwrap();
+    for group in Vec::from_iter((1..=5 * file).map(|id| Record { id, ..record(id) })).chunks(1_000) {
+        log.append_all(group, &mut Disk::new(&mut disk)).unwrap();
+    }
+    let mut rig = Rig::boot(config(), disk).unwrap();
+    // The last block of each run is for later records than those of the first file. A read of it would start a repair.
+    let runs = rig.files("ledger1.ids");
+    for run in &runs {
+        rig.disk.change(run, |bytes| *bytes.last_mut().unwrap() ^= 1);
+    }
+    let trim = |lsn| Trim::new(Cursor::new(lsn, lsn, None));
+    let mut short = rig.clone();
+    assert_eq!(short.ask(trim(file + 1)), Some(Trimmed::BeginsAt(file + 1)));
+    assert_eq!(short.files("ledger1.ids"), runs);
+
+    assert_eq!(rig.ask(trim(5 * file)), Some(Trimmed::Unfinished(4 * file + 1)));
+    assert_eq!(rig.ask(trim(5 * file)), Some(Trimmed::BeginsAt(5 * file)));
+    for id in (1..=5).map(|nth| nth * file) {
+        assert_eq!(rig.ask(Submit(Record { id, ..record(id) })), Some(Submitted::Duplicate(id)));
+    }
+}

@@ -64,17 +64,16 @@ impl Ledger {
     }
 
     pub(super) fn pause_upkeep(&mut self, error: DiskError, ctx: &mut Ctx<'_, Self>) {
-        ctx.mark(mark!("edge.ledger_write_failed", error = error.to_string()));
+        ctx.mark(mark!("edge.ledger_upkeep_failed", error = error.to_string()));
         self.sealed.remove_unused(&mut ctx.disk());
         self.paused_until = ctx.now() + PAUSE;
     }
 
-    /// Deletes the records before `first`. It may use the disk's reserve, since it frees space.
+    /// Takes one step in deleting the records before `first`. It may use the disk's reserve, since it frees space.
     pub(super) fn trim(&mut self, first: u64, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
-        if self.sealed.has_file_before(first) {
-            // This is the last chance to rebuild a damaged index from those records.
-            self.with_index(ctx, |sealed, ctx| sealed.verify_index(&mut ctx.disk()))?;
-        }
+        let first = self.sealed.trim_step_end(first);
+        // This is the last chance to rebuild a damaged index from those records.
+        self.with_index(ctx, |sealed, ctx| sealed.verify_ids_before(first, &mut ctx.disk()))?;
         // Only sealed records can be trimmed. Those that already are go first, which makes room to seal the others.
         loop {
             self.cut_log(ctx)?;

@@ -53,7 +53,14 @@ pub(super) async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
     };
     let mut trim = Trim::new(Cursor::new(lsn, record.id, None));
     trim.is_forced = *force;
-    Err(match primary.ask(trim, retry(common)).await {
+    let mut progress = None;
+    let outcome = loop {
+        match primary.ask(trim, retry(common)).await {
+            Ok(Trimmed::Unfinished(first)) => progress = Some(first),
+            outcome => break outcome,
+        }
+    };
+    let mut failure = match outcome {
         Ok(Trimmed::BeginsAt(first)) => {
             let _ = common.print(format!("the ledger begins at LSN {first}").as_bytes(), &json!({ "first": first }));
             return Ok(ExitCode::SUCCESS);
@@ -71,12 +78,16 @@ pub(super) async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
         }
         Ok(_) => refused(REPLACED, "check the LSN again"),
         Err(error) => Failure {
-            code: if matches!(error, AskError::Unanswered(_)) { UNKNOWN } else { UNAVAILABLE },
+            code: if progress.is_some() || matches!(error, AskError::Unanswered(_)) { UNKNOWN } else { UNAVAILABLE },
             error: format!("the primary has not confirmed the trim: {error}"),
             remedy: "repeat the command, which is safe; a primary of 0.1.1 or earlier needs an upgrade first"
                 .to_owned(),
         },
-    })
+    };
+    if let Some(first) = progress {
+        failure.error = format!("the records before LSN {first} were deleted, but {}", failure.error);
+    }
+    Err(failure)
 }
 
 fn print_row(lsn: u64, record: &Record, common: &Common) -> std::io::Result<()> {

@@ -52,10 +52,12 @@ fn table(status: &Status) -> String {
 
 fn places(ids: &[u64], status: &Status) -> String {
     let mut lines = Vec::new();
+    let have_all_replied = status.nodes.iter().all(|holder| holder.held.is_ok());
     for (id, record) in ids.iter().zip(&status.records) {
         lines.push(match record {
             Some((node, place)) => format!("{id:016x} {} at {node}", heading(*place)),
-            None => format!("{id:016x} not found"),
+            None if have_all_replied => format!("{id:016x} not found"),
+            None => format!("{id:016x} unknown: it may be at a node that did not reply"),
         });
     }
     let silent = status.nodes.iter().filter_map(|Holder { node, held }| held.as_ref().err().map(|why| (node, why)));

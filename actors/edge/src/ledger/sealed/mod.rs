@@ -32,6 +32,8 @@ use std::num::NonZeroU8;
 
 /// A read returns at most this many rows, since its caller may need only one.
 const READ_ROWS: usize = 64;
+/// One step of a trim removes about this many files, because it reads them and deliveries wait meanwhile.
+const TRIM_STEP_FILES: usize = 4;
 
 #[derive(Clone, Debug)]
 pub(super) struct Sealed {
@@ -134,9 +136,9 @@ impl Sealed {
         Ok(())
     }
 
-    /// Whether a trim at `lsn` would remove a file.
-    pub(super) fn has_file_before(&self, lsn: u64) -> bool {
-        self.files.firsts.first().is_some_and(|oldest| self.files.span(*oldest, self.manifest.next()).end <= lsn)
+    /// Where the next step of a trim at `lsn` ends.
+    pub(super) fn trim_step_end(&self, lsn: u64) -> u64 {
+        self.files.firsts.range(..lsn).nth(TRIM_STEP_FILES).map_or(lsn, |first| *first)
     }
 
     /// Hides the records before `first`, and removes the files that have no others.

@@ -7,6 +7,7 @@ use crate::ledger::Ledger;
 use component::Ctx;
 use contract::{Disk, limit};
 use journal::Failure;
+use std::cmp::Reverse;
 
 /// A repair writes a run once it holds this many entries in memory.
 const REPAIR_ENTRIES: usize = 1 << 20;
@@ -41,12 +42,20 @@ impl Sealed {
         self.commit(manifest, disk)
     }
 
-    /// Reads every block of the index.
-    pub(in crate::ledger) fn verify_index(&mut self, disk: &mut Disk<'_>) -> Result<(), Failure> {
-        for reader in &mut self.readers {
-            for number in 0..reader.run.blocks() {
-                reader.block(number, disk)?;
+    /// Reads the index entries of the records whose files a trim at `lsn` would remove.
+    pub(in crate::ledger) fn verify_ids_before(&mut self, lsn: u64, disk: &mut Disk<'_>) -> Result<(), Failure> {
+        let mut entries = Vec::new();
+        for first in Vec::from_iter(self.files.firsts.range(..lsn).copied()) {
+            if self.files.span(first, self.manifest.next()).end <= lsn {
+                entries.extend(self.files.read(first, disk)?.iter().map(|(lsn, row)| (row.record.id, *lsn)));
             }
+        }
+        entries.sort_unstable();
+        // The largest run usually has the oldest records, and then no other is read.
+        let mut readers = Vec::from_iter(&mut self.readers);
+        readers.sort_by_key(|reader| Reverse(reader.run.entries));
+        for reader in readers {
+            entries = reader.lacking(&entries, 0..reader.run.blocks(), disk)?;
         }
         Ok(())
     }

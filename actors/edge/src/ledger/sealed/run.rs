@@ -10,7 +10,7 @@ use journal::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::num::NonZeroU8;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 pub(super) const PREFIX: &str = "ledger1.ids-";
 pub(super) const ENTRY_BYTES: u64 = 16;
@@ -101,6 +101,26 @@ impl Reader {
             }
         }
         Err(self.damaged_at(candidates.start))
+    }
+
+    /// Returns those of the `sorted` entries that `blocks` lack. It bypasses the cache, and reads no block twice.
+    pub(super) fn lacking(
+        &mut self,
+        sorted: &[Entry],
+        blocks: Range<u64>,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<Entry>, Failure> {
+        if sorted.is_empty() || blocks.is_empty() {
+            return Ok(sorted.to_vec());
+        }
+        let middle = blocks.start.midpoint(blocks.end);
+        let block = self.block(middle, disk)?;
+        let (below, rest) = sorted.split_at(sorted.partition_point(|(id, _)| id < block.ids.start()));
+        let (within, above) = rest.split_at(rest.partition_point(|(id, _)| id <= block.ids.end()));
+        let mut lacking = self.lacking(below, blocks.start..middle, disk)?;
+        lacking.extend(within.iter().filter(|(id, lsn)| block.find(*id) != Some(*lsn)));
+        lacking.extend(self.lacking(above, middle + 1..blocks.end, disk)?);
+        Ok(lacking)
     }
 
     pub(super) fn block(&mut self, number: u64, disk: &mut Disk<'_>) -> Result<Block, Failure> {

@@ -6,7 +6,7 @@ use crate::cursor::{Cursor, Follow, Followed};
 use crate::message::{Record, Submit};
 use crate::testing::oracles::confirmed::Fact;
 use crate::testing::workload::payload;
-use crate::trim::Trim;
+use crate::trim::{Trim, Trimmed};
 use component::{Ctx, Reply, Service, To};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
@@ -68,6 +68,9 @@ impl Service for Reader {
             }
             // If the ledger denies the cursor without a reason, the oracle misses the later records.
             Heard::Followed(_) => self.end_round(ctx),
+            Heard::Trimmed(Reply { question, answer: Some(Trimmed::Unfinished(_)), .. }) => {
+                ctx.request(self.config.trim, question, RETRY);
+            }
             Heard::Trimmed(_reply) => self.await_round(ctx),
             Heard::Submitted(_reply) => self.await_round(ctx),
         }
