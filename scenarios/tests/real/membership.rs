@@ -62,9 +62,26 @@ fn an_edge_is_added_and_another_removed_with_host_names_and_tls() {
     // The primary now gives edge-1 the numbers that edge-0 still uses for itself.
     restart(&setup, "primary-0", "after.toml");
     delivers(&setup, "after.toml");
-    setup.expect("edge put late --cluster before.toml", 0, "");
+    // The removed edge notices the refusal while it is idle, and still takes records.
     eventually(&setup, "cluster status edge-0", 1, "refused_by=primary-0");
+    setup.expect("edge put late --cluster before.toml", 0, "");
     setup.expect("edge status --json", 0, "\"address\":\"localhost:");
+}
+
+#[test]
+fn an_edge_with_tls_tells_a_primary_without_it_from_a_proxy_without_a_backend() {
+    let setup = Running::prepare("proxy", &["edge-0", "edge-1", "primary-0"], SETTINGS);
+    let proxy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let proxied = format!("[nodes]\nprimary-0 = '{}'", proxy.local_addr().unwrap());
+    std::thread::spawn(move || proxy.incoming().for_each(drop));
+    setup.expect("cluster up primary-0", 0, "");
+    write_copy(&setup, "cluster.toml", |text| format!("tls = 'certs'\n{text}"));
+    write_copy(&setup, "proxied.toml", |text| without("primary-0")(text).replace("[nodes]", &proxied));
+    setup.expect("certs", 0, "");
+    setup.expect("cluster up edge-0", 0, "");
+    setup.expect("cluster up edge-1 proxied.toml", 0, "");
+    eventually(&setup, "cluster status edge-0", 1, "because TLS fails");
+    eventually(&setup, "cluster status edge-1", 0, "unreachable=primary-0");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Runs the workspace's commands as root, as a service without privileges, and as a user who may only read.
+//! Runs commands as root, as a service without privileges, and as a user who may only read.
 
 use crate::program::{self, PROGRAM};
 use std::fs::{self, File, Permissions};
@@ -59,10 +59,15 @@ impl Site {
 
     #[track_caller]
     fn run(&self, user: u32, line: &str, code: i32) -> String {
+        self.run_program(user, &format!("workspace {line}"), code)
+    }
+
+    #[track_caller]
+    fn run_program(&self, user: u32, line: &str, code: i32) -> String {
         // The user may be unable to reach the program by its path.
         let program = File::open(PROGRAM).unwrap();
         let mut command = Command::new(format!("/proc/self/fd/{}", program.as_raw_fd()));
-        command.current_dir(&self.0).uid(user).gid(user).arg("workspace").args(line.split(' '));
+        command.current_dir(&self.0).uid(user).gid(user).args(line.split(' '));
         let output = command.output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
         program::printed(&output)
@@ -196,4 +201,17 @@ fn root_reads_nothing_behind_a_link_that_appears_during_a_call() {
         is_done.store(true, Ordering::Relaxed);
         assert_eq!(leaked, None);
     });
+}
+
+#[test]
+fn a_node_in_another_users_folder_is_not_reported_as_stopped() {
+    let Some(site) = Site::new(0o755) else { return };
+    let port = host::ReservedPort::on_loopback().unwrap();
+    fs::write(site.path("cluster.toml"), format!("name = 'private'\nnodes.rcs-0 = '{}'", port.address())).unwrap();
+    site.chmod("cluster.toml", 0o644);
+    fs::create_dir_all(site.path("data/rcs-0")).unwrap();
+    site.chmod("data/rcs-0", 0o700);
+    for command in ["cluster down", "cluster status"] {
+        assert!(site.run_program(READER, command, 1).contains("permission denied for data/rcs-0"));
+    }
 }

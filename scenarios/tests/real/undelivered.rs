@@ -98,3 +98,37 @@ fn an_old_copy_of_an_edge_does_not_join_a_restore() {
     run(&setup, &["down far/cluster.toml edge-0"]);
     assert!(crate::program::printed(&started).contains("is an old copy"), "{started:?}");
 }
+
+#[test]
+fn a_remote_edge_keeps_running_through_a_restart_a_backup_and_a_restore_of_its_primary() {
+    let [center, remote] = [(); 2].map(|()| Running::prepare("remote-edge", &["edge-0", "primary-0"], SETTINGS));
+    std::fs::copy(center.folder.join("cluster.toml"), remote.folder.join("cluster.toml")).unwrap();
+    run(&remote, &["up edge-0"]);
+    run(&center, &["up primary-0"]);
+    assert_delivered(&remote, &remote.expect("edge put sunday", 0, ""));
+    // The check has cordoned the edge.
+    run(&remote, &["up edge-0"]);
+    run(&center, &["restart primary-0", "down"]);
+    let waiting = remote.expect("edge put monday", 0, "");
+    run(&center, &["backup monday primary-0"]);
+    std::fs::remove_dir_all(center.folder.join("data/primary-0")).unwrap();
+    center.expect("cluster up primary-0", 1, "cluster restore");
+    let at = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    run(&center, &[&format!("restore monday primary-0 --without edge-0 --at {at}"), "up primary-0"]);
+    assert_delivered(&remote, &waiting);
+}
+
+#[test]
+fn replacing_an_edge_warns_of_its_records_and_says_how_to_deliver_them() {
+    let setup = Running::start("replaced-edge", &["edge-0", "primary-0"], SETTINGS);
+    run(&setup, &["down primary-0"]);
+    let waiting = setup.expect("edge put monday", 0, "");
+    run(&setup, &["down"]);
+    setup.expect("cluster replace edge-0", 0, "has undelivered records");
+    let folder = setup.folder.join("data/edge-0");
+    for file in folder.join("replaced-1/disk").read_dir().unwrap().map(Result::unwrap) {
+        std::fs::rename(file.path(), folder.join("disk").join(file.file_name())).unwrap();
+    }
+    run(&setup, &["replace edge-0 --keep-data", "up"]);
+    assert_delivered(&setup, &waiting);
+}

@@ -50,6 +50,13 @@ impl Link {
                     }
                 },
                 Err((_, Some(Problem::Unresolved))) => "its host name does not resolve",
+                Err((End::Closed | End::System, Some(Problem::Dropped))) => {
+                    "it closed the connection: the node belongs to another cluster, has too many clients, waits for its \
+                     peers, or is down behind a proxy"
+                }
+                Err((_, Some(Problem::Dropped))) => {
+                    "it closed the connection: the node does not use TLS, or is down behind a proxy"
+                }
                 Err((End::Closed, _)) if tls.is_some() => {
                     "it refused the connection: our certificate lacks its role, or it is full or waits for its peers"
                 }

@@ -2,14 +2,20 @@
 //!
 //! A node greets by name. Releases up to 0.1.1 close the connection at that, so it then dials again and greets by
 //! number, which needs the same cluster file on both sides.
+//!
+//! A proxy without a backend closes connections too. So a failure counts as a refusal only if something has answered.
 
 use crate::address::{Address, connect_any};
+use crate::clients::client_id;
+use crate::faults::random_fraction;
 use crate::limits::Limits;
 use crate::names::{Names, Renumbering};
 use crate::problems::Problem;
 use crate::stats::End;
 use crate::tls::Credentials;
-use crate::wire::{self, FrameReader, Greeting, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf};
+use crate::wire::{
+    self, ANYONE, FrameReader, Greeting, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf,
+};
 use contract::ProcessId;
 use contract::codec::{self, Frame};
 use std::net::SocketAddr;
@@ -60,6 +66,7 @@ impl From<Problem> for Failure {
             Problem::Tls => End::Forbidden,
             Problem::Unexplained => End::Greeting,
             Problem::Unresolved => End::System,
+            Problem::Dropped => End::Closed,
         };
         Failure { end, problem: Some(problem) }
     }
@@ -69,13 +76,26 @@ impl Dial<'_> {
     /// Looks the address up, connects and greets.
     pub(crate) async fn run(self) -> Result<Dialled, Failure> {
         let addresses = self.address.resolve().await.map_err(|_| Problem::Unresolved)?;
-        if let Some(names) = self.names {
-            match self.by_name(&addresses, names).await {
-                Err(Failure { end: End::Closed | End::System, problem: Some(Problem::Unexplained) }) => {}
-                outcome => return outcome,
+        let Some(names) = self.names else { return self.by_number(&addresses).await };
+        match self.by_name(&addresses, names).await {
+            Err(Failure { end: End::Closed | End::System, problem: Some(Problem::Unexplained | Problem::Dropped) }) => {
             }
+            outcome => return outcome,
         }
-        self.by_number(&addresses).await
+        let mut failure = match self.by_number(&addresses).await {
+            Ok(dialled) => return Ok(dialled),
+            Err(failure) => failure,
+        };
+        if failure.problem == Some(Problem::Dropped) && self.answers_clients(&addresses).await {
+            failure.problem = Some(Problem::Unexplained);
+        }
+        Err(failure)
+    }
+
+    /// A node up to 0.1.1 refuses a peer without a word, but still greets the clients of its cluster.
+    async fn answers_clients(&self, addresses: &[SocketAddr]) -> bool {
+        let client = client_id((random_fraction() * f64::from(u32::MAX)) as u32);
+        self.exchange(addresses, &wire::greeting(client, ANYONE, self.greeting)).await.is_ok()
     }
 
     async fn by_name(&self, addresses: &[SocketAddr], names: &Names) -> Result<Dialled, Failure> {
@@ -123,18 +143,30 @@ impl Dial<'_> {
         let handshake = async {
             let (reader, mut writer) = match self.tls {
                 Some((credentials, node)) => {
-                    wire::halves(credentials.connect(node, stream).await.map_err(|_| End::Tls)?)
+                    wire::halves(credentials.connect(node, stream).await.map_err(|error| tls_failure(&error))?)
                 }
                 None => wire::halves(stream),
             };
-            wire::write(&mut writer, greeting, self.limits.write_timeout).await?;
+            wire::write(&mut writer, greeting, self.limits.write_timeout).await.map_err(|end| self.unanswered(end))?;
             let mut reader = FrameReader::new(reader);
-            Ok((reader.next().await?.ok_or(End::Closed)?, reader, writer))
+            let answer = reader.next().await.and_then(|frame| frame.ok_or(End::Closed));
+            Ok::<_, Failure>((answer.map_err(|end| self.unanswered(end))?, reader, writer))
         };
-        let outcome = timeout(self.limits.handshake_timeout, handshake).await.map_err(|_| End::HandshakeTimeout)?;
-        outcome.map_err(|end| Failure {
-            end,
-            problem: Some(if end == End::Tls { Problem::Tls } else { Problem::Unexplained }),
-        })
+        timeout(self.limits.handshake_timeout, handshake).await.map_err(|_| End::HandshakeTimeout)?
     }
+
+    /// Classifies a connection that ended before the greeting's answer. With TLS, the node has proved itself by then.
+    fn unanswered(&self, end: End) -> Failure {
+        let problem = match end {
+            End::Tls => Problem::Tls,
+            End::Closed | End::System if self.tls.is_none() => Problem::Dropped,
+            _ => Problem::Unexplained,
+        };
+        Failure { end, problem: Some(problem) }
+    }
+}
+
+fn tls_failure(error: &std::io::Error) -> Failure {
+    let problem = if wire::ended(error) == End::Tls { Problem::Tls } else { Problem::Dropped };
+    Failure { end: End::Tls, problem: Some(problem) }
 }

@@ -98,7 +98,12 @@ impl Acceptor {
             None => (wire::halves(stream), None),
         };
         let mut reader = FrameReader::new(reader);
-        let frame = reader.next().await?.ok_or(End::Closed)?;
+        let first = reader.next().await;
+        if first.is_err() && reader.is_at_tls_handshake() {
+            // Without an answer, the peer could not tell this node from a proxy whose backend is down.
+            let _ = wire::write(&mut writer, wire::TLS_ALERT, limits.write_timeout).await;
+        }
+        let frame = first?.ok_or(End::Closed)?;
         let is_certified = |peer| shown.as_ref().is_none_or(|(trust, certificate)| trust.allows(certificate, peer));
         let (peer, local, answer) = match self.context.names.get() {
             Some(names) if frame.protocol == NAMED_GREETING => {

@@ -2,7 +2,8 @@
 //!
 //! A link connects when the first message is queued, greets, and then sends its queue. When the connection ends it
 //! connects again, after an exponential backoff with jitter, as soon as a message is queued. Frames already written to a
-//! connection that fails are lost, as the contract allows.
+//! connection that fails are lost, as the contract allows. A *standing* link also connects without a message, so that a
+//! refusal shows while the node is idle.
 
 use crate::address::Address;
 use crate::context::Context;
@@ -38,13 +39,19 @@ impl Link {
         let from = self.from.0;
         let to = self.to.0;
         let address = &self.address;
-        if self.context.names.get().is_some_and(|names| names.checked_links.contains(&(self.from, self.to))) {
-            self.check().await;
-        }
+        let names = self.context.names.get();
+        let is_standing = names.is_some_and(|names| names.standing_links.contains(&(self.from, self.to)));
+        let mut idle_backoff = Backoff::new(&self.context);
+        let mut idle_wait = Duration::ZERO;
         let mut backoff = Backoff::new(&self.context);
         let mut failed = false;
         loop {
-            self.queue.ready().await;
+            if is_standing {
+                let _ = timeout(idle_wait, self.queue.ready()).await;
+                idle_wait = idle_backoff.next();
+            } else {
+                self.queue.ready().await;
+            }
             self.queue.faults.dead().await;
             match self.dial().await {
                 Ok(dialled) => {
@@ -56,6 +63,8 @@ impl Link {
                     tracing::warn!(from, to, %address, why = ?end, "connection lost");
                     self.context.stats.end(end);
                 }
+                // An outage that no message has waited for must not delay the next one.
+                Err(_) if is_standing && self.queue.len() == 0 => continue,
                 Err(end) => {
                     // Retries may go on for long, so only the first failure is worth a line.
                     if !std::mem::replace(&mut failed, true) {
@@ -65,14 +74,6 @@ impl Link {
                     self.context.stats.end(end);
                 }
             }
-            sleep(backoff.next()).await;
-        }
-    }
-
-    /// Dials until the peer has accepted this node once, or there is a message to send.
-    async fn check(&self) {
-        let mut backoff = Backoff::new(&self.context);
-        while self.queue.len() == 0 && self.dial().await.is_err() {
             sleep(backoff.next()).await;
         }
     }

@@ -19,17 +19,17 @@ pub struct Names {
     addresses: Vec<Address>,
     /// Two nodes with the same digest number their processes alike.
     pub(crate) digest: u64,
-    /// These links connect once at the start, so that a refusal shows before the first message.
-    pub(crate) checked_links: Vec<(ProcessId, ProcessId)>,
+    /// These links stay connected even without messages.
+    pub(crate) standing_links: Vec<(ProcessId, ProcessId)>,
 }
 
 impl Names {
-    /// Takes the processes in the order of their numbers, and the links to check at the start.
-    pub fn new(processes: Vec<(String, Address)>, checked_links: Vec<(ProcessId, ProcessId)>) -> Names {
+    /// Takes the processes in the order of their numbers, and the links that stay connected.
+    pub fn new(processes: Vec<(String, Address)>, standing_links: Vec<(ProcessId, ProcessId)>) -> Names {
         let (names, addresses): (Vec<String>, _) = processes.into_iter().unzip();
         let fnv1a = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         let digest = names.join("\0").bytes().fold(0xcbf2_9ce4_8422_2325, fnv1a);
-        Names { names, addresses, digest, checked_links }
+        Names { names, addresses, digest, standing_links }
     }
 
     pub(crate) fn name(&self, process: ProcessId) -> &str {

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// A peer that stops or starts can break off handshakes too, so those count only after this time.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Why a link cannot connect, other than that its peer is down or out of reach. Greetings and status files contain
+/// Why a link cannot connect, other than that nothing listens at its address. Greetings and status files contain
 /// this type, so new variants go last.
 /// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,8 @@ pub enum Problem {
     Unexplained,
     /// The peer's host name does not resolve.
     Unresolved,
+    /// Connections are accepted and closed without a sign of a node, as by a proxy whose backend is down.
+    Dropped,
 }
 
 type ByLink = BTreeMap<(ProcessId, ProcessId), Streak>;
@@ -53,7 +55,7 @@ impl Problems {
             return false;
         };
         let streak = links.entry(link).or_insert_with(|| Streak { since: Instant::now(), confirmed: None });
-        let may_pass = matches!(problem, Problem::Tls | Problem::Identity | Problem::Unexplained);
+        let may_pass = matches!(problem, Problem::Tls | Problem::Identity | Problem::Unexplained | Problem::Dropped);
         (!may_pass || streak.since.elapsed() >= GRACE) && streak.confirmed.replace(problem) != Some(problem)
     }
 

@@ -148,6 +148,17 @@ async fn a_refused_node_learns_the_reason() {
 }
 
 #[tokio::test]
+async fn a_proxy_without_a_backend_is_told_from_an_old_node_that_refuses() {
+    let (proxy, proxy_address) = listen().await;
+    tokio::spawn(async move { while proxy.accept().await.is_ok() {} });
+    let behind_proxy = Node::start(0, &["a", "b"], listen().await.0, &proxy_address);
+    let (added, _old) = pair(2, &["a", "b", "added"], 1, &[]).await;
+    behind_proxy.send(1, letter(0, &[]));
+    added.send(1, letter(2, &[]));
+    assert_eq!([behind_proxy.problem().await, added.problem().await], [Problem::Dropped, Problem::Unexplained]);
+}
+
+#[tokio::test]
 async fn a_link_waits_for_its_host_name_while_the_node_serves_others() {
     static PORT: AtomicU16 = AtomicU16::new(0);
     let name = resolved_by(|_, _| match PORT.load(Ordering::Relaxed) {

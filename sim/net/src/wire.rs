@@ -62,6 +62,11 @@ pub(crate) const HEARTBEAT: Protocol = Protocol::of("host.heartbeat/1");
 /// The protocol of traces. The body is the number of the request to which the next frame belongs.
 pub(crate) const TRACE: Protocol = Protocol::of("host.trace/1");
 
+/// A TLS handshake record begins with its content type and the major version (RFC 8446, section 5.1).
+const TLS_HANDSHAKE: &[u8] = &[22, 3];
+/// The fatal TLS alert `handshake_failure`.
+pub(crate) const TLS_ALERT: &[u8] = &[21, 3, 3, 0, 2, 2, 40];
+
 /// Free space in the buffer before each read.
 const READ_CHUNK: usize = 64 * 1024;
 
@@ -191,6 +196,11 @@ pub(crate) struct FrameReader<R> {
 impl<R: AsyncRead + Unpin> FrameReader<R> {
     pub(crate) fn new(stream: R) -> Self {
         FrameReader { stream, buffer: Vec::new(), used: 0 }
+    }
+
+    /// Whether the bytes that are no frame begin a TLS handshake.
+    pub(crate) fn is_at_tls_handshake(&self) -> bool {
+        self.buffer[self.used..].starts_with(TLS_HANDSHAKE)
     }
 
     /// The next frame, if all of it has been read from the stream.

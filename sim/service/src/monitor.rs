@@ -1,5 +1,6 @@
 //! Turns a node's marks into its status, metrics and log lines.
 
+use crate::Cluster;
 use crate::folder::Status;
 use crate::obstacles::Obstacles;
 use crate::series::{self, Series};
@@ -155,6 +156,7 @@ impl Monitor {
         let refused = state.refused.iter().map(|peer| format!("refuses={peer}"));
         let links = state.links.iter().map(|(peer, problem)| match problem {
             Problem::Unresolved => format!("unresolved={peer}"),
+            Problem::Dropped => format!("unreachable={peer}"),
             _ => format!("refused_by={peer}"),
         });
         let says = if state.awaited.is_empty() {
@@ -171,9 +173,9 @@ impl Monitor {
         }
     }
 
-    pub(crate) fn obstacles(&self) -> Obstacles {
+    pub(crate) fn obstacles(&self, cluster: &Cluster) -> Obstacles {
         let state = self.lock();
-        Obstacles::new(&state.meter, state.needed_bytes, state.links.clone())
+        Obstacles::new(&state.meter, cluster.setting("edge", "records_max"), state.needed_bytes, state.links.clone())
     }
 
     /// All metrics.

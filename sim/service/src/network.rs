@@ -3,7 +3,7 @@
 use crate::cluster::Node;
 use crate::edges::{is_edge, is_primary};
 use crate::{Cluster, StartError};
-use contract::{NodeId, ProcessId};
+use contract::{NodeId, ProcessId, Protocol};
 use host::Address;
 use host::internal::Names;
 use std::collections::BTreeMap;
@@ -41,10 +41,13 @@ impl Cluster {
     }
 
     /// An edge without records sends nothing, but its operator must learn at once if the primary refuses it.
+    /// This is the link that also carries the records, so it costs the primary no further connection.
     fn link_to_primary(&self, node: usize) -> Option<(ProcessId, ProcessId)> {
-        let first_process = |node: usize| self.plan.on_node(NodeId(node as u32)).next();
-        let from = first_process(node).filter(|_| is_edge(self, &self.nodes[node].name))?;
-        Some((from, first_process(self.nodes.iter().rposition(|peer| is_primary(self, &peer.name))?)?))
+        let takes_records =
+            |id: &ProcessId| self.plan.processes[id.0 as usize].blueprint.accepts(Protocol::of("edge.submit/1"));
+        let end_on = |node: usize| self.plan.on_node(NodeId(node as u32)).find(takes_records);
+        let from = end_on(node).filter(|_| is_edge(self, &self.nodes[node].name))?;
+        Some((from, end_on(self.nodes.iter().rposition(|peer| is_primary(self, &peer.name))?)?))
     }
 }
 

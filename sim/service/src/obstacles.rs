@@ -18,6 +18,8 @@ pub(crate) struct Obstacles {
     /// The free bytes that a refused write needed.
     needed_bytes: Option<u64>,
     pub(crate) is_cordoned: bool,
+    /// Whether an edge holds `records_max` records, even if it has refused none since its start.
+    is_full: bool,
     /// The descriptions of the gauges `*_refuses_writes` that are above 0.
     refusals: Vec<String>,
     /// Connections to these nodes keep failing.
@@ -34,9 +36,16 @@ pub(crate) struct StatusFile {
 }
 
 impl Obstacles {
-    pub(crate) fn new(meter: &Meter, needed_bytes: Option<u64>, links: BTreeMap<String, Problem>) -> Obstacles {
+    pub(crate) fn new(
+        meter: &Meter,
+        records_max: Option<u64>,
+        needed_bytes: Option<u64>,
+        links: BTreeMap<String, Problem>,
+    ) -> Obstacles {
         let mut obstacles = Obstacles { needed_bytes, links, ..Obstacles::default() };
-        for (metric, _) in meter.readings().filter(|(_, reading)| matches!(reading, Reading::Gauge(1..))) {
+        for (metric, reading) in meter.readings() {
+            let Reading::Gauge(value @ 1..) = reading else { continue };
+            obstacles.is_full |= metric.name == "edge_records" && records_max.is_some_and(|most| value >= most);
             obstacles.is_cordoned |= metric.name == "edge_cordoned";
             if metric.name.ends_with("_refuses_writes") {
                 obstacles.refusals.push(metric.about.to_owned());
@@ -65,6 +74,9 @@ impl Obstacles {
         if self.is_cordoned {
             reasons.push(format!("it is cordoned by `cluster check`: if it is to stay, run `cluster up {node}`"));
         }
+        if self.is_full {
+            reasons.push("it is full of undelivered records: check the primary, or raise `records_max`".to_owned());
+        }
         reasons.extend(self.refusals.iter().map(|why| format!("{why}: see `cluster logs {node}`")));
         reasons.extend(self.explain_links(node));
         reasons
@@ -74,8 +86,8 @@ impl Obstacles {
     pub(crate) fn explain_links(&self, node: &str) -> Vec<String> {
         let explain = |(peer, problem): (&String, &Problem)| {
             let why = match problem {
-                // A peer whose name does not resolve is out of reach, which is no fault of this node.
-                Problem::Unresolved => return None,
+                // Such a peer is out of reach, which is no fault of this node.
+                Problem::Unresolved | Problem::Dropped => return None,
                 Problem::UnknownSender => format!(
                     "because its cluster file lacks {node} or has other settings: update that file, and restart {peer}"
                 ),
@@ -90,7 +102,7 @@ impl Obstacles {
                 }
                 Problem::Identity => format!("because one of them has the wrong disk: see `cluster logs {node}`"),
                 _ => format!(
-                    "without a reason: check the address and the log of {peer}; up to 0.1.1, nodes need the same [nodes]"
+                    "without a reason: check `tls`, and the address and the log of {peer}; up to 0.1.1, nodes need the same [nodes]"
                 ),
             };
             Some(format!("{peer} refuses its connections {why}"))

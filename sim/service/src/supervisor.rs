@@ -267,7 +267,7 @@ impl Supervisor<'_> {
                 _ = samples.tick() => {
                     self.sample(&node);
                     let status = self.monitor.status();
-                    let earlier = std::mem::replace(&mut obstacles, self.monitor.obstacles());
+                    let earlier = std::mem::replace(&mut obstacles, self.monitor.obstacles(self.cluster));
                     let has_changed = status.ready != shown.ready || obstacles != earlier;
                     if has_changed || shown.pid == 0 || shown_at.elapsed() > STATUS_EVERY {
                         self.show(status.clone());
@@ -338,7 +338,7 @@ impl Supervisor<'_> {
         }
         let path = self.folder.path().to_owned();
         let node = self.monitor.node.clone();
-        let file = StatusFile { status, obstacles: self.monitor.obstacles() };
+        let file = StatusFile { status, obstacles: self.monitor.obstacles(self.cluster) };
         self.showing = Some(spawn_blocking(move || {
             if let Err(error) = folder::write_status(&path, &file) {
                 tracing::warn!(node, %error, "cannot write status.json");

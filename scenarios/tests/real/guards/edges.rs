@@ -13,6 +13,9 @@ fn a_full_edge_and_a_damaged_file_are_reported() {
     assert!(errors.any(|error| error.contains("edge-0 is full, with 64 undelivered records")));
     assert!(log().lines().any(|line| line.contains("edge.full") && line.contains("records_max")));
     setup.await_readiness("edge-0", false);
+    setup.check(&["cluster", "kill", "edge-0"], 0);
+    setup.check(&["cluster", "up", "edge-0"], 0);
+    setup.await_readiness("edge-0", false);
 
     setup.check(&["cluster", "down"], 0);
     for file in std::fs::read_dir(setup.folder.join("data/edge-0/disk")).unwrap() {

@@ -18,9 +18,10 @@ mod undelivered;
 mod volume;
 
 pub(crate) use restore::{last_restore, restore};
-pub(crate) use undelivered::Undelivered;
+pub(crate) use undelivered::{Undelivered, size as undelivered_bytes};
 
 use crate::cluster::{Cluster, Node};
+use crate::edges::is_edge;
 use crate::folder;
 use crate::identity::stored::ROSTER;
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -50,7 +51,7 @@ pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Resu
         let data = cluster.data.display();
         bail!("{name} has no data in {data}: start it once, or name only the nodes of this machine");
     }
-    check_others(cluster, nodes)?;
+    check_others_for_backup(cluster, nodes)?;
     let _locks = lock_stopped(cluster, nodes)?;
     for node in nodes {
         let path = cluster.folder(node);
@@ -73,7 +74,7 @@ fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<()> {
     }
     placeholders::back_up(&cluster.data, target)?;
     // Our locks do not keep the nodes of other machines from starting.
-    check_others(cluster, nodes)?;
+    check_others_for_backup(cluster, nodes)?;
     let header = if nodes.iter().any(|node| cluster.folder(node).join(ROSTER).exists()) { HEADER } else { HEADER_1 };
     let text = listing.iter().fold(format!("{header}\n"), |text, line| text + line + "\n");
     files::write(&target.join(CHECKSUMS), text.as_bytes())
@@ -107,6 +108,12 @@ fn lock_stopped(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<File>> {
         check_stopped(cluster, node).map_err(|why| anyhow!("{why:#}: stop all nodes first"))?;
     }
     Ok(locks)
+}
+
+/// An edge on another machine may keep running: while its primary is stopped, it only collects records.
+fn check_others_for_backup(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
+    let remote_edges = cluster.nodes.iter().filter(|node| is_edge(cluster, &node.name) && !has_data(cluster, node));
+    check_others(cluster, &Vec::from_iter(nodes.iter().copied().chain(remote_edges)))
 }
 
 /// Checks that all but `nodes` are on other machines, and do not run.

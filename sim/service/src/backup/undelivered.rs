@@ -84,7 +84,8 @@ fn merge(from: &Path, to: &Path, tie: Tie) -> Result<()> {
     files::sync(to)
 }
 
-fn size(disk: &Path) -> Result<u64> {
+/// The total size of the record files on a disk.
+pub(crate) fn size(disk: &Path) -> Result<u64> {
     Ok(record_files(disk)?.iter().map(|(_, bytes)| bytes).sum())
 }
 

@@ -53,7 +53,7 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
         bail!("the backup lacks the data of the engine for `{role}`: {remedy}");
     }
     if nodes.len() < cluster.nodes.len() && args.at.is_none() {
-        let remedy = "name no nodes, or run this on each machine with the same --at";
+        let remedy = "name no nodes, or run this on each machine with the same --at; --without leaves out remote edges";
         bail!("all nodes must be restored together: {remedy}");
     }
     for name in &args.without {

@@ -7,6 +7,7 @@ use super::machine::{self, State};
 use super::replace::{self, ReplaceArgs};
 use super::{USAGE, failed, parse};
 use crate::cluster::{Cluster, Node};
+use crate::edges::is_edge;
 use crate::identity::{self, last_run, permit};
 use crate::obstacles::Obstacles;
 use crate::{Catalog, folder};
@@ -16,7 +17,7 @@ use rustix::process::Signal;
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Seek, SeekFrom, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
@@ -227,6 +228,12 @@ fn run(
         Ok(nodes) if nodes.is_empty() => cluster.nodes.iter().collect(),
         Ok(nodes) => distinct(nodes).map(|node| &cluster.nodes[node]).collect(),
     };
+    // A check asks the nodes over the network, so it needs no access to their folders.
+    if !matches!(command, Command::Check { .. })
+        && let Err(why) = nodes.iter().try_for_each(|node| check_access(&cluster, node))
+    {
+        return failed(NOT_READY, why);
+    }
     let check = match &command {
         Command::Check { args, .. } => check_for(args.intent(!names.is_empty())),
         _ => check_for(Intent::Look),
@@ -253,6 +260,14 @@ fn run(
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => failed(NOT_READY, why),
     })
+}
+
+/// To a user who cannot open its lock file, a running node would seem to be down.
+fn check_access(cluster: &Cluster, node: &Node) -> Result<()> {
+    let path = cluster.folder(node);
+    let is_denied = File::open(path.join("lock")).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+    ensure!(!is_denied, "permission denied for {}: run this as the owner of that folder, or as root", path.display());
+    Ok(())
 }
 
 fn distinct(nodes: Vec<usize>) -> impl Iterator<Item = usize> {
@@ -473,7 +488,9 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<()> {
 fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
     let cluster = guard.cluster;
     for node in nodes {
-        for other in cluster.nodes.iter().filter(|other| other.name != node.name) {
+        // Only another edge can stand in for an edge, so one that is remote or down holds up no other role.
+        let matters = |other: &Node| is_edge(cluster, &node.name) || !is_edge(cluster, &other.name);
+        for other in cluster.nodes.iter().filter(|other| other.name != node.name && matters(other)) {
             if !machine::becomes_ready(cluster, other) {
                 let broken = &other.name;
                 let name = &node.name;

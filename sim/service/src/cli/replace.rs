@@ -1,7 +1,9 @@
 //! `stormproof cluster replace`: gives nodes new disks on purpose.
 
 use super::check::{Guard, Removal};
+use crate::backup::undelivered_bytes;
 use crate::cluster::Node;
+use crate::edges::is_edge;
 use crate::identity;
 use anyhow::{Result, anyhow};
 use clap::Args;
@@ -26,6 +28,14 @@ pub(super) fn replace(guard: &Guard<'_>, nodes: &[&Node], args: &ReplaceArgs) ->
         }
         if let Some(kept) = identity::replace(cluster, index, args.keep_data)? {
             output::say(format_args!("the previous data of {name} is in {}", kept.display()));
+            if is_edge(cluster, name)
+                && let Ok(bytes @ 1..) = undelivered_bytes(&kept.join("disk"))
+            {
+                eprintln!(
+                    "warning: that data has undelivered records ({bytes} bytes): to deliver them, move the files in its \
+                     `disk` back before {name} starts, and repeat this command with --keep-data"
+                );
+            }
         }
         let disk = if args.keep_data { "the data in its folder" } else { "an empty disk" };
         output::say(format_args!("{name} can now start with {disk}"));

@@ -57,6 +57,9 @@ pub(super) fn rejection(cluster: &Cluster, node: &Node, mismatch: Mismatch, witn
     if has_data && matches!(mismatch, Mismatch::Missing | Mismatch::Outdated | Mismatch::OtherDisk) {
         lines.push(format!("if this is the latest data of {name}, keep it with `{command} --keep-data`"));
     }
+    if !has_data && mismatch == Mismatch::Missing {
+        lines.push("if the only copy of that data is lost, go back to a backup with `cluster restore`".to_owned());
+    }
     let aside = if has_data { ", which moves the present data aside" } else { "" };
     lines.push(format!("to give {name} an empty disk on purpose, run `{command}`{aside}"));
     StartError::Invalid(lines.join("\n  help: "))
