@@ -1,6 +1,7 @@
 //! `stormproof compare`: one seed on real processes, in the simulator, and in the simulator with this machine's times.
 
 use super::real_run::{self, RealArgs};
+use super::run::LimitArgs;
 use super::{Error, Outcome, Session, write_file};
 use crate::show;
 use clap::Args;
@@ -24,6 +25,8 @@ pub struct CompareArgs {
     /// Prints one JSON object and nothing else.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    limit: LimitArgs,
 }
 
 /// Runs all three and reports them side by side.
@@ -46,11 +49,12 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
         measured: Measured::of(&report.marks, &reliefs),
         took: report.elapsed,
     };
+    let limit = args.limit.start();
     let (simulated, of_simulated) =
-        simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs);
+        simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
     let calibration = worlds::apply_times(&mut ready.drawn.settings, &times);
     let (calibrated, of_calibrated) =
-        simulated_column("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs);
+        simulated_column("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
     let columns = [simulated, calibrated, real];
     let results = [of_simulated, of_calibrated, verdict];
     let mut worlds: Vec<Value> = columns.iter().map(|column| column.object(&columns[2])).collect();

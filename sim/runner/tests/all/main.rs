@@ -6,6 +6,7 @@
 mod amounts;
 mod changed;
 mod commands;
+mod compare;
 mod crash_points;
 mod debug;
 mod destinations;

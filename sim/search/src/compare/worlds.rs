@@ -11,6 +11,7 @@ pub use crate::compat::simulate;
 pub use crate::compat::calibrate;
 
 use super::{Measured, percentile};
+use crate::run_limit::RunLimit;
 use contract::{Duration, Time};
 use kernel::{FaultCount, FaultKind, Span};
 use scenario::Registry;
@@ -81,9 +82,10 @@ pub fn simulated_column(
     drawn: &RunSetup,
     registry: &Registry,
     reliefs: &[(&str, Time)],
+    limit: &RunLimit,
 ) -> (Column, RunResult) {
     let began = Instant::now();
-    let ended = scenario.engine(drawn, registry).recording().run();
+    let ended = limit.run(scenario, &format!("the {name} run"), scenario.engine(drawn, registry).recording());
     let (took, measured) = (began.elapsed(), Measured::of(&ended.history, reliefs));
     let result = scenario.finish(drawn.seed, ended).verdict;
     (Column { name, verdict: result.clone().into(), measured, took }, result)

@@ -94,7 +94,8 @@ pub fn simulate(
     registry: &Registry,
     reliefs: &[(&str, Time)],
 ) -> Column {
-    crate::compare::worlds::simulated_column(name, &scenario.into(), &drawn.into(), registry, reliefs).0
+    let unlimited = crate::run_limit::RunLimit::new(contract::Duration::ZERO);
+    crate::compare::worlds::simulated_column(name, &scenario.into(), &drawn.into(), registry, reliefs, &unlimited).0
 }
 
 pub fn calibrate(drawn: &mut Drawn, times: &BTreeMap<String, Vec<u64>>) -> String {
