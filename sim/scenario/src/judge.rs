@@ -249,7 +249,8 @@ impl Judge {
 
     /// What the oracles have tested, and their own warnings.
     pub(crate) fn tested(&self) -> (Tested, Vec<String>) {
-        let (mut tested, warnings) = Tested::of(&self.panel, self.named, &self.exposure);
+        let (mut tested, mut warnings) = Tested::of(&self.panel, self.named, &self.exposure);
+        warnings.extend(self.setup.as_ref().and_then(|setup| setup.sameness.warning()));
         let has_executables = self.setup.is_some();
         let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
         if !self.named {
@@ -293,6 +294,11 @@ impl Judge {
     /// A mistake in the set-up, or an alarm without a cause, that does not fail the run.
     pub(crate) fn warning(&self) -> Option<&str> {
         self.setup.as_ref().and_then(SetupWarnings::warning).or_else(|| self.alarms.warning())
+    }
+
+    /// Names an action or a field that an oracle has ignored, which may look like a violation.
+    pub(crate) fn misnamed(&self) -> Option<&str> {
+        self.setup.as_ref()?.misnamed.as_deref()
     }
 
     /// The operations of the clients.

@@ -1,7 +1,7 @@
 //! Warns of mistakes in the set-up of executables, with which a run passes but checks less than its author thinks.
 
 use crate::file::Model;
-use contract::history::INVOKE;
+use crate::tested::{Sameness, unread};
 use contract::plan::Plan;
 use contract::{Duration, Observed, Time};
 use kernel::World;
@@ -19,6 +19,9 @@ pub(crate) struct SetupWarnings {
     /// `expect.oracles`; empty for the default ones.
     oracles: Vec<&'static str>,
     first: Option<String>,
+    /// The first action or field that an oracle ignored, although it seems meant for it.
+    pub misnamed: Option<String>,
+    pub sameness: Sameness,
     /// By process.
     starts: Vec<Starts>,
     /// When the first fault or action began. Zero in a real run, where that is not known.
@@ -51,6 +54,8 @@ impl SetupWarnings {
             names,
             oracles: scenario.expect.oracles.clone(),
             first: None,
+            misnamed: None,
+            sameness: Sameness::default(),
             starts: vec![Starts::default(); plan.processes.len()],
             quiet_until: Time::ZERO,
             now: Time::ZERO,
@@ -65,18 +70,21 @@ impl SetupWarnings {
 
     pub fn warning(&self) -> Option<&str> {
         let mut failing = self.starts.iter().filter(|starts| !starts.has_stayed_up(self.now));
-        self.first.as_deref().or_else(|| failing.find_map(|starts| starts.warning.as_deref()))
+        self.first
+            .as_deref()
+            .or(self.misnamed.as_deref())
+            .or_else(|| failing.find_map(|starts| starts.warning.as_deref()))
     }
 
     pub fn see(&mut self, seen: &Observed) {
         self.now = self.now.max(seen.at);
         self.count_start(seen);
-        if self.first.is_none() {
-            self.first = match &*seen.mark.kind {
-                "system.exit" if seen.at < self.quiet_until => self.early_exit(seen),
-                INVOKE if self.asks("linearizability") => misnamed_action(seen),
-                _ => None,
-            };
+        self.sameness.see(&seen.mark);
+        if self.first.is_none() && seen.mark.kind == "system.exit" && seen.at < self.quiet_until {
+            self.first = self.early_exit(seen);
+        }
+        if self.misnamed.is_none() {
+            self.misnamed = unread::misnamed(&seen.mark, &self.oracles);
         }
     }
 
@@ -102,10 +110,6 @@ impl SetupWarnings {
         }
     }
 
-    fn asks(&self, oracle: &str) -> bool {
-        self.oracles.is_empty() || self.oracles.contains(&oracle)
-    }
-
     fn early_exit(&self, seen: &Observed) -> Option<String> {
         let why = failure(seen)?;
         Some(format!("{} failed before any fault, with {why}", self.names.get(seen.process.0 as usize)?))
@@ -115,15 +119,4 @@ impl SetupWarnings {
 /// The exit code and the last output of a program that has exited with an error.
 fn failure(exit: &Observed) -> Option<String> {
     Some(exit.mark.text("why").filter(|why| why.starts_with("exit code"))?.replace('\n', "; "))
-}
-
-fn misnamed_action(seen: &Observed) -> Option<String> {
-    let action = seen.mark.text("action")?;
-    let known = match &*action.to_ascii_lowercase() {
-        "get" | "read" => "read",
-        "put" | "set" | "write" => "write",
-        "cas" => "cas",
-        _ => return None,
-    };
-    (action != known).then(|| format!("`linearizability` ignores the action \"{action}\": call it \"{known}\""))
 }

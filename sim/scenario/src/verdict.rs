@@ -200,6 +200,7 @@ impl Verdict {
         self.oracle = Some(violation.oracle.to_owned());
         self.invariant = Some(violation.invariant.to_owned());
         self.facts = vec![violation.facts.clone()];
+        self.facts.extend(judge.misnamed().map(|slip| format!("the client may be the cause, because {slip}")));
         self.evidence.clone_from(&violation.events);
     }
 

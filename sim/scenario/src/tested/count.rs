@@ -35,6 +35,9 @@ pub(super) struct Count {
     /// Whether a crash could have exposed a promise.
     #[serde(skip_serializing_if = "is_default")]
     met_crash: bool,
+    /// Whether [`Count::incomplete_read`] applies.
+    #[serde(skip_serializing_if = "is_default")]
+    has_executables: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +64,18 @@ impl Share {
         self.promised.saturating_sub(self.tested)
     }
 
+    fn never_tested(self) -> String {
+        format!("never tested {} of {} promises", self.missed(), self.promised)
+    }
+
+    fn tested_after_fault(self) -> String {
+        format!("tested {} of {} promises after the last fault", self.tested, self.promised)
+    }
+
+    fn is_at_most_half(self) -> bool {
+        self.promised >= NEGLIGIBLE && self.tested <= self.promised / 2
+    }
+
     fn is_negligible(self) -> bool {
         self.promised >= NEGLIGIBLE && self.tested <= self.promised / NEGLIGIBLE
     }
@@ -76,6 +91,7 @@ impl Count {
         let labels = Some(report.labels.map(Name::from));
         let advice = report.advice.map(Name::from);
         let mut count = Count { promised, tested, labels, advice, expects_some, expects_all, ..Count::default() };
+        count.has_executables = exposure.has_executables;
         let Some(timed) = &report.timed else {
             return if expects_some { Count { due: Share { promised, tested }, ..count } } else { count };
         };
@@ -106,6 +122,7 @@ impl Count {
         self.due.add(other.due);
         self.exposed.add(other.exposed);
         self.met_crash |= other.met_crash;
+        self.has_executables |= other.has_executables;
     }
 
     pub fn excuse(&mut self) {
@@ -128,11 +145,8 @@ impl Count {
     /// What is wrong with the share that was tested. Chance decides that in one run, so only sweeps act on it.
     pub fn shortfall(&self, oracle: &str) -> Option<Finding> {
         let Count { due, exposed, .. } = *self;
-        let missed = || self.advised(oracle, &format!("never tested {} of {} promises", due.missed(), due.promised));
-        let early = || {
-            let Share { promised, tested } = exposed;
-            self.advised(oracle, &format!("tested {tested} of {promised} promises after the last fault"))
-        };
+        let missed = || self.advised(oracle, &due.never_tested());
+        let early = || self.advised(oracle, &exposed.tested_after_fault());
         if self.expects_all && due.is_negligible() {
             Some(Finding::Gap(missed()))
         } else if exposed.promised > 0 && exposed.tested == 0 {
@@ -145,7 +159,22 @@ impl Count {
             let advice = "flush each fact at once, and let crashes come during the work";
             Some(Finding::Warning(format!("oracle {oracle} knew of no promise when the last crash came: {advice}")))
         } else {
-            None
+            let problem = self.incomplete_read().filter(|_| self.has_executables)?;
+            Some(Finding::Warning(self.advised(oracle, &problem)))
+        }
+    }
+
+    /// The client of an executable is meant to end with a read of everything. The few writes that such a read leaves
+    /// out may be just the lost ones, as when it derives its range from the reply.
+    fn incomplete_read(&self) -> Option<String> {
+        let Count { promised, tested, due, exposed, expects_all, .. } = *self;
+        let all = Share { promised, tested };
+        if expects_all && due.missed() > 0 {
+            Some(due.never_tested())
+        } else if expects_all && exposed.is_at_most_half() {
+            Some(exposed.tested_after_fault())
+        } else {
+            (all.is_negligible() && (expects_all || due.missed() > due.tested)).then(|| all.never_tested())
         }
     }
 

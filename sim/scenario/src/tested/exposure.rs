@@ -11,6 +11,8 @@ use oracles::internal::Report;
 pub(crate) struct Exposure {
     /// Whether the scenario asks for crashes. Only they count as `last` then, so that a slow link cannot stand in.
     pub expects_crashes: bool,
+    /// Whether the facts come from executables.
+    pub has_executables: bool,
     /// The last fault before the clients were done, or else the first one afterwards.
     pub last: Option<Time>,
     first: Option<Time>,
@@ -29,7 +31,11 @@ pub(crate) struct Exposure {
 
 impl Exposure {
     pub fn new(scenario: &Model) -> Exposure {
-        Exposure { expects_crashes: scenario.enabled_faults().any(is_crash), ..Exposure::default() }
+        Exposure {
+            expects_crashes: scenario.enabled_faults().any(is_crash),
+            has_executables: scenario.has_executables(),
+            ..Exposure::default()
+        }
     }
 
     /// Learns which faults have begun. The marks of the same stretch of time follow.

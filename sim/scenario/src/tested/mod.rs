@@ -5,9 +5,11 @@
 
 mod count;
 mod exposure;
+mod sameness;
 pub(crate) mod unread;
 
 pub(crate) use exposure::Exposure;
+pub(crate) use sameness::Sameness;
 
 use contract::mark::Name;
 use count::{Count, is_default};
@@ -192,7 +194,8 @@ impl Tested {
         self.counts().next().is_none()
     }
 
-    fn has_tested(&self) -> bool {
+    /// Whether any oracle tested a promise.
+    pub fn has_tested(&self) -> bool {
         self.counts().any(|(_, count)| count.tested > 0)
     }
 

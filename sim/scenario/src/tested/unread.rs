@@ -1,4 +1,7 @@
-//! Recognises promises that are meant for a general oracle which the scenario does not run.
+//! Recognises facts that are meant for a general oracle, which does not run or does not know them by that name.
+
+use contract::Mark;
+use contract::history::INVOKE;
 
 /// The kinds of facts that show which oracle a program expects.
 const KINDS: &[(&str, &str)] = &[
@@ -14,12 +17,24 @@ const KINDS: &[(&str, &str)] = &[
     ("stream.delivered", "prefix"),
 ];
 
+const REGISTERS: &[&str] = &["linearizability", "causal", "linearization_points"];
+const TRANSACTIONS: &[&str] =
+    &["cycles", "read_committed", "snapshot_isolation", "serializable", "strict_serializable"];
+
 /// The actions of each model, with the oracles that check it.
-const ACTIONS: &[(&[&str], &[&str])] = &[
-    (&["write", "cas"], &["linearizability", "causal", "linearization_points"]),
-    (&["txn"], &["cycles", "read_committed", "snapshot_isolation", "serializable", "strict_serializable"]),
-    (&["members"], &["set"]),
-    (&["sum"], &["counter"]),
+const ACTIONS: &[(&[&str], &[&str])] =
+    &[(&["write", "cas"], REGISTERS), (&["txn"], TRANSACTIONS), (&["members"], &["set"]), (&["sum"], &["counter"])];
+
+/// Each action, the other names that people give it, and the oracles that read it.
+const NAMES: &[(&str, &[&str], &[&str])] = &[
+    ("read", &["get"], REGISTERS),
+    ("write", &["put", "set", "update"], REGISTERS),
+    ("cas", &["compare_and_set", "compare_and_swap"], REGISTERS),
+    ("txn", &["tx", "transaction"], TRANSACTIONS),
+    ("insert", &["add"], &["set"]),
+    ("members", &["read"], &["set"]),
+    ("add", &["incr", "increment"], &["counter"]),
+    ("sum", &["read", "get"], &["counter"]),
 ];
 
 /// The complaint about a kind that no oracle of the run reads. Components in Rust report for many oracles, of which a
@@ -35,4 +50,37 @@ pub(crate) fn action(action: &str, running: &[&str]) -> Option<String> {
     let (_, oracles) = ACTIONS.iter().find(|(actions, _)| actions.contains(&action))?;
     let is_checked = oracles.iter().any(|oracle| running.contains(oracle));
     (!is_checked).then(|| format!("the action \"{action}\" is not checked: add \"{}\" to `expect.oracles`", oracles[0]))
+}
+
+/// The complaint about an action or a field that the `named` oracles ignore, although it resembles one of theirs.
+pub(crate) fn misnamed(mark: &Mark, named: &[&str]) -> Option<String> {
+    match &*mark.kind {
+        INVOKE => misnamed_action(mark.text("action")?, named),
+        "log.read" => misnamed_field(mark, "until").or_else(|| misnamed_field(mark, "since")),
+        "delivery.sent" if named.contains(&"delivery_order") => misnamed_field(mark, "key"),
+        _ => None,
+    }
+}
+
+/// The oracles themselves notice that a required field is missing.
+fn misnamed_field(mark: &Mark, optional: &str) -> Option<String> {
+    let (written, _) = mark.facts.iter().find(|(name, _)| strsim::damerau_levenshtein(name, optional) == 1)?;
+    mark.get(optional).is_none().then(|| format!("`{}` has no field `{written}`: call it `{optional}`", mark.kind))
+}
+
+fn misnamed_action(action: &str, named: &[&str]) -> Option<String> {
+    let running = if named.is_empty() { &["linearizability", "cycles"] } else { named };
+    let mut expected = NAMES.iter().filter_map(|(name, synonyms, oracles)| {
+        Some((*name, *synonyms, oracles.iter().find(|oracle| running.contains(oracle))?))
+    });
+    if expected.clone().any(|(name, ..)| name == action) {
+        return None;
+    }
+    let written = action.to_ascii_lowercase();
+    // A letter more or another letter often makes another word, as in "ready" and "head".
+    let is_typo = |name: &str| {
+        written.chars().all(|letter| name.contains(letter)) && strsim::damerau_levenshtein(name, &written) <= 1
+    };
+    let (name, _, oracle) = expected.find(|(name, synonyms, _)| is_typo(name) || synonyms.contains(&&*written))?;
+    Some(format!("`{oracle}` ignores the action \"{action}\": call it \"{name}\""))
 }

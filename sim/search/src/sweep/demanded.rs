@@ -1,10 +1,10 @@
-//! Checks `expect.reached`: the marks that some run of a scenario must reach.
+//! Checks the marks that some run of a scenario must reach: those of `expect.reached`, and of its faults' `after`.
 
 use super::Options;
 use contract::mark::Name;
 use scenario::internal::Model;
 use scenario::units::counted;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The marks that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its marks,
 /// so it demands them only of a regression, whose own seed must reach them.
@@ -17,8 +17,7 @@ pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u
     let runs = counted(runs, "run");
     let mut lines = Vec::new();
     for mark in demanded.iter().filter(|mark| !reached.contains_key(mark.as_str())) {
-        let alike = reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
-        let hint = alike.map_or(String::new(), |other| format!("; did you mean {other}?"));
+        let hint = suggestion(mark, reached);
         lines.push(format!("mark {mark} of `expect.reached` was not reached in {runs}{hint}"));
     }
     lines
@@ -32,4 +31,26 @@ pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name,
         lines.push(format!("this regression may no longer test its bug: {remedy}"));
     }
     lines
+}
+
+/// The marks that faults wait for.
+pub(super) fn triggers(scenario: &Model) -> BTreeSet<String> {
+    let enabled = scenario.faults.iter().filter(|fault| !fault.is_disabled());
+    enabled.filter_map(|fault| fault.trigger().map(str::to_owned)).collect()
+}
+
+/// A warning for each trigger that no run reached. Another fault of the same kind would hide that in the counts.
+pub(super) fn missed_triggers(triggers: &BTreeSet<String>, reached: &BTreeMap<Name, u64>) -> Vec<String> {
+    let line = |mark: &String| {
+        format!(
+            "warning: a fault never occurred, because no run reached its `after`, {mark}{}",
+            suggestion(mark, reached)
+        )
+    };
+    triggers.iter().filter(|mark| !reached.contains_key(mark.as_str())).map(line).collect()
+}
+
+fn suggestion(mark: &str, reached: &BTreeMap<Name, u64>) -> String {
+    let alike = reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
+    alike.map_or(String::new(), |other| format!("; did you mean {other}?"))
 }

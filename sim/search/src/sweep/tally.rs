@@ -95,6 +95,7 @@ pub struct Tally {
     undecided: BTreeMap<Name, Undecided>,
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
+    triggers: BTreeSet<String>,
     obstacle: Obstacle,
     is_about_crashes: bool,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
@@ -227,6 +228,7 @@ impl Tally {
             explored: recipe.strategy.as_ref().map(explored),
             requested_faults,
             actions: enabled().filter_map(|fault| fault.procedure()).collect(),
+            triggers: demanded::triggers(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
             is_regression: options.is_regression(scenario),
@@ -384,6 +386,7 @@ impl Tally {
         }
         if self.is_typical() && !self.is_brief {
             lines.extend(self.tested.sweep_findings().1.iter().map(|warning| format!("warning: {warning}")));
+            lines.extend(demanded::missed_triggers(&self.triggers, &self.reached));
         }
         lines.extend(self.amounts.warnings());
         for (oracle, &idle) in &self.idle {
@@ -506,7 +509,9 @@ impl Tally {
     fn gaps(&self) -> Vec<String> {
         let missed = || demanded::missed_by_regression(&self.demanded, &self.reached, self.counts.runs);
         if self.is_regression {
-            return missed();
+            // Only its saved run is exempt from the counts. Further seeds are run to check a fix.
+            let is_untested = self.counts.runs > 1 && !self.tested.has_tested();
+            return [missed(), if is_untested { self.tested.run_gaps() } else { Vec::new() }].concat();
         }
         let mut why = if self.is_brief { [missed(), self.tested.setup_gaps()].concat() } else { self.unmet_requests() };
         let runs = self.counts.runs;

@@ -130,3 +130,24 @@ fn crashes_are_judged_by_their_restarts_and_other_faults_by_the_operations_that_
     assert!(said("process_crash; write [x 1] -> ok []; read x -> ok 1").contains("only 0 restarts in 16 runs"));
     assert!(said("write [x 1] -> ok []; pause; read x -> ok 1").contains("only 0 % of the operations"));
 }
+
+fn edit(project: &Project, old: &str, new: &str) {
+    let file = project.0.path().join("test.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(old, new)).unwrap();
+}
+
+#[test]
+fn a_fault_that_waits_for_a_misspelt_mark_is_named_beside_another_of_its_kind() {
+    let project = project("linearizability", "write [x 1] -> ok []; process_crash; read x -> ok 1");
+    edit(&project, "fault = [", "fault = [{ kind = 'process_crash', after = 'history.invoked' }, ");
+    let said = project.expect(Exit::Passed, "sweep @/test.toml --seeds 1..2");
+    assert!(said.contains("its `after`, history.invoked; did you mean history.invoke?"), "{said}");
+}
+
+#[test]
+fn further_seeds_of_a_shrunk_file_must_test_something() {
+    let project = project("durability", "log.acked log=a index=N digest=N");
+    edit(&project, "expect.oracles", "seed = 0\nexpect.signature = 'gone'\nexpect.oracles");
+    project.expect(Exit::Passed, "sweep @/test.toml");
+    assert!(project.expect(Exit::Vacuous, "sweep @/test.toml --seeds 0..2").contains("tested nothing"));
+}
