@@ -108,6 +108,18 @@ fn large_writes_wait_until_no_member_is_old() {
     }
 }
 
+#[test]
+fn a_watcher_of_all_keys_goes_on_after_a_reply_that_is_too_large() {
+    let counts = vec![("rcs", 3), ("rcs_resource", 1), ("rcs_client", 3), ("rcs_bulk", 1)];
+    let rig = Rig { counts, requests: 12, ..rig(3) };
+    let meets_one = |seed| {
+        let mut run = rig.quiet(seed);
+        assert!(run.run(120, true).unwrap(), "{}", run.explain());
+        run.marks.iter().any(|seen| seen.mark.kind == "member.answer_too_large")
+    };
+    assert!((0..8).any(meets_one));
+}
+
 fn with_old_member(site: &Site<'_>) -> Result<Arc<dyn Blueprint>, PlanError> {
     if site.index != 2 || site.process != "member" {
         return (consensus::roles()[0].build)(site);

@@ -4,6 +4,7 @@
 //! It asks any member that answers, so a watch can move to another replica. Now and then it stops and resumes where it
 //! was. Each incarnation has a new name, since it starts from a new list and not from its predecessor's position.
 
+use crate::rcs::InvalidKind;
 use crate::rcs::client::{self, Client, Ended, Outcome};
 use crate::rcs::message::{Answer, Ask, Change, Keys, Range, Read, Refusal, Watch};
 use component::{Ctx, Service};
@@ -21,12 +22,9 @@ component::config! {
     }
 }
 
-impl Config {
-    /// The prefix of the keys that it watches.
-    fn prefix(&self) -> &'static str {
-        ["registers/", "elections/", ""][self.index as usize % 3]
-    }
-}
+const REGISTERS: &str = "registers/";
+/// The watchers take these in turn.
+const PREFIXES: [&str; 3] = [REGISTERS, "elections/", ""];
 
 /// One watcher.
 #[derive(Clone, Debug)]
@@ -35,6 +33,8 @@ pub struct Watcher {
     service: Client,
     /// The name of this incarnation.
     name: String,
+    /// The prefix of the keys that it watches.
+    prefix: &'static str,
     /// The first revision that it has not seen; `None` while it lists.
     from: Option<u64>,
     /// Whether it has ever listed everything.
@@ -49,7 +49,8 @@ impl Service for Watcher {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Client::with_backoff(Arc::clone(&config.service), ctx);
         let name = format!("watcher-{}.{:x}", config.index, ctx.random());
-        let mut watcher = Watcher { config: Arc::clone(config), service, name, from: None, listed: false };
+        let prefix = PREFIXES[config.index as usize % PREFIXES.len()];
+        let mut watcher = Watcher { config: Arc::clone(config), service, name, prefix, from: None, listed: false };
         watcher.list_anew(ctx);
         Ok(watcher)
     }
@@ -71,7 +72,7 @@ impl Service for Watcher {
 impl Watcher {
     /// Lists the keys after this one, as of `revision`; without one, the current keys from the beginning.
     fn list(&mut self, behind: Option<(&[u8], u64)>, ctx: &mut Ctx<'_, Self>) {
-        let all = Keys::Prefix(self.config.prefix().as_bytes().into());
+        let all = Keys::Prefix(self.prefix.as_bytes().into());
         let (keys, revision) = match behind {
             None => (all, 0),
             Some((key, revision)) => (all.after(key), revision),
@@ -92,6 +93,16 @@ impl Watcher {
                 if from.is_some() {
                     ctx.mark(self.about(mark!("watch.compacted"), revision));
                 }
+                self.list_anew(ctx);
+            }
+            // Its client takes only replies of one message, and `rcs_bulk` writes larger values and revisions.
+            (Answer::Refused(Refusal::Invalid(why)), from)
+                if self.prefix.is_empty() && InvalidKind::of(&why) == InvalidKind::ReplyTooLarge =>
+            {
+                if from.is_some() {
+                    ctx.mark(mark!("watch.stopped", watcher = self.name.as_str()));
+                }
+                self.prefix = REGISTERS;
                 self.list_anew(ctx);
             }
             (answer, from) => panic!("{}, which watches from {from:?} on, was answered {answer:?}", self.name),
@@ -119,7 +130,7 @@ impl Watcher {
     fn start(&mut self, from: u64, ctx: &mut Ctx<'_, Self>) {
         self.from = Some(from);
         let watcher = self.name.as_str();
-        let prefix = self.config.prefix();
+        let prefix = self.prefix;
         ctx.mark(mark!("watch.started", watcher = watcher, from = from, prefix = prefix));
     }
 
@@ -135,7 +146,7 @@ impl Watcher {
             ctx.mark(mark!("watch.stopped", watcher = watcher));
             self.start(from, ctx);
         }
-        let keys = Keys::Prefix(self.config.prefix().as_bytes().into());
+        let keys = Keys::Prefix(self.prefix.as_bytes().into());
         self.service.watch(Watch { keys, from, limit: self.config.changes }, ctx);
     }
 
