@@ -11,7 +11,7 @@ use crate::evidence::Details;
 use crate::layout::STREAMED;
 use crate::message::{Outcome, Receipt};
 use crate::planted::Defect;
-use crate::tariff::{Charge, Counts};
+use crate::tariff::{Charge, Counts, Tariff};
 use contract::Duration;
 
 /// The allowance for output that the stream does not show, in tokens per second and choice.
@@ -73,19 +73,23 @@ impl Quote {
         Some(self.assume(Counts { output: output - audio_output, audio_output, unexplained: 0, ..input }, bound, shown))
     }
 
-    /// The charge of a reply without usage, if it shows fees or tiers that its reservation does not cover.
+    /// The charge of a reply without usage, if it shows a model, fees or tiers that its reservation does not cover.
     pub(super) fn beyond_reservation(&self, shown: &Reported) -> Option<Charge> {
         let bound = self.bound.as_ref().filter(|_| !self.starts_job)?;
         let reserved = self.assume(bound.counts, bound, &Reported::default());
         Some(self.assume(bound.counts, bound, shown)).filter(|charge| charge.money > reserved.money)
     }
 
-    /// Prices assumed tokens, with the fees and tiers that the reply has shown.
+    /// Prices assumed tokens, with the model, fees and tiers that the reply has shown.
     fn assume(&self, tokens: Counts, bound: &Bound, shown: &Reported) -> Charge {
         let counts =
             Counts { searches: bound.counts.searches.max(shown.tools.searches_so_far(&shown.usage)), ..tokens };
-        let charge = self.tariff.charge(self.model.as_deref(), counts, &shown.tiers(Some(bound)));
-        charge.plus(shown.tools.image_fees(&self.tariff)).rough_if(true)
+        let tiers = shown.tiers(Some(bound));
+        let price = |tariff: &Tariff, model| tariff.charge(model, counts, &tiers).plus(shown.tools.image_fees(tariff));
+        let requested = price(&self.terms().requested_tariff(), self.model.as_deref());
+        let served = shown.served_model().filter(|model| self.tariff.names(model));
+        let served = served.map(|model| price(&self.tariff, Some(model)));
+        served.filter(|served| served.money > requested.money).unwrap_or(requested).rough_if(true)
     }
 }
 

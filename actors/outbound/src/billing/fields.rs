@@ -14,6 +14,8 @@ const AUDIO_BYTES_MIN: u64 = 750;
 const IMAGE_DEPTH: usize = 3;
 /// Longer fields are ignored, because a parsed value takes many times its length in memory.
 const FIELD_BYTES: usize = 1 << 20;
+/// A model with one of these in its name searches the web in every call.
+const SEARCH_MODELS: [&str; 3] = ["-search-preview", "-search-api", ":online"];
 
 /// A value that is parsed on demand, so that an unexpected type spoils no other field. Empty if it is absent.
 #[derive(Clone, Copy, Default)]
@@ -95,6 +97,8 @@ pub(super) struct Fields<'j> {
     fallbacks: Lazy<'j>,
     mcp_servers: Lazy<'j>,
     web_search_options: Lazy<'j>,
+    enable_search: Lazy<'j>,
+    plugins: Lazy<'j>,
     /// The model that a form names.
     #[serde(skip)]
     form_model: Option<&'j str>,
@@ -118,6 +122,8 @@ struct Item<'j> {
 pub(super) struct Hosted {
     pub is_used: bool,
     pub searches: u64,
+    /// Whether a search is no tool call, so that the reply need not list it.
+    pub searches_without_tool: bool,
     /// Whether a tool other than the web search has a fee.
     pub has_other_fees: bool,
 }
@@ -181,15 +187,26 @@ impl<'j> Fields<'j> {
             || references.iter().any(|name| contains(payload, name))
     }
 
+    /// Whether an option or the model's name asks for a web search.
+    fn searches_without_tool(&self) -> bool {
+        self.web_search_options.is_set()
+            || self.enable_search.get()
+            || self.plugins.get::<Vec<Object<'_>>>().iter().any(|plugin| plugin.word("id") == "web")
+            || self.model().is_some_and(|model| SEARCH_MODELS.iter().any(|part| model.contains(part)))
+    }
+
     pub fn hosted(&self) -> Hosted {
-        let searches = u64::from(self.web_search_options.is_set());
+        let searches_without_tool = self.searches_without_tool();
+        let searches = u64::from(searches_without_tool);
         let is_used = searches > 0 || self.fallbacks.is_set() || self.mcp_servers.is_set();
-        let mut hosted = Hosted { is_used, searches, has_other_fees: false };
+        let mut hosted = Hosted { is_used, searches, searches_without_tool, has_other_fees: false };
         for tool in self.tools.get::<Vec<Lazy<'_>>>().into_iter().map(Lazy::get::<Item<'_>>) {
-            let is_any = |kinds: &[&str]| kinds.iter().any(|kind| tool.r#type.starts_with(kind));
+            // A router puts its name before its own tools, as in `openrouter:web_search`.
+            let name = tool.r#type.split_once(':').map_or(tool.r#type, |(_, name)| name);
+            let is_any = |kinds: &[&str]| kinds.iter().any(|kind| name.starts_with(kind));
             hosted.has_other_fees |= is_any(&["file_search", "code_", "image_generation"]);
             hosted.is_used |= hosted.has_other_fees || is_any(&["web_", "mcp", "advisor", "tool_search"]);
-            if tool.r#type.starts_with("web_search") {
+            if name.starts_with("web_search") {
                 let uses = tool.max_uses.or(self.max_tool_calls.get());
                 hosted.searches = hosted.searches.saturating_add(uses.unwrap_or(1));
             }

@@ -56,8 +56,8 @@ impl Meter {
         let content_type = content_type.to_ascii_lowercase();
         let has_lines =
             is_results || ["event-stream", "ndjson", "jsonl"].iter().any(|kind| content_type.contains(kind));
-        // A stream with a fixed price may still hold only an error.
-        let is_open = quote.fixed.is_none() || has_lines;
+        // A reply with a fixed price may still hold only an error.
+        let is_open = quote.fixed.is_none() || has_lines || content_type.contains("json");
         Meter {
             status,
             has_lines,
@@ -208,7 +208,7 @@ impl Meter {
 
     fn note(&mut self, mut reported: Reported) {
         let kind = reported.r#type.take();
-        let Quote { endpoint, tariff, model, bound, lacks_price, .. } = &self.quote;
+        let Quote { endpoint, lacks_price, .. } = &self.quote;
         // The stream of an assistant's run also has its thread, messages and steps.
         if text(&reported.object).starts_with("thread") && reported.object != "thread.run" {
             return;
@@ -217,7 +217,7 @@ impl Meter {
             self.started = reported.id.as_str().map(|id| self.key(id));
         }
         self.has_last_event |= kind == "message_stop";
-        let terms = Terms { tariff, model: model.as_deref(), bound: bound.as_ref(), is_batch: false };
+        let terms = self.quote.terms();
         let price = |reported: &Reported| Some(reported.charge(terms)?.rough_if(*lacks_price));
         if self.has_lines && !reported.usage.is_object() {
             self.latest.add_conditions(&mut reported);

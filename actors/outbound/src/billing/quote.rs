@@ -4,6 +4,7 @@ use super::contains;
 use super::endpoint::Endpoint;
 use super::estimate::Bound;
 use super::fields::{Fields, Lazy};
+use super::usage::Terms;
 use crate::cost::Account;
 use crate::denial::Denial;
 use crate::evidence::Declaration;
@@ -103,8 +104,7 @@ impl Quote {
             is_stored: is_response || matches!(endpoint, Endpoint::Free | Endpoint::Continuation(_)),
             starts_job: is_job || (endpoint == Endpoint::Text && fields.background.get()),
             endpoint,
-            // A model that the policy gives no price costs no money.
-            tariff: if model.is_some() && price.is_none() { Tariff::default() } else { rules.prices.clone() },
+            tariff: rules.prices.clone(),
             model,
             lacks_price,
             destination: declared.destination.clone(),
@@ -121,6 +121,10 @@ impl Quote {
             *payload = changed;
         }
         Ok(quote)
+    }
+
+    pub(super) fn terms(&self) -> Terms<'_> {
+        Terms { tariff: &self.tariff, model: self.model.as_deref(), bound: self.bound.as_ref(), is_batch: false }
     }
 
     /// Whether the service may store the request, so that its placeholders can come back in a later reply.

@@ -133,7 +133,8 @@ fn subdivide(mut counts: Counts, usage: &Value) -> Counts {
     counts.audio_input = take(&mut counts.input, &details["audio_tokens"]);
     // Only image models have a separate price for images, and only they use this field.
     counts.image_input = take(&mut counts.input, &usage["input_tokens_details"]["image_tokens"]);
-    counts.audio_output = take(&mut counts.output, &usage["completion_tokens_details"]["audio_tokens"]);
+    let audio = ["completion_tokens_details", "output_tokens_details"].map(|name| &usage[name]["audio_tokens"]);
+    counts.audio_output = take(&mut counts.output, &largest(audio).into());
     counts
 }
 

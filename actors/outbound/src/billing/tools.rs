@@ -14,6 +14,9 @@ const IMAGE_TOOL: &str = "gpt-image";
 /// The counters in `server_tool_use` and `tool_usage` that are charged here, or that cost only tokens.
 const KNOWN_COUNTERS: [&str; 5] =
     ["web_search_requests", "web_fetch_requests", "tool_search_requests", "web_search", "image_gen"];
+/// The tools of the Responses API whose calls cost only tokens. Any other tool may have a fee.
+const FREE_TOOLS: [&str; 7] =
+    ["function", "custom_tool", "computer", "local_shell", "apply_patch", "mcp", "tool_search"];
 /// The fields in the usage of compatible services for which a policy has no price.
 const UNPRICED_USAGE: [&str; 3] = ["/num_sources_used", "/citation_tokens", "/completion_tokens_details/image_tokens"];
 
@@ -58,11 +61,14 @@ impl Calls {
             ("web_search_tool_result", _) => calls.has_failed_search = inner_type("content").ends_with("error"),
             ("image_generation_call", _) => calls.images = 1,
             ("shell_call", _) => calls.has_unpriced = inner_type("environment").starts_with("container"),
-            ("file_search_call" | "code_interpreter_call" | "x_search_call", _) => calls.has_unpriced = true,
             ("server_tool_use", name) => {
                 calls.has_unpriced = !["web_fetch", "advisor", "tool_search"].iter().any(|free| name.starts_with(free));
             }
-            _ => {}
+            (kind, _) => {
+                let is_routers_tool = kind.contains(':');
+                calls.has_unpriced =
+                    kind.strip_suffix("_call").map_or(is_routers_tool, |tool| !FREE_TOOLS.contains(&tool));
+            }
         }
         calls
     }
@@ -87,7 +93,9 @@ impl Tools {
         let list = ["output", "content"].into_iter().find_map(|name| object.field(name).get::<Option<Vec<Lazy<'_>>>>());
         let mut tools = Tools {
             listed: list.map(|items| items.into_iter().map(Calls::of).fold(Calls::default(), Calls::plus)),
-            cites: contains(object.field("choices").0.as_bytes(), "\"url_citation\"") || object.has_items("citations"),
+            cites: contains(object.field("choices").0.as_bytes(), "\"url_citation\"")
+                || object.has_items("citations")
+                || object.has_items("search_results"),
             usage: object.value("tool_usage"),
             ..Tools::default()
         };
@@ -146,8 +154,10 @@ impl Tools {
     /// The fees of a complete reply with this `usage`, to a request that has `offered` these tools.
     pub fn fees(&self, usage: &Value, offered: Hosted, tariff: &Tariff, model: Option<&str>) -> Charge {
         let calls = self.calls();
-        let is_listed = self.listed.is_some() || calls.searches > 0;
+        let is_listed = (self.listed.is_some() && !offered.searches_without_tool) || calls.searches > 0;
         let (searches, is_assumed) = match self.billed_searches(usage) {
+            // A zero beside successful searches may be a default, or from before they ran.
+            Some(0) if calls.searches > 0 && !calls.has_failed_search => (calls.searches, true),
             Some(billed) => (billed, false),
             None if is_listed => (calls.searches, calls.has_failed_search),
             None => (offered.searches.max(self.cites.into()), offered.searches > 0 || self.cites),

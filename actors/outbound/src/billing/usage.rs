@@ -29,6 +29,14 @@ pub(super) struct Terms<'q> {
     pub is_batch: bool,
 }
 
+impl Terms<'_> {
+    /// The prices for the requested model. A model that the policy gives no price costs no money.
+    pub fn requested_tariff(self) -> Tariff {
+        let lacks_price = self.model.is_some_and(|model| self.tariff.rates(model).is_none());
+        if lacks_price { Tariff::default() } else { self.tariff.clone() }
+    }
+}
+
 /// The cost fields of a reply or an event. The types are loose, so that one odd field hides no other.
 #[derive(Debug, Default)]
 pub(super) struct Reported {
@@ -52,6 +60,19 @@ pub(super) struct Reported {
 
 pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// Keeps each count of an `earlier` usage that the `latest` one omits or lowers, also in its details.
+fn keep_highest(latest: &mut Value, earlier: Value) {
+    match (latest, earlier) {
+        (Value::Object(latest), Value::Object(earlier)) => {
+            for (name, value) in earlier {
+                keep_highest(latest.entry(name).or_insert(Value::Null), value);
+            }
+        }
+        (latest, earlier) if latest.is_null() || count(latest) < count(&earlier) => *latest = earlier,
+        _ => {}
+    }
 }
 
 impl Reported {
@@ -108,13 +129,8 @@ impl Reported {
         self.add_conditions(&mut later);
         let Reported { usage: before, model, tiers, tools, .. } = take(self);
         *self = Reported { model, tiers, tools, ..later };
-        if let (Value::Object(usage), Value::Object(before)) = (&mut self.usage, before) {
-            for (name, value) in before {
-                let latest = usage.entry(name).or_insert(Value::Null);
-                if latest.is_null() || count(latest) < count(&value) {
-                    *latest = value;
-                }
-            }
+        if self.usage.is_object() {
+            keep_highest(&mut self.usage, before);
         }
     }
 
@@ -133,14 +149,19 @@ impl Reported {
         std::array::from_fn(|at| self.tiers[at].as_str().unwrap_or(bound.map_or("", |bound| &bound.tiers[at])))
     }
 
+    pub fn served_model(&self) -> Option<&str> {
+        let names = [&self.model, &self.model["id"], &self.agent["model"], &self.agent["model"]["id"]];
+        names.into_iter().find_map(Value::as_str)
+    }
+
     /// Returns `None` if there is no final usage.
     pub fn charge(&self, terms: Terms<'_>) -> Option<Charge> {
         if self.is_pending() {
             return None;
         }
-        let names = [&self.model, &self.model["id"], &self.agent["model"], &self.agent["model"]["id"]];
-        let served = names.into_iter().find_map(Value::as_str);
-        let mut charge = self.charge_as(terms.model.or(served), terms)?;
+        let served = self.served_model();
+        let mut charge =
+            self.charge_as(terms.model.or(served), Terms { tariff: &terms.requested_tariff(), ..terms })?;
         // An alias or a router leads to another model. The policy may price the alias higher on purpose.
         if served.is_some_and(|served| terms.tariff.names(served)) {
             let actual = self.charge_as(served, terms)?;

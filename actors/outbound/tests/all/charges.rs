@@ -47,7 +47,7 @@ pub(crate) fn reserved(call: &str, payload: &str) -> u64 {
     admitted(call, payload).prepared.declaration.most.money / 1_000
 }
 
-fn receipt(call: &str, payload: &str, body: &str) -> Receipt {
+pub(crate) fn receipt(call: &str, payload: &str, body: &str) -> Receipt {
     let kind = if body.starts_with("data:") { "text/event-stream" } else { "application/json" };
     let mut reply = Reply::quoted(admitted(call, payload).quote, 200, kind, Default::default());
     reply.push(body.as_bytes());

@@ -1,6 +1,6 @@
 //! What an exchange shows besides its tokens: tools, tiers, models and errors. Money is written in millionths.
 
-use crate::charges::{FULL, PLAIN, POLICY, reserved, stream, summary, under};
+use crate::charges::{FULL, PLAIN, POLICY, receipt, reserved, stream, summary, under};
 use contract::Duration;
 use outbound::reply::Reply;
 use serde_json::{Value, json};
@@ -54,6 +54,11 @@ fn a_part_without_a_price_makes_the_charge_an_estimate() {
         (item("web_search_call"), "2 for about 12"),
         (item("file_search_call"), "2 for about 12"),
         (item("code_interpreter_call"), "2 for about 12"),
+        (item("mcp_call"), "2 for 12"),
+        (item("openrouter:web_search"), "2 for about 12"),
+        (item("maps_call"), "2 for about 12"),
+        (json!({ "search_results": [{}] }), "2 for about 12"),
+        (json!({ "usage": { "output_tokens_details": { "audio_tokens": 1 } } }), "2 for about 12"),
         (item("image_generation_call"), "16002 for about 640012"),
         (json!({ "choices": [{ "message": { "annotations": [{ "type": "url_citation" }] } }] }), "2 for about 12"),
         (json!({ "usage": { "server_tool_use": { "other_requests": 0 } } }), "2 for 12"),
@@ -92,6 +97,45 @@ fn tiers_and_models_count_wherever_they_are_stated() {
         for events in [[stated.clone(), used(json!({}))], [used(json!({})), stated]] {
             assert_eq!(charged(&format!(r#"{{"model":"tiered",{asked}}}"#), &stream(&events)), expected, "{events:?}");
         }
+    }
+}
+
+#[test]
+fn a_search_is_charged_however_the_request_asks_for_it() {
+    for (request, expected) in [
+        (json!({ "model": "full-search-preview" }), "2 for about 10012"),
+        (json!({ "model": "full:online" }), "2 for about 10012"),
+        (json!({ "model": "full", "plugins": [{ "id": "web" }] }), "2 for about 10012"),
+        (json!({ "model": "full", "tools": [{ "type": "openrouter:web_search" }] }), "2 for about 10012"),
+        (json!({ "model": "full", "enable_search": true }), "2 for about 10012"),
+        (json!({ "model": "full-no-search", "enable_search": false, "plugins": [{ "id": "other" }] }), "2 for 12"),
+    ] {
+        assert_eq!(charged(&request.to_string(), &used(json!({})).to_string()), expected, "{request}");
+    }
+    assert_eq!(charged(r#"{"model":"full:online"}"#, &used(json!({ "output": [] })).to_string()), "2 for about 10012");
+}
+
+#[test]
+fn a_fixed_price_is_not_charged_for_an_error() {
+    let image = |body| summary(receipt("images/generations", r#"{"model":"unit"}"#, body));
+    assert_eq!(image(r#"{"error":{"message":"overloaded"}}"#), "0 for 0");
+    assert_eq!(image(r#"{"error":null,"data":[{}]}"#), "0 for 40000");
+}
+
+#[test]
+fn a_count_of_zero_does_not_cancel_a_search_that_the_reply_has_shown() {
+    let count = |count| used(json!({ "usage": { "server_tool_use": { "web_search_requests": count } } }));
+    assert_eq!(charged(SEARCHING, &stream(&[count(2), count(0)])), "2 for 20012");
+    let search = json!({ "type": "response.output_item.done", "item": web("search") });
+    assert_eq!(charged(SEARCHING, &stream(&[count(0), search, used(json!({}))])), "2 for about 10012");
+}
+
+#[test]
+fn the_serving_model_sets_the_price_of_an_unpriced_alias_and_of_a_reply_without_usage() {
+    let served = json!({ "model": "gpt-image-1" });
+    assert_eq!(charged(r#"{"model":"alias"}"#, &used(served.clone()).to_string()), "2 for about 45");
+    for request in [r#"{"model":"plain","max_tokens":5}"#, r#"{"model":"alias","max_tokens":5}"#] {
+        assert_eq!(charged(request, &served.to_string()), "1037 for about 5360");
     }
 }
 
