@@ -155,8 +155,7 @@ impl Service for PurseV2 {
         }
         let held = match heard {
             Input::Reserve(Request { call, question }) => {
-                self.queue.note_holder(question.holder, ctx.now());
-                Some(Held::Reserve(call, self.reserve(question)))
+                Some(Held::Reserve(call, self.reserve_behind_queue(question, ctx)))
             }
             Input::ReserveInTurn(request) => {
                 self.queue.join(request, ctx.now());

@@ -1,15 +1,18 @@
 //! Reservations that wait until other calls have ended.
 //!
-//! Most calls use a small part of their reservation, so a budget that is only reserved is not used up. Room that a
-//! settlement frees goes to the queue first, in order of arrival. The queue is not durable: boundaries repeat requests.
+//! Most calls use a small part of their reservation, so a budget that is only reserved is not used up. The queue is not
+//! durable: boundaries repeat requests.
+//!
+//! Later calls may overtake a call while earlier ones keep it waiting anyway. Once only later calls are in its way, its
+//! amount is *earmarked*, and no later call gets that room. So small calls neither starve a large one nor wait in vain.
 
 use super::{Held, PurseV2, State};
 use crate::cost::{Account, Amount};
-use crate::message::{Reserve, ReserveInTurn};
+use crate::message::{Grant, Refusal, Reserve, ReserveInTurn};
 use crate::{QUEUE_HEARTBEAT, batch_max};
 use component::{Call, Ctx, Request};
 use contract::{Duration, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The longest queue. A further request joins it when it is repeated.
 const WAITING_MAX: usize = 4_096;
@@ -17,90 +20,198 @@ const WAITING_MAX: usize = 4_096;
 const MISSED_HEARTBEATS: u32 = 4;
 /// A boundary that has reserved nothing for this long has no open call. A crash has left its reservations behind.
 const HOLDER_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// A call that is withdrawn after this long has timed out, so its client is likely to retry.
+const LONG_WAIT: Duration = Duration::from_secs(10);
+/// How long such a call's place is kept. The gateway asks its client to pause for 5 s.
+const RETRY_WITHIN: Duration = Duration::from_secs(7);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
+    /// The waiting calls, in the order of their tickets.
     waiting: Vec<Waiter>,
-    /// The transmissions that are reserved and not settled.
-    open: BTreeSet<u64>,
+    /// The ticket of each transmission that is reserved and not settled.
+    open: BTreeMap<u64, u64>,
+    /// Tickets number the calls in order of arrival.
+    last_ticket: u64,
     /// When each incarnation of a boundary last asked for a reservation.
     holders: BTreeMap<u64, Time>,
+    /// The room that the latest pass over the queue has held for waiting calls.
+    earmarked: Sums,
+    /// The time of that pass; `None` if a call has joined or ended since. A pass for each heartbeat would take quadratic time.
+    served_at: Option<Time>,
 }
 
 #[derive(Clone, Debug)]
 struct Waiter {
-    call: Call<ReserveInTurn>,
+    /// The request to answer; `None` while the place is kept for a retry.
+    call: Option<Call<ReserveInTurn>>,
     reserve: Reserve,
+    ticket: u64,
+    joined_at: Time,
     heard_at: Time,
 }
 
+impl Waiter {
+    fn has_left(&self, now: Time) -> bool {
+        now.since(self.heard_at) > if self.call.is_some() { MISSED_HEARTBEATS * QUEUE_HEARTBEAT } else { RETRY_WITHIN }
+    }
+
+    /// A retry is a new transmission, so only its size and its accounts identify it.
+    fn is_retried_by(&self, reserve: &Reserve) -> bool {
+        self.call.is_none() && self.reserve.amount == reserve.amount && self.reserve.accounts == reserve.accounts
+    }
+}
+
+/// The sum of some reservations in each account.
+#[derive(Clone, Debug, Default)]
+struct Sums(BTreeMap<String, Amount>);
+
+impl Sums {
+    fn get(&self, account: &Account) -> Amount {
+        self.0.get(&account.name).copied().unwrap_or_default()
+    }
+
+    /// The most that these calls can give back. Their bytes are exact, and do not come back.
+    fn refund(&self, account: &Account) -> Amount {
+        Amount { bytes: 0, ..self.get(account) }
+    }
+
+    fn add(&mut self, reserve: &Reserve) {
+        for account in &reserve.accounts {
+            self.0.insert(account.name.clone(), self.get(account) + reserve.amount);
+        }
+    }
+
+    fn remove(&mut self, reserve: &Reserve) {
+        for account in &reserve.accounts {
+            self.0.insert(account.name.clone(), self.get(account) - reserve.amount);
+        }
+    }
+}
+
 impl Queue {
-    pub(super) fn note_holder(&mut self, holder: u64, now: Time) {
+    fn note_holder(&mut self, holder: u64, now: Time) {
         self.holders.retain(|_, heard_at| now.since(*heard_at) < HOLDER_TIMEOUT);
         self.holders.insert(holder, now);
     }
 
     pub(super) fn set_open(&mut self, transmission: u64, is_open: bool) {
         if is_open {
-            self.open.insert(transmission);
+            self.last_ticket += 1;
+            self.open.insert(transmission, self.last_ticket);
         } else {
             self.open.remove(&transmission);
+            self.served_at = None;
         }
     }
 
-    pub(super) fn join(&mut self, Request { call, question }: Request<ReserveInTurn>, now: Time) {
-        let waiter = Waiter { call, reserve: question.0, heard_at: now };
-        self.note_holder(waiter.reserve.holder, now);
-        match self.waiting.iter().position(|known| known.reserve.transmission == waiter.reserve.transmission) {
-            Some(place) => self.waiting[place] = waiter,
-            None if self.waiting.len() < WAITING_MAX => self.waiting.push(waiter),
+    pub(super) fn join(
+        &mut self,
+        Request { call, question: ReserveInTurn(reserve) }: Request<ReserveInTurn>,
+        now: Time,
+    ) {
+        self.note_holder(reserve.holder, now);
+        let call = Some(call);
+        let own = self.waiting.iter().position(|known| known.reserve.transmission == reserve.transmission);
+        if own.is_none() {
+            self.served_at = None;
+        }
+        match own.or_else(|| self.waiting.iter().position(|known| known.is_retried_by(&reserve))) {
+            Some(place) => self.waiting[place] = Waiter { call, reserve, heard_at: now, ..self.waiting[place] },
+            None if self.waiting.len() < WAITING_MAX => {
+                self.last_ticket += 1;
+                self.waiting.push(Waiter { call, reserve, ticket: self.last_ticket, joined_at: now, heard_at: now });
+            }
             None => {}
         }
     }
 }
 
 impl PurseV2 {
+    /// Answers a request at once, from the room that the queue leaves.
+    pub(super) fn reserve_behind_queue(&mut self, reserve: Reserve, ctx: &mut Ctx<'_, Self>) -> Grant {
+        self.queue.note_holder(reserve.holder, ctx.now());
+        self.serve_queue(ctx);
+        let is_new = self.state(reserve.transmission).is_none();
+        if is_new && let Some(account) = self.short_account(&reserve, &Sums::default(), &self.queue.earmarked) {
+            return Grant::Refused(Refusal::Budget(account.name.clone()));
+        }
+        if is_new && let Some(place) = self.queue.waiting.iter().position(|known| known.is_retried_by(&reserve)) {
+            self.queue.waiting.remove(place);
+            self.queue.served_at = None;
+        }
+        self.reserve(reserve)
+    }
+
     /// Answers the waiting requests that fit now, and those that no settlement can make fit.
     pub(super) fn serve_queue(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let mut refundable = None;
-        for waiter in std::mem::take(&mut self.queue.waiting) {
-            if ctx.now().since(waiter.heard_at) > MISSED_HEARTBEATS * QUEUE_HEARTBEAT {
-                continue;
-            }
-            // The grants must fit into one append.
-            if self.held.len() > batch_max(ctx)
-                || self.must_wait(&waiter.reserve, refundable.get_or_insert_with(|| self.refundable()))
-            {
-                self.queue.waiting.push(waiter);
-            } else {
-                let grant = self.reserve(waiter.reserve);
-                self.held.push(Held::ReserveInTurn(waiter.call, grant));
-                refundable = None;
-            }
+        if self.queue.served_at.is_none_or(|served_at| ctx.now().since(served_at) >= QUEUE_HEARTBEAT) {
+            self.queue.earmarked = self.pass_over_queue(ctx);
+            // A full batch may have left out calls that fit.
+            self.queue.served_at = (self.held.len() <= batch_max(ctx)).then_some(ctx.now());
         }
     }
 
-    fn must_wait(&self, reserve: &Reserve, refundable: &BTreeMap<String, Amount>) -> bool {
-        let fits = |account: &Account, refund| reserve.amount.fits(self.left(account, refund));
-        let may_fit = |account: &Account| fits(account, refundable.get(&account.name).copied().unwrap_or_default());
-        self.state(reserve.transmission).is_none()
-            && reserve.accounts.iter().any(|account| !fits(account, Amount::default()))
-            && reserve.accounts.iter().all(may_fit)
-    }
-
-    /// The most that the open calls can give back to each account. Their bytes are exact, and do not come back.
-    fn refundable(&self) -> BTreeMap<String, Amount> {
-        let mut sums = BTreeMap::<&str, Amount>::new();
-        for transmission in &self.queue.open {
-            if let Some(State::Reserved(open)) = self.states.get(transmission)
-                && self.queue.holders.contains_key(&open.holder)
+    /// Returns what is earmarked.
+    fn pass_over_queue(&mut self, ctx: &mut Ctx<'_, Self>) -> Sums {
+        let now = ctx.now();
+        let [none, mut earmarked, mut open]: [Sums; 3] = Default::default();
+        self.queue.waiting.retain(|waiter| !waiter.has_left(now));
+        if self.queue.waiting.is_empty() {
+            return earmarked;
+        }
+        let mut tickets = BTreeMap::new();
+        for (&transmission, &ticket) in &self.queue.open {
+            if let Some(reserve) = self.open_call(transmission) {
+                open.add(reserve);
+                tickets.insert(ticket, transmission);
+            }
+        }
+        let mut tickets = tickets.into_iter().peekable();
+        let mut overtakers = open.clone();
+        for mut waiter in std::mem::take(&mut self.queue.waiting) {
+            while let Some((_, earlier)) = tickets.next_if(|(ticket, _)| *ticket < waiter.ticket)
+                && let Some(reserve) = self.open_call(earlier)
             {
-                for account in &open.accounts {
-                    let sum = sums.entry(&account.name).or_default();
-                    *sum = *sum + Amount { bytes: 0, ..open.amount };
+                overtakers.remove(reserve);
+            }
+            let reserve = &waiter.reserve;
+            let is_new = self.state(reserve.transmission).is_none();
+            let fits = |refunded, earmarked| self.short_account(reserve, refunded, earmarked).is_none();
+            let must_wait = is_new && !fits(&none, &earmarked) && fits(&open, &none);
+            let is_due = fits(&overtakers, &earmarked);
+            // The grants must fit into one append.
+            if let Some(call) = waiter.call.take_if(|_| self.held.len() <= batch_max(ctx) && !must_wait) {
+                let grant = self.reserve(reserve.clone());
+                if is_new && matches!(grant, Grant::Given(_)) {
+                    self.queue.open.insert(reserve.transmission, waiter.ticket);
+                    open.add(reserve);
+                }
+                self.held.push(Held::ReserveInTurn(call, grant));
+                let is_withdrawn = self.state(reserve.transmission) == Some(&State::Barred);
+                if !is_withdrawn || now.since(waiter.joined_at) < LONG_WAIT {
+                    continue;
                 }
             }
+            if is_due {
+                earmarked.add(reserve);
+            }
+            self.queue.waiting.push(waiter);
         }
-        sums.into_iter().map(|(name, sum)| (name.to_owned(), sum)).collect()
+        earmarked
+    }
+
+    /// Finds an account that would be too short even if the `refunded` calls cost nothing.
+    fn short_account<'r>(&self, reserve: &'r Reserve, refunded: &Sums, earmarked: &Sums) -> Option<&'r Account> {
+        let room = |account| self.left(account, refunded.refund(account)) - earmarked.get(account);
+        reserve.accounts.iter().find(|account| !reserve.amount.fits(room(account)))
+    }
+
+    /// The reservation of a transmission, if its boundary can still settle it.
+    fn open_call(&self, transmission: u64) -> Option<&Reserve> {
+        match self.states.get(&transmission)? {
+            State::Reserved(reserve) if self.queue.holders.contains_key(&reserve.holder) => Some(reserve),
+            _ => None,
+        }
     }
 }

@@ -7,4 +7,5 @@ mod detection;
 mod fees;
 mod jobs;
 mod policy;
+mod queue;
 mod restore;
