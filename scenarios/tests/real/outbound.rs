@@ -238,6 +238,19 @@ fn parallel_calls_take_turns_until_the_budget_is_used_up() {
 }
 
 #[test]
+fn evidence_that_a_restart_offers_again_is_no_gap_in_the_report() {
+    let site = Site::new("outbound-duplicates", &ONE, "");
+    let gateway = site.gateway(&ONE);
+    until(&mut gateway.post("/other", "", ""), " 403 ");
+    site.total(1);
+    drop(gateway);
+    let _gateway = site.gateway(&ONE);
+    let mut reports = (0..60).map(|_| site.running.check(&["outbound", "report", "--json"], 0));
+    let report = reports.find(|report| !report.contains("did not answer")).unwrap();
+    assert!(!report.contains("on their way"), "{report}");
+}
+
+#[test]
 fn dead_rules_are_tolerated_at_the_start_but_cannot_be_added() {
     let rules = "drop = ['a*']\nprices.'m*' = { input = 1, output = 1 }\n[budgets.b]\nbytes = 1\nsenders = []";
     let site = Site::new("outbound-dead-rules", &ONE, rules);

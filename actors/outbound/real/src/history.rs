@@ -7,6 +7,8 @@
 //! | records | transmission | the outcome of each declaration |
 //! | chunks | destination and content, then time | the transmission that sent each chunk first |
 //! | news of jobs | job, then time | the cost of each job, and the transmission that started it |
+//!
+//! Chunks are by far the most numerous, so only those that a selected transmission may contain are sorted.
 
 use super::sorter::Sorter;
 use super::summary::{Charge, Transmission};
@@ -15,7 +17,7 @@ use client::cli::Failure;
 use contract::Wall;
 use edge_protocol::cursor::Cursor;
 use edge_protocol::message::Scan;
-use outbound::evidence::{Job, Piece};
+use outbound::evidence::{Declaration, Evidence, Job, Piece};
 use outbound::message::Outcome;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +26,8 @@ use std::mem::take;
 
 /// The chunks that are compared in memory. Conversations repeat their context, so this keeps most chunks off the disk.
 const RECENT_CHUNKS: usize = if cfg!(test) { 16 } else { 16 << 10 };
+/// The size of a [`ChunkFilter`]. A full filter costs time, but changes no result.
+const FILTER_BYTES: usize = 2 << 20;
 
 /// The transmissions that a command has selected.
 pub(super) struct History {
@@ -50,9 +54,33 @@ impl Findings {
     }
 }
 
-/// Reads the whole ledger, and keeps the transmissions that are `wanted`.
-pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(&Transmission) -> bool) -> Result<History, Failure> {
-    let mut pieces = Sorter::new();
+/// The ledger's evidence, before it is joined.
+struct Pieces<W> {
+    sorter: Sorter<Piece>,
+    wanted: W,
+    wanted_chunks: ChunkFilter,
+}
+
+impl<W: Fn(u64, Wall) -> bool> Pieces<W> {
+    fn new(wanted: W) -> Self {
+        Pieces { sorter: Sorter::new(), wanted, wanted_chunks: ChunkFilter(vec![0; FILTER_BYTES]) }
+    }
+
+    fn add(&mut self, entry: u64, piece: &Piece) -> Result<(), Failure> {
+        if let Evidence::Leaves(declared) = &piece.evidence
+            && (self.wanted)(piece.transmission, declared.at)
+        {
+            for (chunk, _) in chunks(declared) {
+                self.wanted_chunks.insert(chunk);
+            }
+        }
+        self.sorter.push([piece.transmission, entry, 0], piece)
+    }
+}
+
+/// Reads the whole ledger, and keeps the transmissions whose id and time are `wanted`.
+pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(u64, Wall) -> bool) -> Result<History, Failure> {
+    let mut pieces = Pieces::new(wanted);
     let mut next = Some(1);
     let mut cursor = Cursor::START;
     while let Some(from) = next {
@@ -65,27 +93,27 @@ pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(&Transmission) -> bool
             cursor = cursor.after(*lsn, record);
         }
         for (entry, piece) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Piece::read(record)?))) {
-            pieces.push([piece.transmission, entry, 0], &piece)?;
+            pieces.add(entry, &piece)?;
         }
         next = page.next;
         if std::io::stderr().is_terminal() {
             eprint!("\r\x1b[K{}", next.map(|next| format!("reading the ledger: {next} records")).unwrap_or_default());
         }
     }
-    History::join(pieces, wanted)
+    History::join(pieces)
 }
 
 impl History {
-    fn join(pieces: Sorter<Piece>, wanted: impl Fn(&Transmission) -> bool) -> Result<History, Failure> {
+    fn join(pieces: Pieces<impl Fn(u64, Wall) -> bool>) -> Result<History, Failure> {
         let mut history = History { findings: Findings(Sorter::new()), span: None };
-        let mut chunks = Chunks { recent: BTreeMap::new(), sorter: Sorter::new() };
+        let mut chunks = Chunks { wanted: pieces.wanted_chunks, recent: BTreeMap::new(), sorter: Sorter::new() };
         let mut jobs = Sorter::new();
         let mut complete = |joined: Transmission| {
             if !joined.is_declared {
                 return Ok(());
             }
-            let is_wanted = wanted(&joined);
             let at = joined.declaration.at;
+            let is_wanted = (pieces.wanted)(joined.id, at);
             chunks.add(&joined, is_wanted)?;
             if let Some(job @ (Job::Started { key } | Job::Reported { key, .. })) = joined.job {
                 jobs.push([key, matches!(job, Job::Started { .. }).into(), rank(at)], &(joined.id, job))?;
@@ -97,7 +125,7 @@ impl History {
             Ok::<_, Failure>(())
         };
         let mut current = Transmission::default();
-        pieces.drain(|[id, entry, _], piece| {
+        pieces.sorter.drain(|[id, entry, _], piece| {
             if id != current.id {
                 complete(take(&mut current))?;
             }
@@ -136,8 +164,36 @@ fn rank(at: Wall) -> u64 {
     at.0.abs_diff(i64::MIN)
 }
 
+/// The identity and the length of each sampled chunk. The same content has another identity at another destination.
+fn chunks(declared: &Declaration) -> impl Iterator<Item = (u64, u64)> {
+    let destination = outbound::short(blake3::hash(declared.destination.as_bytes()).as_bytes());
+    declared.chunks.chunks().map(move |(chunk, bytes)| (chunk ^ destination, bytes))
+}
+
+/// A Bloom filter with one bit for each chunk.
+struct ChunkFilter(Vec<u8>);
+
+impl ChunkFilter {
+    /// The byte and the mask of a chunk. Its lowest bits are a length, and sampling favours zeros in its highest.
+    fn position(chunk: u64) -> (usize, u8) {
+        let bit = (chunk >> 16) as usize;
+        (bit / 8 % FILTER_BYTES, 1 << (bit % 8))
+    }
+
+    fn insert(&mut self, chunk: u64) {
+        let (byte, mask) = Self::position(chunk);
+        self.0[byte] |= mask;
+    }
+
+    fn may_contain(&self, chunk: u64) -> bool {
+        let (byte, mask) = Self::position(chunk);
+        self.0[byte] & mask != 0
+    }
+}
+
 /// Finds the first transmission of each chunk to each destination.
 struct Chunks {
+    wanted: ChunkFilter,
     /// The earliest sending of each recent chunk.
     recent: BTreeMap<u64, Sending>,
     sorter: Sorter<Option<u64>>,
@@ -157,10 +213,9 @@ impl Chunks {
             return Ok(());
         }
         let declared = &transmission.declaration;
-        let destination = outbound::short(blake3::hash(declared.destination.as_bytes()).as_bytes());
-        for (chunk, bytes) in declared.chunks.chunks() {
+        for (chunk, bytes) in chunks(declared).filter(|(chunk, _)| self.wanted.may_contain(*chunk)) {
             let sending = Sending { at: declared.at, id: transmission.id, bytes: is_wanted.then_some(bytes) };
-            let earliest = self.recent.entry(chunk ^ destination).or_insert(sending);
+            let earliest = self.recent.entry(chunk).or_insert(sending);
             *earliest = sending.min(*earliest);
         }
         if self.recent.len() >= RECENT_CHUNKS { self.flush() } else { Ok(()) }
@@ -202,7 +257,6 @@ mod tests {
     use super::*;
     use outbound::chunks::{Sample, Sent};
     use outbound::cost::Amount;
-    use outbound::evidence::{Declaration, Evidence};
     use outbound::message::Refusal;
 
     const COUNT: u64 = 101;
@@ -232,7 +286,7 @@ mod tests {
     fn sorting_on_disk_gives_the_result_of_a_pass_in_the_order_of_time() {
         let mut sent = [Sent::default(), Sent::default()];
         let mut expected = Vec::new();
-        let mut pieces = Sorter::new();
+        let mut pieces = Pieces::new(|_, at| at >= Wall(-4));
         for time in 0..COUNT {
             let [first, _] = evidence(time);
             let Evidence::Leaves(declared) = &first.evidence else { unreachable!() };
@@ -241,11 +295,11 @@ mod tests {
             expected.extend((time >= 5).then_some([first.transmission, new, tokens, 2]));
             let [_, outcome] = evidence(COUNT - 1 - time);
             for (entry, piece) in (2 * time..).zip([first, outcome]) {
-                assert!(pieces.push([piece.transmission, entry, 0], &piece).is_ok());
+                assert!(pieces.add(entry, &piece).is_ok());
             }
         }
         expected.sort_unstable();
-        let Ok(history) = History::join(pieces, |it| it.declaration.at >= Wall(-4)) else { panic!("no history") };
+        let Ok(history) = History::join(pieces) else { panic!("no history") };
         assert_eq!(history.span, Some([Wall(-4), Wall(91)]));
         let mut found = Vec::new();
         let visited = history.visit(|it| {
@@ -254,5 +308,19 @@ mod tests {
         });
         assert!(visited.is_ok());
         assert_eq!(found, expected);
+    }
+
+    #[test]
+    fn only_the_chunks_of_wanted_transmissions_are_compared() {
+        let mut pieces = Pieces::new(|id, _| id == 0);
+        let declarations = || (0..6).map(|time| evidence(time)[0].clone());
+        assert!(declarations().all(|piece| pieces.add(0, &piece).is_ok()));
+        let mut chunks = Chunks { wanted: pieces.wanted_chunks, recent: BTreeMap::new(), sorter: Sorter::new() };
+        for piece in declarations() {
+            let mut transmission = Transmission::default();
+            transmission.add(0, piece);
+            assert!(chunks.add(&transmission, transmission.id == 0).is_ok());
+        }
+        assert_eq!(chunks.recent.values().map(|sending| sending.id).max(), Some(0));
     }
 }

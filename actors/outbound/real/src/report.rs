@@ -5,7 +5,8 @@ use super::sorter::Sorter;
 use super::summary::{Sum, Transmission, currency, money, size};
 use super::{Ledger, history, now, within, write};
 use client::cli::{Common, Failure};
-use client::{Client, Cluster};
+use client::{AskError, Client, Cluster};
+use component::Question;
 use contract::{Duration, Wall};
 use edge_protocol::message::Locate;
 use outbound::cost::{Account, Amount};
@@ -15,9 +16,12 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Instant;
 
-/// How long nodes other than the primary are asked. The report does not need them.
+/// How long a report tries to reach nodes other than the primary. It does not need them.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a report counts the records on their way while it waits for them.
+const DELIVERY_POLL: Duration = Duration::from_millis(50);
 /// The columns for people.
 pub(super) const HEADINGS: [&str; 11] = [
     "answered",
@@ -151,9 +155,9 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     }
     let cluster = args.common.read_cluster()?;
     let ledger = Ledger::new(&cluster, &args.common)?;
-    let mut gaps = gaps(&cluster).await?;
-    let history = history::read(&ledger, |it| args.since.is_none_or(|since| since <= it.declaration.at)).await?;
-    let budgets = Client::new(&cluster.role("purse")?).ask(Balances, within(STATUS_TIMEOUT)).await;
+    let mut gaps = gaps(&cluster, &ledger).await?;
+    let history = history::read(&ledger, |_, at| args.since.is_none_or(|since| since <= at)).await?;
+    let budgets = ask_status(Client::new(&cluster.role("purse")?), Balances, ledger.deadline).await;
     let budgets = budgets.inspect_err(|_| gaps.push("the purse did not answer, so budgets are missing".to_owned()));
     let mut page = args.page.as_ref().map(|path| (path, Page::new(history.span)));
     let mut rows = Rows::new(args.by);
@@ -189,20 +193,46 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Evidence that is not in the ledger yet. Nodes are asked in the order in which it passes them, so none is missed.
-async fn gaps(cluster: &Cluster) -> Result<Vec<String>, Failure> {
-    let boundaries = Client::new(&cluster.role("boundary")?);
-    let mut held = boundaries.each(|node| async move { node.ask(Backlog, within(STATUS_TIMEOUT)).await }).await;
-    let count = |node: Client| async move {
-        Ok(node.ask(Locate(Vec::new()), within(STATUS_TIMEOUT)).await?.held.iter().map(|(_, count)| count).sum())
-    };
-    held.extend(Client::new(&cluster.role("edge")?).each(count).await);
-    let gaps = held.into_iter().filter_map(|(node, held)| match held {
-        Ok(0) => None,
-        Ok(count) => Some(format!("{count} records at {} are still on their way to the ledger", node.name)),
-        Err(_) => Some(format!("{} did not answer, and may hold more evidence", node.name)),
+/// Warns of evidence that is not in the ledger yet.
+///
+/// A boundary that has restarted offers its whole log again, although the ledger has most of it. Such duplicates are no
+/// gap, so this waits until they have passed. It stops early if the gap is real: the ledger grows, or a node is silent.
+async fn gaps(cluster: &Cluster, ledger: &Ledger) -> Result<Vec<String>, Failure> {
+    let delivered = async || ledger.ask(Locate(Vec::new())).await.map(|located| located.total());
+    let before = delivered().await?;
+    let began = Instant::now();
+    let mut held = backlogs(cluster, ledger.deadline).await?;
+    while held.iter().any(|(_, count)| *count > Some(0))
+        && held.iter().all(|(_, count)| count.is_some())
+        && began.elapsed() < ledger.deadline
+        && delivered().await? == before
+    {
+        tokio::time::sleep(DELIVERY_POLL).await;
+        held = backlogs(cluster, ledger.deadline).await?;
+    }
+    let gaps = held.into_iter().filter_map(|(node, count)| match count {
+        Some(0) => None,
+        Some(count) => Some(format!("{count} records at {node} are still on their way to the ledger")),
+        None => Some(format!("{node} did not answer, and may hold more evidence")),
     });
     Ok(gaps.collect())
+}
+
+/// Counts the records at each node that answers. Nodes are asked in the order in which records pass them, so none is missed.
+async fn backlogs(cluster: &Cluster, deadline: Duration) -> Result<Vec<(String, Option<u64>)>, Failure> {
+    let boundaries = Client::new(&cluster.role("boundary")?);
+    let mut held = boundaries.each(|node| ask_status(node, Backlog, deadline)).await;
+    let count = |node: Client| async move { Ok(ask_status(node, Locate(Vec::new()), deadline).await?.total()) };
+    held.extend(Client::new(&cluster.role("edge")?).each(count).await);
+    Ok(held.into_iter().map(|(node, count)| (node.name, count.ok())).collect())
+}
+
+/// Gives up soon on a node that is down, but waits until the `deadline` for one that is only busy.
+async fn ask_status<Q: Question + Clone>(node: Client, question: Q, deadline: Duration) -> Result<Q::Answer, AskError> {
+    match node.ask(question.clone(), within(STATUS_TIMEOUT)).await {
+        Err(AskError::Unanswered(_)) => node.ask(question, within(deadline)).await,
+        result => result,
+    }
 }
 
 /// The cells under [`HEADINGS`].

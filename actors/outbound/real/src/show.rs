@@ -53,7 +53,7 @@ pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<
     }
     // The cost of a job is in the evidence of whichever request fetched it.
     if matches!(found.job, Some(Job::Started { .. })) {
-        let history = history::read(&ledger, |other| other.id == args.id).await?;
+        let history = history::read(&ledger, |id, _| id == args.id).await?;
         history.visit(|charged| {
             found = charged;
             Ok(())
