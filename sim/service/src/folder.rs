@@ -12,11 +12,11 @@
 //! | `staged/`, `undelivered/`, `restoring` | a restore that has not finished |
 //! | `replaced-N/` | the data that `cluster restore` or `cluster replace` set aside |
 
-use crate::StartError;
+use crate::{StartError, directory};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, FileExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -137,10 +137,9 @@ pub(crate) fn reset(path: &Path, cluster: &str, node: &str) -> io::Result<()> {
     Identity { format: FORMAT, cluster: cluster.to_owned(), node: node.to_owned(), incarnation }.save(path)
 }
 
-/// Makes a folder, unless it exists, into which no other user can look.
+/// Durably makes a folder, unless it exists, into which no other user can look.
 pub(crate) fn make(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+    directory::make_durably(&std::path::absolute(path)?, 0o700)
 }
 
 /// Shows others the state of the node that runs in the folder `path`.
@@ -328,11 +327,10 @@ pub(crate) fn replace(path: &Path, bytes: &[u8], durably: bool) -> io::Result<()
     if durably {
         file.sync_all()?;
     }
+    // If another thread's failed sync drops the rename, only descriptors that were already open report that.
+    let folder = path.parent().filter(|_| durably).map(File::open).transpose()?;
     std::fs::rename(&new, path)?;
-    if durably && let Some(folder) = path.parent() {
-        File::open(folder)?.sync_all()?;
-    }
-    Ok(())
+    folder.map_or(Ok(()), |folder| folder.sync_all())
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod backup;
 pub mod certs;
 pub mod cli;
 pub mod cluster;
+mod directory;
 mod edges;
 mod embedded;
 mod endpoint;

@@ -83,10 +83,7 @@ fn copy_file(from: &Path, to: &Path) -> Result<String> {
 
 /// Creates a private folder and its missing parents, durably.
 pub(crate) fn make_folder(path: &Path) -> Result<()> {
-    let path = std::path::absolute(path).at(path)?;
-    let missing = path.ancestors().take_while(|path| !path.exists()).count();
-    folder::make(&path).at(&path)?;
-    path.ancestors().skip(1).take(missing).try_for_each(sync)
+    folder::make(path).at(path)
 }
 
 /// Replaces a file atomically and durably.
