@@ -117,7 +117,9 @@ pub(super) fn lost_store(site: &mut Site) {
 
 pub(super) fn full_disks(site: &mut Site) {
     for node in NODES.split(' ') {
-        let disk = SmallDisk::new(8 << 20).unwrap();
+        // These nodes store every commit, and a slow run under load must not fill their disks for good.
+        let stores_commits = matches!(node, "pds-0" | "relay-0" | "mesh-0" | "archive-0");
+        let disk = SmallDisk::new(if stores_commits { 64 << 20 } else { 8 << 20 }).unwrap();
         move_folder(site, node, &disk.data_dir());
         site.disks.push(disk);
     }

@@ -1,7 +1,7 @@
 //! A cluster with every shipped service, and the operator's shell.
 
 use super::clients::Clients;
-use crate::program::{PROGRAM, printed};
+use crate::program::{self, printed};
 use crate::running::Running;
 use host::disk_fill::SmallDisk;
 use std::path::PathBuf;
@@ -34,7 +34,7 @@ impl Site {
     pub(super) fn start(program: Option<&str>) -> Site {
         let running = Running::prepare("runbook", &Vec::from_iter(NODES.split(' ')), SETTINGS);
         let site = Site { clients: Clients::new(&running.folder.join("cluster.toml")), running, disks: Vec::new() };
-        site.tool(program.unwrap_or(PROGRAM), "cluster up");
+        site.tool(program.unwrap_or(&program::path()), "cluster up");
         site
     }
 
