@@ -3,6 +3,13 @@
 # shellcheck source-path=SCRIPTDIR
 . ./operator.sh
 
+# Usage: append NUMBER
+append() {
+    perform 37 workspace append w --domain tx --payload "$1" --json || return
+    member first "$output"
+    fact log.acked "\"log\": \"w\", \"index\": $value, \"digest\": $1"
+}
+
 work() {
     while IFS=' ,}' read -r _ step _ action _; do
         operation=$step
@@ -10,11 +17,7 @@ work() {
             0) perform 37 workspace snapshot w --name "s$step" ;;
             1) perform 37 workspace repair w ;;
             2) perform 37 workspace project w ;;
-            *)
-                perform 37 workspace append w --domain tx --payload "$step" --json || continue
-                member first "$output"
-                fact log.acked "\"log\": \"w\", \"index\": $value, \"digest\": $step"
-                ;;
+            *) append "$step" ;;
         esac
     done </dev/steps
 }
@@ -24,6 +27,8 @@ work &
 work
 wait
 operation=100
+# Faults may have failed every append so far, and the workspace must take one again.
+until append "$operation"; do sleep 0.02; done
 insist 37 workspace log w --json
 digests=
 for event in $output; do
