@@ -247,13 +247,14 @@ fn create(data: &Path, folder: &Path) -> io::Result<()> {
     // Gateways that start together must agree on one key.
     let lock = File::open(folder)?;
     lock.lock()?;
-    if folder.join("key").try_exists()? {
-        return Ok(());
+    if !folder.join("key").try_exists()? {
+        let mut file =
+            File::options().write(true).create(true).truncate(true).mode(0o600).open(folder.join("key.new"))?;
+        file.write_all(&random::<32>()?)?;
+        file.sync_all()?;
+        fs::rename(folder.join("key.new"), folder.join("key"))?;
     }
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(folder.join("key.new"))?;
-    file.write_all(&random::<32>()?)?;
-    file.sync_all()?;
-    fs::rename(folder.join("key.new"), folder.join("key"))?;
+    // An earlier start may have crashed between its rename and these syncs.
     lock.sync_all()?;
     File::open(data)?.sync_all()
 }
