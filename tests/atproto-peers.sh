@@ -32,7 +32,7 @@ fail() { cat "$1" >&2; exit 1; }
 
 (cd "$peers" && exec node serve.js 2583 2582 "$folder") > "$folder/log" 2>&1 &
 running=$!
-until grep -q ready "$folder/log"; do
+until grep -qs ready "$folder/log"; do
     kill -0 $running || fail "$folder/log"
     sleep 0.2
 done
@@ -70,10 +70,14 @@ while kill -0 $author 2> /dev/null; do
     kills=$((kills + 1))
 done
 wait $author
-(follow --cursors "$folder/cursors" --seconds 3) >> "$folder/parts" 2>> "$folder/errors"
-sleep 1
+compare() { node "$peers/compare.js" "$folder/all" "$folder/parts" "$(cat "$folder/commits")"; }
+# On a busy machine, catching up takes longer. An event that the cursor has skipped stays missing.
+for seconds in 3 10 60; do
+    (follow --cursors "$folder/cursors" --seconds $seconds) >> "$folder/parts" 2>> "$folder/errors"
+    if compare > /dev/null; then break; fi
+done
 echo "Followers:"
-node "$peers/compare.js" "$folder/all" "$folder/parts" "$(cat "$folder/commits")" || fail "$folder/errors"
+compare || fail "$folder/errors"
 
 echo "The protocol's client behind our relay, which was killed $kills times:"
 timeout 120 node "$peers/consume.js" ws://localhost:2583 $directory 5 > "$folder/served" 2> "$folder/consumer2" || true
