@@ -49,8 +49,8 @@ fn an_offline_edge_delivers_each_record_once_and_the_primary_starts_as_fast_with
     });
     assert_each_once(&setup, total);
     assert!(large.peak_kib <= 2 * small.peak_kib, "the memory grew from {small:?} to {large:?}");
-    // On a busy machine, the wall time is mostly the wait for a processor.
     assert!(large.processor <= 2 * small.processor, "the processor time grew from {small:?} to {large:?}");
+    assert!(large.wall <= 2 * small.wall, "the wall time grew from {small:?} to {large:?}");
 }
 
 fn assert_each_once(setup: &Running, total: usize) {
