@@ -3,7 +3,7 @@
 pub use crate::repair::direct::{Repair, is_spooled};
 pub use crate::store::table::count_rows;
 
-use crate::store::{Store, StoreError};
+use crate::store::{News, Store, StoreError};
 use contract::Disk;
 
 /// The progress of the backfill.
@@ -35,4 +35,14 @@ pub fn awaits_repair(store: &mut Store, did: &str, disk: &mut Disk<'_>) -> Resul
 /// Makes a store check each account's chain of commits, as a node's store does.
 pub fn check_chains(store: &mut Store) {
     store.marks.is_checking = true;
+}
+
+/// Does one step of maintenance, as a node does after each batch.
+pub fn tend_briefly(store: &mut Store, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+    store.tend_briefly(disk)
+}
+
+/// Whether a node would do another step of maintenance without waiting for a batch.
+pub fn needs_tending(store: &Store) -> bool {
+    store.needs_tending()
 }

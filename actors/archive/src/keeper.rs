@@ -76,10 +76,13 @@ impl Service for Keeper {
 pub(crate) trait Keeping: Service<Heard: From<Reply<Subscribe>>> {
     /// The timer at which it calls [`Keeper::reconnect`].
     const RECONNECT: Self::Timer;
+    /// Whether it has a timer for further steps of maintenance. Otherwise each batch does all that is due.
+    const TENDS_IN_STEPS: bool;
 }
 
 impl Keeping for Keeper {
     const RECONNECT: () = ();
+    const TENDS_IN_STEPS: bool = false;
 }
 
 impl Keeper {
@@ -138,8 +141,9 @@ impl Keeper {
     }
 
     /// Sealing cuts the log, after which a restart cannot report its messages. So the caller reports them first.
-    fn tend(&mut self, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
-        let news = self.store.tend(&mut ctx.disk())?;
+    pub(crate) fn tend<S: Keeping>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+        let tend = if S::TENDS_IN_STEPS { Store::tend_briefly } else { Store::tend };
+        let news = tend(&mut self.store, &mut ctx.disk())?;
         report(&news, ctx);
         Ok(())
     }
@@ -147,7 +151,7 @@ impl Keeper {
     pub(crate) fn add_repair(&mut self, message: Blob, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
         report(&self.store.add_repair(time_us, message, &mut ctx.disk())?, ctx);
-        self.tend(ctx)
+        Ok(())
     }
 
     /// A relay sends no `OutdatedCursor` to a reader without a cursor. This is no alarm: an archive may join at any time.

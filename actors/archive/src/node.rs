@@ -17,7 +17,7 @@ use std::sync::Arc;
 const PAUSE: Duration = Duration::from_secs(1);
 /// The pause between two rounds in which repairs start.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
-/// The pause between two steps of work on a repair, in which messages are handled.
+/// The pause between two steps of a repair or of maintenance, in which messages are handled.
 const WORK_PAUSE: Duration = Duration::from_millis(1);
 
 component::config! {
@@ -59,7 +59,7 @@ pub enum Timer {
     Erase,
     /// Start the repairs that are due.
     Repair,
-    /// Do the next step of a running repair.
+    /// Do the next step of maintenance or of a running repair.
     Work,
 }
 
@@ -74,6 +74,7 @@ pub struct Node {
 
 impl Keeping for Node {
     const RECONNECT: Timer = Timer::Reconnect;
+    const TENDS_IN_STEPS: bool = true;
 }
 
 impl Service for Node {
@@ -88,7 +89,9 @@ impl Service for Node {
         ctx.set_timer(Timer::Erase, PAUSE);
         let mut keeper = Keeper::start(&config.keeper, ctx)?;
         keeper.store.leaks = config.leaks;
-        Ok(Node { config: Arc::clone(config), keeper, reported: 0 })
+        let node = Node { config: Arc::clone(config), keeper, reported: 0 };
+        node.schedule_work(false, ctx);
+        Ok(node)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -107,13 +110,15 @@ impl Service for Node {
                 call.reply(paging::fetch(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);
             }
         }
+        self.schedule_work(false, ctx);
         Ok(())
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Reconnect => self.keeper.reconnect(ctx),
-            Timer::Repair | Timer::Work => {}
+            Timer::Repair => {}
+            Timer::Work => self.keeper.tend(ctx)?,
             Timer::Erase => {
                 if !self.keeper.store.is_behind() {
                     self.erase(ctx)?;
@@ -121,14 +126,22 @@ impl Service for Node {
                 ctx.set_timer(Timer::Erase, PAUSE.min(self.config.erase_every / 10));
             }
         }
+        self.schedule_work(false, ctx);
         Ok(())
     }
 }
 
 impl Node {
+    /// Repairs and maintenance share one timer, so that the stream never waits for a step of each.
+    fn schedule_work(&self, is_repairing: bool, ctx: &mut Ctx<'_, Self>) {
+        if (is_repairing || self.keeper.store.needs_tending()) && !ctx.timer_is_set(Timer::Work) {
+            ctx.set_timer(Timer::Work, WORK_PAUSE);
+        }
+    }
+
     fn erase(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
-        keeper::report(&self.keeper.store.erase(time_us, self.config.erase_every, &mut ctx.disk())?, ctx);
+        keeper::report(&self.keeper.store.erase_briefly(time_us, self.config.erase_every, &mut ctx.disk())?, ctx);
         let as_of = self.keeper.store.erased();
         if as_of > std::mem::replace(&mut self.reported, as_of) {
             ctx.mark(mark!("archive.erased", as_of = as_of));
@@ -185,7 +198,8 @@ impl Service for RepairingNode {
         let ctx = &mut ctx.lend();
         match timer {
             Timer::Repair => self.repairs.step(&mut self.node.keeper, ctx)?,
-            Timer::Work => self.repairs.work(&mut self.node.keeper, ctx)?,
+            Timer::Work if self.is_turn_of_repairs() => self.repairs.work(&mut self.node.keeper, ctx)?,
+            Timer::Work => self.node.wake(timer, ctx)?,
             timer => return self.node.wake(timer, ctx),
         }
         self.continue_repairs(ctx);
@@ -194,6 +208,11 @@ impl Service for RepairingNode {
 }
 
 impl RepairingNode {
+    fn is_turn_of_repairs(&self) -> bool {
+        let store = &self.node.keeper.store;
+        store.admits_repairs() && !store.is_behind() && self.repairs.is_busy(store)
+    }
+
     /// Fills the places for fetches, and sets the timers that the repairs need.
     fn continue_repairs(&mut self, ctx: &mut Ctx<'_, Node>) {
         let store = &self.node.keeper.store;
@@ -204,8 +223,6 @@ impl RepairingNode {
         if self.repairs.has_work(store) && !ctx.timer_is_set(Timer::Repair) {
             ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
         }
-        if self.repairs.is_busy(store) && !ctx.timer_is_set(Timer::Work) {
-            ctx.set_timer(Timer::Work, WORK_PAUSE);
-        }
+        self.node.schedule_work(self.repairs.is_busy(store), ctx);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! It runs a node's store in the temporary directory, measures processor time, and fails if a figure exceeds its limit.
 
-use archive::internal::{Repair, check_chains};
+use archive::internal::{Repair, check_chains, needs_tending, tend_briefly};
 use archive::planted::Planted;
 use archive::store::{Config, Store};
 use atproto::identity::key::SigningKey;
@@ -16,7 +16,7 @@ use contract::host::Host;
 use contract::{Blob, Disk};
 use host::Local;
 use host::local::Silent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -31,6 +31,10 @@ const COMMITS: u64 = 10_000;
 const BATCH: u64 = 100;
 const GROWTH_MAX: f64 = 1.5;
 const RECORDS: u64 = 200_000;
+/// The commits that arrive between two steps of a repair. The public network brings as many in 17 ms.
+const LIVE_BATCH: u64 = 10;
+/// With a record of this length, a commit is as long as the public network's average, 5 KB.
+const LIVE_RECORD_BYTES: usize = 4_300;
 const STEP_SECONDS_MAX: f64 = 0.1;
 
 fn main() -> Result<()> {
@@ -58,9 +62,10 @@ fn main() -> Result<()> {
     }
     let longest = repair(&key)?;
     if rows[0].iter().zip(&rows[1]).any(|(small, large)| large / small > GROWTH_MAX) || longest > STEP_SECONDS_MAX {
-        return Err(
-            format!("a figure grew more than {GROWTH_MAX} times, or a step took over {STEP_SECONDS_MAX} s").into()
-        );
+        return Err(format!(
+            "a figure grew more than {GROWTH_MAX} times, or the stream waited for over {STEP_SECONDS_MAX} s"
+        )
+        .into());
     }
     Ok(())
 }
@@ -82,8 +87,18 @@ fn record(number: u64) -> Vec<u8> {
     format!("{:260}", Cid::of_raw(&number.to_le_bytes()).to_string()).into()
 }
 
+/// A record of random letters, which compress about as badly as the hashes of a real commit.
+fn live_record(number: u64) -> Vec<u8> {
+    let states = std::iter::successors(Some(number), |it| Some(it.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1)));
+    states.map(|state| b'A' + (state >> 59) as u8).take(LIVE_RECORD_BYTES).collect()
+}
+
 /// The last of an account's commits, each of which writes one of these records.
 fn commit(account: u64, seq: u64, records: &[u64], key: &SigningKey) -> Result<Blob> {
+    commit_with(account, seq, records, record, key)
+}
+
+fn commit_with(account: u64, seq: u64, records: &[u64], record: fn(u64) -> Vec<u8>, key: &SigningKey) -> Result<Blob> {
     let did = &did(account);
     let rev = |number| Tid::new(number, 0).ok_or("the revision is invalid");
     let mut repository = Repository::new(did, rev(0)?, key);
@@ -135,7 +150,9 @@ fn take_commits(dir: &Path, key: &SigningKey) -> Result<()> {
         let messages = messages.collect::<Result<_>>()?;
         seconds -= processor_seconds()?;
         store.add(0, messages, disk)?;
-        store.tend(disk)?;
+        while needs_tending(&store) {
+            tend_briefly(&mut store, disk)?;
+        }
         seconds += processor_seconds()?;
     }
     assert_eq!((store.last(), store.out_of_step().count()), (last + COMMITS, 0), "every commit follows its chain");
@@ -159,39 +176,62 @@ fn repository(records: impl Iterator<Item = u64>, rev: &str, key: &SigningKey) -
     Ok(write_car(&root, blocks.iter().map(|(cid, block)| (cid, &block[..]))))
 }
 
-/// Stores a large repository, then one that lacks some of its records. Returns the seconds of the longest step.
+/// The next commits of the stream. In the second window, every other one replaces a record of the first, which is then compacted.
+fn live_batch(store: &Store, key: &SigningKey) -> Result<Vec<Blob>> {
+    let commit = |seq: u64| match seq / COMMITS {
+        1 if seq % 2 == 1 => commit_with(seq - COMMITS, seq, &[1, 1], live_record, key),
+        _ => commit_with(seq, seq, &[1], live_record, key),
+    };
+    (store.cursor() + 1..=store.cursor() + LIVE_BATCH).map(commit).collect()
+}
+
+/// Repairs an account while the stream goes on, starting with a full window. Returns the seconds of the longest wait.
 fn repair(key: &SigningKey) -> Result<f64> {
     let dir = tempfile::tempdir()?;
     let (mut store, mut host) = open(dir.path())?;
+    let disk = &mut Disk::new(host.storage());
+    while store.last() + LIVE_BATCH < COMMITS {
+        store.add(0, live_batch(&store, key)?, disk)?;
+        tend_briefly(&mut store, disk)?;
+    }
     let did = did(0);
     let public = key.public().to_did_key();
-    let mut longest_of_all = 0.0_f64;
-    println!("\n| a repair of {RECORDS} records | repository | steps | the longest | all |\n|---|--:|--:|--:|--:|");
-    for (name, rev, deleted) in [("adds all", "2222222222223", 0), ("deletes 200", "2222222222224", 1)] {
-        let car = repository((0..RECORDS).filter(|number| number % 1_000 >= deleted), rev, key)?;
-        let mut repair = Repair::new(&did, &public, &car);
-        let mut times = vec![processor_seconds()?];
-        let is_in_step = loop {
-            match repair.step(&mut store, &mut Disk::new(host.storage()))? {
-                Some(result) => break result?,
-                None => times.push(processor_seconds()?),
+    let mut longest = 0.0_f64;
+    println!(
+        "\n| the repair | steps | seals | rewritten segments | median wait | longest wait |\n|---|--:|--:|--:|--:|--:|"
+    );
+    let repairs = [("adds all records", "2222222222223", false), ("deletes 1,500", "2222222222224", true)];
+    for (name, rev, deletes) in repairs {
+        // One block of deletions gets its segment compacted, and the others are spread over all segments.
+        let is_deleted = |number: &u64| deletes && (number.is_multiple_of(1_000) || (50_000..51_302).contains(number));
+        let car = repository((0..RECORDS).filter(|number| !is_deleted(number)), rev, key)?;
+        let mut repair = Some(Repair::new(&did, &public, &car));
+        let mut waits = Vec::new();
+        let mut editions = BTreeSet::from_iter(store.segments());
+        let known = editions.len();
+        while let Some(running) = &mut repair {
+            // A commit that has just missed a batch waits for that batch, its maintenance, and a step of the repair.
+            let batch = live_batch(&store, key)?;
+            let start = processor_seconds()?;
+            store.add(0, batch, disk)?;
+            tend_briefly(&mut store, disk)?;
+            if let Some(result) = running.step(&mut store, disk)? {
+                assert!(result?, "the stored records make up the signed tree");
+                // A node frees the rest of the repair in its last step.
+                repair = None;
             }
-        };
-        // A node frees the repair's memory in the last step.
-        drop(repair);
-        times.push(processor_seconds()?);
-        assert!(is_in_step, "the stored records make up the signed tree");
-        let steps = times.len() - 1;
-        let longest = times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max);
-        println!(
-            "| {name} | {} MB | {steps} | {:.0} ms | {:.1} s |",
-            car.len() / 1_000_000,
-            longest * 1e3,
-            times[steps] - times[0]
-        );
-        longest_of_all = longest_of_all.max(longest);
+            waits.push(processor_seconds()? - start);
+            editions.extend(store.segments());
+        }
+        waits.sort_by(f64::total_cmp);
+        let [median, last] = [waits.len() / 2, waits.len() - 1].map(|rank| waits[rank]);
+        let seals = store.segments().len() - known;
+        let rewrites = editions.len() - known - seals;
+        println!("| {name} | {} | {seals} | {rewrites} | {:.0} ms | {:.0} ms |", waits.len(), median * 1e3, last * 1e3);
+        longest = longest.max(last);
     }
-    Ok(longest_of_all)
+    assert!(store.segments()[0].edition > 1, "the full segment was compacted during a repair");
+    Ok(longest)
 }
 
 fn processor_seconds() -> Result<f64> {

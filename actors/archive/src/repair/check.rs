@@ -7,11 +7,10 @@ use atproto::wire::mst::key::height;
 use atproto::wire::mst::node::Entry;
 use atproto::wire::mst::{Node, Tree};
 use contract::Disk;
-use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Check {
-    holdings: Holdings,
+    pub holdings: Holdings,
     phase: Phase,
 }
 
@@ -19,8 +18,8 @@ pub(super) struct Check {
 enum Phase {
     #[default]
     Gathering,
-    /// The holdings stand still while their tree is hashed up to the path `after`.
-    Hashing { hasher: TreeHasher, after: Arc<str> },
+    /// No messages are read while the paths move from the holdings into the tree.
+    Hashing(TreeHasher),
     /// The messages that have come since are searched for one that voids the result.
     Confirming { in_step_at: Option<String> },
 }
@@ -57,12 +56,11 @@ impl Check {
     ) -> Result<Option<Checked>, StoreError> {
         while !budget.is_spent() {
             let holdings = &mut self.holdings;
-            if let Phase::Hashing { hasher, after } = &mut self.phase {
+            if let Phase::Hashing(hasher) = &mut self.phase {
                 budget.spend(1);
-                if let Some((path, version)) = holdings.next_after(after) {
-                    *after = Arc::clone(path);
+                if let Some((path, version)) = holdings.paths.pop_first() {
                     if let Some(record) = version.record {
-                        hasher.add(path, record);
+                        hasher.add(&path, record);
                     }
                 } else {
                     let head = holdings.head.as_ref().filter(|head| head.tree == hasher.finish());
@@ -71,7 +69,9 @@ impl Check {
             } else if !store.gather(did, holdings, budget, disk)? {
                 break;
             } else if holdings.is_void {
-                *self = Check::default();
+                if holdings.release(budget) {
+                    *self = Check::default();
+                }
             } else if let Phase::Confirming { in_step_at } = &mut self.phase {
                 let has_commits = holdings.head.is_some();
                 return Ok(Some(Checked {
@@ -80,7 +80,7 @@ impl Check {
                     is_partial: holdings.is_partial,
                 }));
             } else {
-                self.phase = Phase::Hashing { hasher: TreeHasher::default(), after: Arc::default() };
+                self.phase = Phase::Hashing(TreeHasher::default());
             }
         }
         Ok(None)

@@ -34,14 +34,14 @@ impl<'a> Repair<'a> {
         store: &mut Store,
         disk: &mut Disk<'_>,
     ) -> Result<Option<Result<bool, FetchError>>, StoreError> {
+        if !store.admits_repairs() {
+            return store.tend_briefly(disk).map(|_| None);
+        }
         let Some(stage) = &mut self.stage else { return Ok(self.download(disk).err().map(Err)) };
         let envelope = Envelope { did: self.did, time: "", bytes_max: self.message_bytes };
         match stage.advance(envelope, store, &mut Budget(self.work), disk)? {
             Outcome::Pending => Ok(None),
-            Outcome::Message(message) => {
-                store.add_repair(0, message, disk)?;
-                store.tend(disk).map(|_| None)
-            }
+            Outcome::Message(message) => store.add_repair(0, message, disk).map(|_| None),
             Outcome::Checked(checked) => Ok(Some(Ok(checked.is_in_step("")))),
             Outcome::Failed(error) => Ok(Some(Err(error))),
         }

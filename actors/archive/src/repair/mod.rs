@@ -67,6 +67,8 @@ pub(crate) struct Repairs {
     lanes: [Lane; 2],
     /// The running repairs, by account.
     tasks: BTreeMap<String, Task>,
+    /// The stages of ended tasks that were too large to be freed at once.
+    ended: Vec<Stage>,
     /// The servers that limit our rate, and the end of each one's pause.
     paused: BTreeMap<String, Time>,
     /// Counts the steps of all tasks.
@@ -107,6 +109,7 @@ impl Repairs {
             config: Arc::clone(config),
             lanes: Default::default(),
             tasks: BTreeMap::new(),
+            ended: Vec::new(),
             paused: BTreeMap::new(),
             turn: 0,
             surveyor: Surveyor::default(),
@@ -128,7 +131,9 @@ impl Repairs {
 
     /// Whether [`Self::work`] has something to do now.
     pub fn is_busy(&self, store: &Store) -> bool {
-        self.tasks.values().any(|task| task.stage.is_runnable()) || self.backfiller.is_busy(store)
+        !self.ended.is_empty()
+            || self.tasks.values().any(|task| task.stage.is_runnable())
+            || self.backfiller.is_busy(store)
     }
 
     /// Starts what is due. Only a timer calls it, which bounds the rate of lookups.
@@ -303,6 +308,10 @@ impl Repairs {
 impl Repairs {
     /// Does one bounded step. Urgent tasks come first, and those of one lane take turns.
     pub fn work(&mut self, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+        if let Some(stage) = self.ended.pop() {
+            self.release(stage, ctx);
+            return Ok(());
+        }
         let budget = &mut Budget(limit!(ctx, STEP_WORK, 20));
         let runnable = self.tasks.iter_mut().filter(|(_, task)| task.stage.is_runnable());
         let Some((did, task)) = runnable.min_by_key(|(_, task)| (!task.is_urgent, task.last_turn)) else {
@@ -416,10 +425,16 @@ impl Repairs {
         }
     }
 
+    fn release(&mut self, mut stage: Stage, ctx: &mut Ctx<'_, Node>) {
+        if !stage.release(&mut Budget(limit!(ctx, STEP_WORK, 20)), &mut ctx.disk()) {
+            self.ended.push(stage);
+        }
+    }
+
     /// Frees a task's spool and place, and returns the place.
     fn stop(&mut self, did: &str, ctx: &mut Ctx<'_, Node>) -> Option<Seat> {
         let Task { is_urgent, stage, seat, .. } = self.tasks.remove(did)?;
-        stage.close(&mut ctx.disk());
+        self.release(stage, ctx);
         seat.inspect(|seat| self.lane(is_urgent).queues.charge(&seat.server, ctx.now().since(seat.since)))
     }
 }

@@ -28,7 +28,7 @@ const BLOCKS_BYTES: usize = COMMIT_BLOCKS_BYTES_MAX - BLOCK_OVERHEAD;
 /// A record of this length fits into no message. It keeps its account marked, but must not hold up deletions.
 const OVERSIZED_BYTES: usize = BLOCKS_BYTES - MESSAGE_BYTES - BLOCK_OVERHEAD;
 /// The most stored records that one message replaces. Hiding each may take a read in another segment.
-const REPLACED_MAX: usize = 8;
+const REPLACED_MAX: usize = 4;
 /// The most changes that are replayed onto the fetched tree. Each keeps a few nodes in memory.
 const REPLAYED_MAX: usize = 20_000;
 /// Each message has its own copy of a shared block. All together may be this multiple of the repository, plus `GROWTH_BYTES`.
@@ -119,14 +119,14 @@ impl Contents {
 }
 
 impl Patch {
-    /// Takes over the spool of a download that has ended, unless its commit is invalid.
+    /// Takes over the spool of a download that has ended, unless its commit or the start of its tree is invalid.
     pub fn new(spool: &mut Spool, did: &str, key: &str, now: Wall, disk: &mut Disk<'_>) -> Result<Patch, FetchError> {
         let root = spool.root()?;
         let commit = spool.block(&root, disk)?;
         let car = write_car(&root, [(&root, &commit[..])]);
         let export = Export::read_commit(&car, did)?;
         let mut target = Target::new(std::mem::take(spool), export.commit.data);
-        let walk = Walk::new(&mut target, disk).inspect_err(|_| target.spool.close(disk))?;
+        let walk = Walk::new(&mut target, disk).inspect_err(|_| *spool = std::mem::take(&mut target.spool))?;
         Ok(Patch {
             holdings: Holdings::since(export.commit.rev),
             target,
@@ -139,6 +139,12 @@ impl Patch {
             replayed: 0,
             stored_bytes: 0,
         })
+    }
+
+    /// Frees a part of all but the holdings, and returns whether that was the last. The patch cannot advance afterwards.
+    pub fn release(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> bool {
+        budget.drain(|| self.stale.pop_first().or_else(|| self.missing.pop_first()))
+            && self.target.spool.release(budget, disk)
     }
 
     /// The commit to which the patch leads.

@@ -2,6 +2,7 @@
 //!
 //! The file is unlinked before anything is written to it. So neither a crash nor a backup keeps records that are deleted later.
 
+use crate::budget::Budget;
 use crate::store::SPOOL;
 use atproto::repair::FetchError;
 use atproto::wire::car::CarError;
@@ -11,6 +12,8 @@ use std::collections::BTreeMap;
 
 /// A spool keeps this many bytes in memory, so small repositories never touch the disk.
 pub(super) const SPOOL_BUFFER_BYTES: usize = 256 << 10;
+/// The bytes that are cut off a spool's file at a time. Closing a long file would free all of its pages at once.
+const RELEASED_BYTES: usize = 8 << 20;
 /// The most bytes of a length prefix.
 const PREFIX_BYTES_MAX: usize = 5;
 /// The longest header. One with a single root has 58 bytes.
@@ -119,11 +122,19 @@ impl Spool {
         if cid.matches(&block) { Ok(block) } else { Err(invalid(CarError::Hash)) }
     }
 
-    /// Frees the memory and the space on disk.
-    pub fn close(&mut self, disk: &mut Disk<'_>) {
-        if let Some(file) = std::mem::take(self).file {
-            disk.close(file);
+    /// Frees some of the memory and the space on disk, and returns whether that was all. No block can be read afterwards.
+    pub fn release(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> bool {
+        if !budget.drain(|| self.blocks.pop_first()) {
+            return false;
         }
+        let Some(file) = self.file else { return true };
+        self.written = self.written.saturating_sub(RELEASED_BYTES);
+        if self.written > 0 && disk.truncate(file, self.written as u64).is_ok() {
+            return false;
+        }
+        disk.close(file);
+        self.file = None;
+        true
     }
 }
 

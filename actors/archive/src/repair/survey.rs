@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 
 /// Accounts that are compared while the stream waits.
 pub(super) const PAGE: u32 = 500;
+/// A page ends after this many inactive accounts, because each may take a synced write.
+const INACTIVE_MAX: usize = 50;
 /// The pause before another pass, for each page of the last one.
 pub(super) const PAUSE_PER_PAGE: Duration = Duration::from_secs(1);
 
@@ -46,7 +48,12 @@ impl Surveyor {
         if self.request.take_if(|id| *id == reply.id).is_none() || keeper.store.marks.had_gap {
             return Ok(());
         }
-        let (Some(switched), Some(repos)) = (keeper.store.marks.switched.take(), reply.answer) else { return Ok(()) };
+        let (Some(switched), Some(mut repos)) = (keeper.store.marks.switched.take(), reply.answer) else {
+            return Ok(());
+        };
+        let mut inactive = (0..repos.len()).filter(|nth| repos[*nth].status.is_some());
+        let end = inactive.nth(limit!(ctx, INACTIVE_MAX, 1)).unwrap_or(repos.len());
+        repos.truncate(end);
         let Some(last) = repos.last() else {
             let pages = std::mem::take(self).pages;
             if keeper.store.marks.had_overflow {

@@ -1,7 +1,7 @@
 //! The stages of one account's repair.
 //!
 //! ```text
-//! Check --> Lookup --> (its server's queue) --> Download --> Patch --> Check
+//! Check --> Lookup --> (its server's queue) --> Download --> Patch --> Cleanup --> Check
 //! ```
 
 use super::check::{Check, Checked};
@@ -24,6 +24,8 @@ pub(super) enum Stage {
         patch: Box<Patch>,
         waits_since: Option<Time>,
     },
+    /// The patch is stored, and its download is freed.
+    Cleanup(Box<Patch>),
 }
 
 #[derive(Clone, Debug)]
@@ -45,7 +47,7 @@ pub(super) enum Outcome {
 impl Stage {
     /// Whether the stage waits for nothing but the processor.
     pub fn is_runnable(&self) -> bool {
-        matches!(self, Stage::Check(_) | Stage::Patch { waits_since: None, .. })
+        matches!(self, Stage::Check(_) | Stage::Cleanup(_) | Stage::Patch { waits_since: None, .. })
     }
 
     pub fn advance(
@@ -61,6 +63,12 @@ impl Stage {
                 return Ok(check.advance(did, store, budget, disk)?.map_or(Outcome::Pending, Outcome::Checked));
             }
             Stage::Patch { patch, .. } => patch,
+            Stage::Cleanup(patch) => {
+                if patch.release(budget, disk) {
+                    *self = Stage::Check(Box::new(Check::resume(std::mem::take(&mut patch.holdings))));
+                }
+                return Ok(Outcome::Pending);
+            }
             Stage::Lookup | Stage::Download(_) => unreachable!("only runnable stages advance"),
         };
         let progress = if store.is_inactive(did, disk)? {
@@ -84,19 +92,23 @@ impl Stage {
                 return Ok(Outcome::Message(message));
             }
             Ok(Progress::Done) => {
-                patch.target.spool.close(disk);
-                *self = Stage::Check(Box::new(Check::resume(std::mem::take(&mut patch.holdings))));
+                if let Stage::Patch { patch, .. } = std::mem::replace(self, Stage::Lookup) {
+                    *self = Stage::Cleanup(patch);
+                }
             }
         }
         Ok(Outcome::Pending)
     }
 
-    /// Frees the stage's spool.
-    pub fn close(self, disk: &mut Disk<'_>) {
+    /// Frees a part of a stage that has ended, and returns whether that was the last.
+    pub fn release(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> bool {
         match self {
-            Stage::Download(mut fetch) => fetch.spool.close(disk),
-            Stage::Patch { mut patch, .. } => patch.target.spool.close(disk),
-            Stage::Check(_) | Stage::Lookup => {}
+            Stage::Check(check) => check.holdings.release(budget),
+            Stage::Lookup => true,
+            Stage::Download(fetch) => fetch.spool.release(budget, disk),
+            Stage::Patch { patch, .. } | Stage::Cleanup(patch) => {
+                patch.release(budget, disk) && patch.holdings.release(budget)
+            }
         }
     }
 }

@@ -1,10 +1,9 @@
 //! Collects a window of the stream and turns it into the files of a segment.
 
 use super::Config;
-use super::cluster::{Preset, join};
+use super::cluster::{Packer, Preset};
 use super::dictionary::Dictionary;
 use super::index::{Cluster, DID_BYTES_MAX};
-use super::links::shrink;
 use super::manifest::{Accounts, Manifest, SHARDS_MAX, SegmentId, ShardSums, Sum, path_hash, shard_of};
 use super::merkle::{Hash, leaf, root};
 use super::message::{Message, Subject};
@@ -27,14 +26,12 @@ pub struct Builder {
     leaves: Vec<Hash>,
     records: usize,
     bytes: usize,
-    /// Clusters that [`compress`] has made with the same dictionary, by their first and last message.
-    pub(crate) compressed: BTreeMap<(u64, u64), Vec<u8>>,
 }
 
 /// A shard that is compressed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Packed {
-    shard: Shard,
+    pub(super) shard: Shard,
     /// The place of each message's first record in the shard.
     places: Vec<(u64, u32)>,
 }
@@ -78,16 +75,7 @@ impl Builder {
     /// An empty window. It begins with message `first_seq`, and its records are counted from `first_record`.
     pub fn new(config: Config, first_seq: u64, first_record: u64) -> Builder {
         let shards = vec![BTreeMap::new(); config.segment_shards.clamp(1, SHARDS_MAX)];
-        Builder {
-            config,
-            first_record,
-            first_seq,
-            shards,
-            leaves: Vec::new(),
-            records: 0,
-            bytes: 0,
-            compressed: BTreeMap::new(),
-        }
+        Builder { config, first_record, first_seq, shards, leaves: Vec::new(), records: 0, bytes: 0 }
     }
 
     /// Adds the next message.
@@ -142,18 +130,11 @@ impl Builder {
 
     /// Compresses one shard. That is most of the work of [`Builder::seal`], and shards can be compressed in parallel.
     pub fn pack(&self, shard: usize, dictionary: Option<&Dictionary>) -> Packed {
-        let packer = Preset::new(self.config.compression_level as i32, dictionary).packer();
-        let mut packed = Packed { shard: Shard::new(packer), places: Vec::new() };
+        let packer = &mut Preset::new(self.config.compression_level as i32, dictionary).packer();
+        let mut packed = Packed::new();
         for (did, entries) in &self.shards[shard] {
             for entries in parts(entries, self.config.cluster_bytes) {
-                let mut place = packed.shard.index.records.len() as u32;
-                for entry in entries {
-                    packed.places.push((entry.seq, place));
-                    place += entry.paths.len() as u32;
-                }
-                let cluster = head(did, entries);
-                let compressed = self.compressed.get(&cluster.seqs).cloned();
-                packed.shard.push_with(cluster, entries, compressed);
+                packed.push(did, entries, packer);
             }
         }
         packed
@@ -161,33 +142,62 @@ impl Builder {
 
     /// Makes the files from all shards, in their order. `None` if there are no messages.
     pub fn assemble(&self, packed: Vec<Packed>, dictionary: Option<&Dictionary>) -> Option<Sealed> {
-        let last_seq = self.first_seq + self.leaves.len().checked_sub(1)? as u64;
-        let mut places = vec![0; self.leaves.len()];
-        let mut shards = Vec::new();
-        let mut before = 0;
-        for Packed { shard, places: in_shard } in packed {
-            for (seq, place) in in_shard {
-                places[(seq - self.first_seq) as usize] = before + place;
-            }
-            before += shard.index.records.len() as u32;
-            shards.push(shard);
+        assemble(&self.config, self.first_seq, self.first_record, self.leaves.clone(), packed, dictionary)
+    }
+}
+
+/// Makes a segment's files from its shards and the hashes of its messages. `None` if there are no messages.
+pub(super) fn assemble(
+    config: &Config,
+    first_seq: u64,
+    first_record: u64,
+    leaves: Vec<Hash>,
+    packed: Vec<Packed>,
+    dictionary: Option<&Dictionary>,
+) -> Option<Sealed> {
+    let last_seq = first_seq + leaves.len().checked_sub(1)? as u64;
+    let mut places = vec![0; leaves.len()];
+    let mut shards: Vec<Shard> = Vec::new();
+    let mut before = 0;
+    for Packed { mut shard, places: in_shard } in packed {
+        let sorted = shard.sort();
+        for (seq, place) in in_shard {
+            places[(seq - first_seq) as usize] = before + sorted[place as usize];
         }
-        let accounts = || self.shards.iter().flat_map(BTreeMap::keys);
-        let times = shards.iter().flat_map(|shard| &shard.index.clusters).map(|cluster| cluster.times);
-        let manifest = Manifest {
-            id: SegmentId { first_seq: self.first_seq, edition: 0 },
-            first_record: self.first_record,
-            seqs: (self.first_seq, last_seq),
-            times: times.reduce(|all, times| (all.0.min(times.0), all.1.max(times.1)))?,
-            root: root(&self.leaves),
-            dictionary: dictionary.map(Dictionary::id),
-            path_hash_bits: self.config.path_hash_bits,
-            messages: Sum::of(&[]),
-            shards: Vec::new(),
-            accounts: Accounts::new(accounts().map(|did| &**did), accounts().count()),
-        };
-        let messages = MessagePlaces { places, leaves: self.leaves.clone() }.to_bytes();
-        Some(Sealed::new(manifest, messages, shards, dictionary.cloned()))
+        before += shard.index.records.len() as u32;
+        shards.push(shard);
+    }
+    let accounts = || shards.iter().flat_map(|shard| shard.index.clusters.chunk_by(|one, next| one.did == next.did));
+    let times = shards.iter().flat_map(|shard| &shard.index.clusters).map(|cluster| cluster.times);
+    let manifest = Manifest {
+        id: SegmentId { first_seq, edition: 0 },
+        first_record,
+        seqs: (first_seq, last_seq),
+        times: times.reduce(|all, times| (all.0.min(times.0), all.1.max(times.1)))?,
+        root: root(&leaves),
+        dictionary: dictionary.map(Dictionary::id),
+        path_hash_bits: config.path_hash_bits,
+        messages: Sum::of(&[]),
+        shards: Vec::new(),
+        accounts: Accounts::new(accounts().map(|clusters| &*clusters[0].did), accounts().count()),
+    };
+    let messages = MessagePlaces { places, leaves }.to_bytes();
+    Some(Sealed::new(manifest, messages, shards, dictionary.cloned()))
+}
+
+impl Packed {
+    pub(super) fn new() -> Packed {
+        Packed { shard: Shard::default(), places: Vec::new() }
+    }
+
+    /// Compresses the next cluster of an account.
+    pub(super) fn push(&mut self, did: &str, entries: &[Entry], packer: &mut Packer) {
+        let mut place = self.shard.index.records.len() as u32;
+        for entry in entries {
+            self.places.push((entry.seq, place));
+            place += entry.paths.len() as u32;
+        }
+        self.shard.push(head(did, entries), entries, packer);
     }
 }
 
@@ -201,11 +211,11 @@ impl Sealed {
     ) -> Sealed {
         let mut sums = Vec::new();
         let mut files = Vec::new();
-        for Shard { data, index, .. } in shards {
-            let records = index.records.len() as u32;
-            let index = if records == 0 { Vec::new() } else { index.to_bytes() };
-            sums.push(ShardSums { records, data: Sum::of(&data), index: Sum::of(&index) });
-            files.push([data, index]);
+        for shard in shards {
+            let records = shard.index.records.len() as u32;
+            let index = if records == 0 { Vec::new() } else { shard.index.to_bytes() };
+            sums.push(ShardSums { records, data: shard.sum(), index: Sum::of(&index) });
+            files.push([shard.data, index]);
         }
         let manifest = Manifest { messages: Sum::of(&messages), shards: sums, ..manifest };
         Sealed { manifest, messages, shards: files, dictionary }
@@ -216,12 +226,6 @@ impl Sealed {
         let files = self.shards.iter().flatten().map(Vec::len).sum::<usize>();
         self.manifest.to_bytes().len() + self.messages.len() + files
     }
-}
-
-/// Compresses the messages of one cluster ahead of its segment.
-pub(crate) fn compress(messages: &[&Message], config: &Config, dictionary: Option<&Dictionary>) -> Vec<u8> {
-    let (plain, offsets) = join(messages.iter().map(|message| (message.seq, message.time_us, &message.bytes[..])));
-    Preset::new(config.compression_level as i32, dictionary).packer().pack(&shrink(plain, &offsets))
 }
 
 /// Cuts an account's messages into clusters. The message with which a cluster reaches that length is its last.

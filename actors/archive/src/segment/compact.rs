@@ -8,11 +8,87 @@ use super::links::shrink;
 use super::mask::mask;
 use super::read::{Kept, Place, Segment};
 use super::shard::{Entry, Shard};
-use super::{Config, Dictionary, Manifest, SegmentError};
+use super::{Config, Dictionary, Draft, Folder, Manifest, SegmentError};
+use crate::budget::Budget;
 use contract::Disk;
 
 /// The level at which clusters are compressed again while a reader waits.
 const SERVING_LEVEL: i32 = 1;
+
+/// The next edition of a segment, while it is being built. It may keep records that are hidden after it has begun.
+#[derive(Clone, Debug)]
+pub(crate) struct Compacting {
+    manifest: Manifest,
+    level: i32,
+    dictionary: Option<Dictionary>,
+    shards: Vec<Shard>,
+    /// The first shard that is incomplete.
+    next: usize,
+    messages: Vec<u8>,
+    pub draft: Draft,
+}
+
+impl Compacting {
+    /// All clusters are compressed again if the dictionary is not the segment's.
+    pub fn new(segment: &Segment, config: &Config, dictionary: Option<Dictionary>) -> Compacting {
+        Compacting {
+            manifest: Manifest { dictionary: dictionary.as_ref().map(Dictionary::id), ..segment.manifest.clone() },
+            level: config.compression_level as i32,
+            dictionary,
+            shards: vec![Shard::default(); segment.manifest.shards.len()],
+            next: 0,
+            messages: Vec::new(),
+            draft: Draft::default(),
+        }
+    }
+
+    /// Takes over further clusters, and returns whether it has all. After an error, it can be called again.
+    pub fn advance(
+        &mut self,
+        old: &mut Segment,
+        is_hidden: impl Fn(u64) -> bool,
+        budget: &mut Budget,
+        disk: &mut Disk<'_>,
+    ) -> Result<bool, SegmentError> {
+        let packer = &mut Preset::new(self.level, self.dictionary.as_ref()).packer();
+        while let Some(shard) = self.shards.get_mut(self.next) {
+            let index = old.index(self.next, disk)?;
+            for (cluster, entry) in index.clusters.iter().enumerate().skip(shard.index.clusters.len()) {
+                if budget.is_spent() {
+                    return Ok(false);
+                }
+                let place = Place { shard: self.next, cluster };
+                if self.manifest.dictionary != old.manifest.dictionary
+                    || old.hides_more(&index, entry, self.next, &is_hidden)
+                {
+                    let kept = old.kept(&index, place, disk)?;
+                    // Each message is both decompressed and compressed.
+                    budget.spend(kept.iter().map(|kept| 2 * Budget::of_message(kept.message.bytes.len())).sum());
+                    shard.push(entry.clone(), &old.remaining(entry, self.next, kept, &is_hidden), packer);
+                } else {
+                    let packed = old.packed(&index, place, disk)?;
+                    budget.spend_on_copy(packed.len());
+                    shard.push_packed(entry.clone(), index.records(entry), &packed);
+                }
+                // A failed read costs nothing, or its retry could end the step and hide the damage.
+                budget.spend(Budget::MESSAGE);
+            }
+            self.next += 1;
+        }
+        self.messages = old.messages(disk)?.to_bytes();
+        Ok(true)
+    }
+
+    /// See [`Draft::spill`].
+    pub fn spill(&mut self, bytes_max: usize, folder: &Folder, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+        self.draft.spill(self.manifest.id.first_seq, self.shards.iter_mut(), bytes_max, folder, disk)
+    }
+
+    /// The draft, and the files that complete it.
+    pub fn finish(self) -> (Draft, Sealed) {
+        (self.draft, Sealed::new(self.manifest, self.messages, self.shards, self.dictionary))
+    }
+}
 
 impl Segment {
     /// A cluster without its hidden records: a zstd frame for [`Unpacker::unpack`](super::Unpacker::unpack). It is the stored one
@@ -58,37 +134,9 @@ impl Segment {
         is_hidden: impl Fn(u64) -> bool,
         disk: &mut Disk<'_>,
     ) -> Result<Sealed, SegmentError> {
-        self.compact_with(config, self.dictionary.as_deref().cloned(), is_hidden, disk)
-    }
-
-    /// Like [`Segment::compact`]. Compresses all clusters again if the dictionary is another one.
-    pub(crate) fn compact_with(
-        &mut self,
-        config: &Config,
-        dictionary: Option<Dictionary>,
-        is_hidden: impl Fn(u64) -> bool,
-        disk: &mut Disk<'_>,
-    ) -> Result<Sealed, SegmentError> {
-        let manifest = Manifest { dictionary: dictionary.as_ref().map(Dictionary::id), ..self.manifest.clone() };
-        let preset = Preset::new(config.compression_level as i32, dictionary.as_ref());
-        let mut shards = Vec::new();
-        for number in 0..self.manifest.shards.len() {
-            let index = self.index(number, disk)?;
-            let mut shard = Shard::new(preset.packer());
-            for (cluster, entry) in index.clusters.iter().enumerate() {
-                let place = Place { shard: number, cluster };
-                if manifest.dictionary != self.manifest.dictionary || self.hides_more(&index, entry, number, &is_hidden)
-                {
-                    let kept = self.kept(&index, place, disk)?;
-                    shard.push(entry.clone(), &self.remaining(entry, number, kept, &is_hidden));
-                } else {
-                    shard.push_packed(entry.clone(), index.records(entry), &self.packed(&index, place, disk)?);
-                }
-            }
-            shards.push(shard);
-        }
-        let messages = self.messages(disk)?.to_bytes();
-        Ok(Sealed::new(manifest, messages, shards, dictionary))
+        let mut compacting = Compacting::new(self, config, self.dictionary.as_deref().cloned());
+        compacting.advance(self, is_hidden, &mut Budget::unlimited(), disk)?;
+        Ok(compacting.finish().1)
     }
 
     /// Whether its dictionary may quote messages.

@@ -11,7 +11,8 @@
 //! fails that makes its name durable, no later one helps.
 //!
 //! A segment exists once its manifest has its name. Until then nothing refers to the other files, and the next start
-//! removes them. No file is changed after that: a segment that is written again gets a new edition and new files.
+//! removes them, unless the store's log shows that they were a segment once. No file is changed after that: a segment that is
+//! written again gets a new edition and new files.
 //!
 //! | step | durable when it is done |
 //! |---|---|
@@ -23,7 +24,7 @@
 use super::builder::Sealed;
 use super::dictionary::{Dictionary, DictionaryId};
 use super::manifest::{Manifest, SegmentId};
-use super::{Defect, Planted, SegmentError, merged};
+use super::{Defect, Draft, Planted, SegmentError, merged};
 use contract::{Disk, DiskError, Open};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,8 +63,19 @@ impl Folder {
     /// # Errors
     /// The disk failed. Nothing is lost: start again.
     pub fn open(name: &str, planted: Planted, disk: &mut Disk<'_>) -> Result<(Folder, Vec<SegmentId>), SegmentError> {
+        Folder::open_expecting(name, 0, planted, disk)
+    }
+
+    /// Like [`Folder::open`], if all messages before `end` are known to be in segments. Also returns those that have lost their
+    /// manifests, and keeps their files.
+    pub(crate) fn open_expecting(
+        name: &str,
+        end: u64,
+        planted: Planted,
+        disk: &mut Disk<'_>,
+    ) -> Result<(Folder, Vec<SegmentId>), SegmentError> {
         let mut store = Folder { name: name.to_owned(), planted, merged: BTreeMap::new() };
-        let segments = store.settle(disk)?;
+        let segments = store.settle(end, disk)?;
         Ok((store, segments))
     }
 
@@ -74,21 +86,22 @@ impl Folder {
     /// The disk failed. There may be no such segment, or a complete one; write it again.
     pub fn write(&self, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<SegmentId, SegmentError> {
         let last = self.files(disk)?.into_iter().map(|(id, _)| id.edition).max();
-        self.write_edition(sealed, last.unwrap_or_default() + 1, disk)
+        self.write_edition(sealed, &Draft::default(), last.unwrap_or_default() + 1, disk)
     }
 
     /// Like [`Folder::write`], for a caller that knows the next edition. That saves listing the directory.
     pub(crate) fn write_edition(
         &self,
         sealed: &Sealed,
+        draft: &Draft,
         edition: u64,
         disk: &mut Disk<'_>,
     ) -> Result<SegmentId, SegmentError> {
         let id = SegmentId { edition, ..sealed.manifest.id };
-        let written = self.write_as(id, sealed, disk);
+        let written = self.write_as(id, sealed, draft, disk);
         if written.is_err() {
             // Frees the space. What cannot be removed now is removed at the next start, or replaced.
-            let _ = self.remove(id, disk);
+            let _ = self.remove(id, disk).and(draft.remove(disk));
         }
         written.map(|()| id)
     }
@@ -161,9 +174,16 @@ impl Folder {
         remove_files(files, disk)
     }
 
-    /// Removes all segments but these, and makes all removals durable.
-    pub(crate) fn retain(&self, ids: &[SegmentId], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
-        self.remove_others(self.files(disk)?, ids, disk)?;
+    /// Removes the files of all segments but these, unless they are spared, and makes all removals durable.
+    pub(crate) fn retain(
+        &self,
+        ids: &[SegmentId],
+        is_spared: impl Fn(SegmentId, &str) -> bool,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), SegmentError> {
+        let mut files = self.files(disk)?;
+        files.retain(|(owner, name)| !is_spared(*owner, name));
+        self.remove_others(files, ids, disk)?;
         disk.sync_dir(HERE).map_err(at(HERE))
     }
 
@@ -243,10 +263,10 @@ impl Folder {
     }
 
     /// Finds the segments, makes sure that they are durable, and only then removes everything else.
-    fn settle(&mut self, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
+    fn settle(&mut self, end: u64, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
         // What is gone must not come back once the rest of it is removed.
         disk.sync_dir(HERE).map_err(at(HERE))?;
-        let files = self.files(disk)?;
+        let mut files = self.files(disk)?;
         let mut ids = Vec::new();
         for (id, name) in &files {
             if let Some(first_seqs) = merged::listed(*id, name) {
@@ -256,7 +276,14 @@ impl Folder {
                 ids.push(*id);
             }
         }
+        let listed = BTreeSet::from_iter(ids.iter().map(|id| id.first_seq));
+        // Nothing tells which edition of an unlisted segment was the last complete one, so the files of all stay.
+        let is_unlisted = |id: &SegmentId| id.first_seq < end && id.edition > 0 && !listed.contains(&id.first_seq);
+        for (id, name) in files.extract_if(.., |(id, _)| is_unlisted(id)) {
+            ids.extend(if name.ends_with(MERGED) { self.restore_list(id, disk)? } else { vec![id] });
+        }
         ids.sort_unstable();
+        ids.dedup();
         if let Some(last) = ids.iter().max_by_key(|id| id.edition) {
             // The last sync of the directory may have failed. Then another one reports success and does nothing, unless
             // there is something new to write.
@@ -275,6 +302,24 @@ impl Folder {
         let editions: BTreeSet<u64> = stay.iter().map(|id| id.edition).collect();
         self.merged.retain(|edition, _| editions.contains(edition));
         Ok(stay)
+    }
+
+    /// Writes the lost list of a merged file again, and returns its segments; only the first if the file is damaged too.
+    fn restore_list(&mut self, id: SegmentId, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
+        let list = merged::read_list(&self.file_of(id, MERGED), disk);
+        let list = list.or_else(|error| if error.is_loss() { Ok(None) } else { Err(error) })?;
+        let Some(first_seqs) = list.filter(|list| list[0] == id.first_seq && list.is_sorted()) else {
+            return Ok(vec![id]);
+        };
+        self.publish_file(id, &merged::list_name(&first_seqs), &[], disk)?;
+        let ids = first_seqs.iter().map(|&first_seq| SegmentId { first_seq, ..id }).collect();
+        self.merged.insert(id.edition, first_seqs);
+        Ok(ids)
+    }
+
+    /// The error for a segment of which no file is left, so that its edition is unknown.
+    pub(crate) fn vanished(&self, first_seq: u64) -> SegmentError {
+        SegmentError::Missing(format!("{}-segment-{first_seq:016}.*", self.name))
     }
 
     /// Of several editions, the last one with a good manifest counts.
@@ -298,27 +343,31 @@ impl Folder {
         }
     }
 
-    fn write_as(&self, id: SegmentId, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+    fn write_as(&self, id: SegmentId, sealed: &Sealed, draft: &Draft, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         let manifest = Manifest { id, ..sealed.manifest.clone() };
         if self.planted.has(Defect::ManifestBeforeData) {
             self.publish(&manifest, disk)?;
-            return self.write_parts(id, sealed, disk);
+            return self.write_parts(id, sealed, draft, disk);
         }
-        self.write_parts(id, sealed, disk)?;
+        self.write_parts(id, sealed, draft, disk)?;
         self.publish(&manifest, disk)
     }
 
     /// Makes everything but the manifest durable.
-    fn write_parts(&self, id: SegmentId, sealed: &Sealed, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+    fn write_parts(
+        &self,
+        id: SegmentId,
+        sealed: &Sealed,
+        draft: &Draft,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), SegmentError> {
         if let Some(dictionary) = &sealed.dictionary {
             self.keep(dictionary, disk)?;
         }
         let shards = sealed.shards.iter().enumerate();
         let files = shards.flat_map(|(shard, [data, index])| [(Part::Data(shard), data), (Part::Index(shard), index)]);
         for (part, contents) in files.chain([(Part::Messages, &sealed.messages)]) {
-            if !contents.is_empty() {
-                write(&self.path_of(id, part), contents, disk)?;
-            }
+            draft.complete(part, contents, &self.path_of(id, part), disk)?;
         }
         disk.sync_dir(HERE).map_err(at(HERE))
     }
@@ -389,7 +438,7 @@ fn read(
 }
 
 /// Writes a new file. An old one of that name is replaced, not changed: after a failed sync nobody knows what is in it.
-fn write(path: &str, contents: &[u8], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
+pub(super) fn write(path: &str, contents: &[u8], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
     unlink(path, disk)?;
     let file = disk.open(path, Open::CreateNew).map_err(at(path))?;
     let written = disk.append_all(file, contents).and_then(|()| disk.sync(file));

@@ -63,7 +63,7 @@ impl Record {
 
     fn put(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.bin_off.to_le_bytes());
-        out.extend([self.c_len, self.inner_off, self.i_len].iter().flat_map(|number| number.to_le_bytes()));
+        out.extend_from_slice([self.c_len, self.inner_off, self.i_len].map(u32::to_le_bytes).as_flattened());
         out.extend_from_slice(&self.path_hash.to_le_bytes());
     }
 
@@ -107,7 +107,7 @@ impl Index {
             out.extend_from_slice(did.as_bytes());
             out.extend_from_slice(&(records.end - records.start).to_le_bytes());
             let numbers = [seqs.0, seqs.1, times.0, times.1, *checksum];
-            out.extend(numbers.iter().flat_map(|number| number.to_le_bytes()));
+            out.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
         }
         out
     }

@@ -59,6 +59,14 @@ pub(super) fn read_manifest(path: &str, nth: usize, disk: &mut Disk<'_>) -> Resu
     Ok((read_range(path, offset, len, disk)?, offset + len as u64))
 }
 
+/// The first messages of the segments in a file, by their manifests. `None` if one of those is damaged.
+pub(super) fn read_list(path: &str, disk: &mut Disk<'_>) -> Result<Option<Vec<u64>>, SegmentError> {
+    let Ok(offset) = read_range(path, 0, size_of::<u32>(), disk)?.try_into() else { return Ok(None) };
+    // The first manifest follows the last entry.
+    let count = (u32::from_le_bytes(offset) as usize / ENTRY_BYTES).clamp(1, MERGED_MAX);
+    (0..count).map(|nth| Ok(Manifest::read(&read_manifest(path, nth, disk)?.0).map(|it| it.id.first_seq))).collect()
+}
+
 impl Segment {
     /// The offset of a part in its file.
     pub(super) fn offset_of(&self, part: Part) -> u64 {

@@ -23,8 +23,12 @@ impl MessagePlaces {
 
     /// The file.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let entries = self.places.iter().zip(&self.leaves);
-        entries.flat_map(|(place, leaf)| place.to_le_bytes().into_iter().chain(*leaf)).collect()
+        let mut file = Vec::with_capacity(self.places.len() * MessagePlaces::LEN);
+        for (place, leaf) in self.places.iter().zip(&self.leaves) {
+            file.extend_from_slice(&place.to_le_bytes());
+            file.extend_from_slice(leaf);
+        }
+        file
     }
 
     /// Reads a file. `None` if it is cut off.

@@ -4,6 +4,7 @@ use super::bytes::short_hash;
 use super::cluster::{Packer, join};
 use super::index::{Cluster, Index, Record};
 use super::links::shrink;
+use super::manifest::Sum;
 
 /// A message on its way into a cluster.
 #[derive(Clone, Debug)]
@@ -17,33 +18,53 @@ pub(super) struct Entry {
 }
 
 /// A shard that is being built.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Shard {
-    packer: Packer,
+    /// The end of the data file. What precedes it is in a [draft](super::Draft).
     pub data: Vec<u8>,
     pub index: Index,
+    /// Has hashed what is in the draft.
+    drafted: blake3::Hasher,
 }
 
 impl Shard {
-    pub fn new(packer: Packer) -> Shard {
-        Shard { packer, data: Vec::new(), index: Index::default() }
+    /// Hands over the data that is in memory, for the draft.
+    pub fn take_data(&mut self) -> Vec<u8> {
+        self.drafted.update(&self.data);
+        std::mem::take(&mut self.data)
     }
 
-    /// Adds a cluster. Clusters come sorted by DID, then by `seq`. The entry says whose it is, and the first and last `seq`
-    /// and time; everything else in it is replaced.
-    pub fn push(&mut self, cluster: Cluster, entries: &[Entry]) {
-        self.push_with(cluster, entries, None);
+    /// The length and hash of the whole data file.
+    pub fn sum(&self) -> Sum {
+        Sum { len: self.data_len(), hash: *self.drafted.clone().update(&self.data).finalize().as_bytes() }
     }
 
-    /// Like [`Shard::push`], and saves the compression if the caller has the `packed` cluster.
-    pub fn push_with(&mut self, cluster: Cluster, entries: &[Entry], packed: Option<Vec<u8>>) {
+    fn data_len(&self) -> u64 {
+        self.drafted.count() + self.data.len() as u64
+    }
+
+    /// Sorts the index by DID, as its format requires; the data stays in place. Returns the new place of each record.
+    pub fn sort(&mut self) -> Vec<u32> {
+        let unsorted = std::mem::take(&mut self.index.records);
+        let mut places = vec![0; unsorted.len()];
+        self.index.clusters.sort_by(|one, other| one.did.cmp(&other.did));
+        for cluster in &mut self.index.clusters {
+            let start = self.index.records.len() as u32;
+            for old in cluster.records.clone() {
+                places[old as usize] = self.index.records.len() as u32;
+                self.index.records.push(unsorted[old as usize]);
+            }
+            cluster.records = start..self.index.records.len() as u32;
+        }
+        places
+    }
+
+    /// Adds the next cluster of an account. The entry says whose it is, and the first and last `seq` and time; everything else
+    /// in it is replaced.
+    pub fn push(&mut self, cluster: Cluster, entries: &[Entry], packer: &mut Packer) {
         let kept = entries.iter().filter(|entry| !entry.bytes.is_empty());
         let (plain, offsets) = join(kept.map(|entry| (entry.seq, entry.time_us, &entry.bytes[..])));
-        let packed = if offsets.is_empty() {
-            Vec::new()
-        } else {
-            packed.unwrap_or_else(|| self.packer.pack(&shrink(plain, &offsets)))
-        };
+        let packed = if offsets.is_empty() { Vec::new() } else { packer.pack(&shrink(plain, &offsets)) };
         let mut offsets = offsets.into_iter();
         let mut records = Vec::new();
         for Entry { bytes, paths, .. } in entries {
@@ -60,7 +81,7 @@ impl Shard {
 
     /// Adds a cluster that is compressed already, with its records.
     pub fn push_packed(&mut self, cluster: Cluster, records: &[Record], packed: &[u8]) {
-        let bin_off = self.data.len() as u64;
+        let bin_off = self.data_len();
         let c_len = packed.len() as u32;
         let start = self.index.records.len() as u32;
         self.index.records.extend(records.iter().map(|record| Record { bin_off, c_len, ..*record }));

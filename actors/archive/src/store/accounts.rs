@@ -14,8 +14,9 @@
 use super::entries::{self, Entry};
 use super::table::{Extent, Key, Rows, Table};
 use super::{News, Store, StoreError};
+use crate::budget::Budget;
 use crate::rules::{self, Head};
-use crate::segment::{Segment, SegmentError, Subject};
+use crate::segment::{Found, Segment, SegmentError, Subject};
 use atproto::wire::{Cid, Frame};
 use contract::Disk;
 use serde::{Deserialize, Serialize};
@@ -199,16 +200,51 @@ pub(super) fn add_rows(rows: &mut Rows, first_seq: u64, seq: u64, subject: &Subj
     }
 }
 
-fn rows_of(segment: &mut Segment, disk: &mut Disk<'_>) -> Result<Rows, SegmentError> {
-    let mut rows = Rows::new();
-    let first_seq = segment.manifest().seqs.0;
-    for place in segment.clusters(disk)? {
-        for found in segment.messages_in([place], |_| true, disk)? {
-            let Ok(frame) = Frame::decode(&found.message.bytes) else { continue };
-            add_rows(&mut rows, first_seq, found.message.seq, &Subject::in_frame(&frame), rules::head(&frame).as_ref());
+/// The segments that are being read for the index.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Indexing {
+    /// The segments that were read to their end, and their rows.
+    segments: Vec<usize>,
+    rows: Rows,
+    current: Scan,
+}
+
+/// The rows of a segment's first clusters. A cluster has the same place in every edition.
+#[derive(Clone, Debug, Default)]
+struct Scan {
+    index: usize,
+    clusters: usize,
+    rows: Rows,
+}
+
+impl Scan {
+    /// Reads further clusters, and returns whether that was all.
+    fn advance(
+        &mut self,
+        segment: &mut Segment,
+        budget: &mut Budget,
+        disk: &mut Disk<'_>,
+    ) -> Result<bool, SegmentError> {
+        let first_seq = segment.manifest().seqs.0;
+        for place in segment.clusters(disk)?.into_iter().skip(self.clusters) {
+            if budget.is_spent() {
+                return Ok(false);
+            }
+            for Found { message, .. } in segment.messages_in([place], |_| true, disk)? {
+                budget.spend(Budget::of_message(message.bytes.len()));
+                let Ok(frame) = Frame::decode(&message.bytes) else { continue };
+                add_rows(
+                    &mut self.rows,
+                    first_seq,
+                    message.seq,
+                    &Subject::in_frame(&frame),
+                    rules::head(&frame).as_ref(),
+                );
+            }
+            self.clusters += 1;
         }
+        Ok(true)
     }
-    Ok(rows)
 }
 
 fn decode_head(mut bytes: &[u8]) -> Option<Head> {
@@ -327,27 +363,37 @@ impl Store {
         Ok(())
     }
 
-    /// Indexes a few of the segments that need it, and returns whether there were any.
-    pub(super) fn index_some(&mut self, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
-        let mut rows = Rows::new();
-        let mut segments = Vec::new();
-        let mut next = 0;
+    /// Goes on indexing the segments that need it, and returns whether it has completed any.
+    pub(super) fn index_some(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
+        let Indexing { segments, rows, current } = &mut self.maintenance.indexing;
         // The index must not run ahead of the checkpoint, or a replay of the log would find its own messages in it.
         while self.is_begun
             && rows.len() + segments.len() < self.limits.step_rows
-            && let Some(&index) = self.catalog.unindexed.range(next..).next()
+            && let Some(&index) = self.catalog.unindexed.range(current.index..).next()
         {
-            next = index + 1;
-            if let Some(found) = self.catalog.read(index, self.metadata.next_seq, disk, rows_of)? {
-                rows.extend(found);
-                segments.push(index);
+            if budget.is_spent() {
+                return Ok(false);
             }
+            current.index = index;
+            let before = current.rows.len();
+            let is_read =
+                self.catalog.read(index, self.metadata.next_seq, disk, |it, disk| current.advance(it, budget, disk))?;
+            self.accounts.new_records += current.rows.len() - before;
+            match is_read {
+                Some(false) => return Ok(false),
+                Some(true) => {
+                    rows.append(&mut current.rows);
+                    segments.push(index);
+                }
+                None => {}
+            }
+            *current = Scan { index: index + 1, ..Scan::default() };
         }
+        let Indexing { segments, rows, .. } = std::mem::take(&mut self.maintenance.indexing);
         if segments.is_empty() {
             return Ok(false);
         }
         self.add_to_index(&segments, &rows, disk)?;
-        self.accounts.new_records += rows.len();
         self.merge_runs(disk)?;
         entries::append(&mut self.log, [self.accounts.sync(disk)?].into_iter(), disk)?;
         self.accounts.collect_garbage(disk);

@@ -5,7 +5,7 @@
 //! say so, and everything else goes on. Once its files are there again, it is reinstated ([`hiding`](super::hiding)).
 
 use super::{Limits, News};
-use crate::segment::{DictionaryId, Folder, Sealed, Segment, SegmentError, SegmentId};
+use crate::segment::{DictionaryId, Draft, Folder, Sealed, Segment, SegmentError, SegmentId};
 use contract::Disk;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,16 +94,33 @@ impl Catalog {
             limits,
         };
         for (index, &id) in ids.iter().enumerate() {
+            catalog.push_vanished(id.first_seq.min(end), end);
             match retry_read(|| Segment::open(&catalog.folder, id, disk))? {
                 Ok(segment) => catalog.push(segment),
-                Err(why) => {
-                    let last_seq = ids.get(index + 1).map_or(end, |next| next.first_seq).saturating_sub(1);
-                    catalog.slots.push(Slot { id, last_seq, records: 0..0, disk_bytes: 0, dictionary: None });
-                    catalog.lose(index, None, why, end);
-                }
+                Err(why) => catalog.push_unknown(id, ids.get(index + 1).map_or(end, |next| next.first_seq), why, end),
             }
         }
+        catalog.push_vanished(end, end);
         Ok(catalog)
+    }
+
+    /// Quarantines the messages between the last segment and `next`, if there are any. No file of theirs is left.
+    fn push_vanished(&mut self, next: u64, now: u64) {
+        let first_seq = self.last_seq() + 1;
+        if first_seq < next {
+            self.push_unknown(SegmentId { first_seq, edition: 0 }, next, self.folder.vanished(first_seq), now);
+        }
+    }
+
+    /// Adds a segment whose manifest cannot be read. It stands for all messages before `next`, which may be several segments.
+    fn push_unknown(&mut self, id: SegmentId, next: u64, why: SegmentError, now: u64) {
+        self.slots.push(Slot { id, last_seq: next.saturating_sub(1), records: 0..0, disk_bytes: 0, dictionary: None });
+        self.lose(self.len() - 1, None, why, now);
+    }
+
+    /// If no manifest was read for this message, the last one of that stretch.
+    pub fn unknown_until(&self, seq: u64) -> Option<u64> {
+        self.find(seq).filter(|index| self.records(*index).is_empty()).map(|index| self.seqs(index).1)
     }
 
     /// Segments that were quarantined or reinstated since the last call.
@@ -286,10 +303,15 @@ impl Catalog {
     }
 
     /// Writes the next edition of segments, merged if there are several. They join the catalog with [`Catalog::push`] or [`Catalog::replace`].
-    pub fn write(&mut self, segments: &[Sealed], disk: &mut Disk<'_>) -> Result<SegmentId, SegmentError> {
+    pub fn write(
+        &mut self,
+        segments: &[Sealed],
+        draft: &Draft,
+        disk: &mut Disk<'_>,
+    ) -> Result<SegmentId, SegmentError> {
         self.last_edition += 1;
         match segments {
-            [sealed] => self.folder.write_edition(sealed, self.last_edition, disk),
+            [sealed] => self.folder.write_edition(sealed, draft, self.last_edition, disk),
             _ => self.folder.write_merged(segments, self.last_edition, disk),
         }
     }
@@ -370,15 +392,28 @@ impl Catalog {
         }
     }
 
+    /// Quarantines all segments from that of the loss to that of the message `last_seq`.
+    pub fn quarantine_until(&mut self, loss: &Loss, last_seq: u64) {
+        let later = (self.first_after(loss.first_seq)..self.len()).map(|index| self.seqs(index).0);
+        let later = Vec::from_iter(later.take_while(|first_seq| *first_seq <= last_seq));
+        for first_seq in [loss.first_seq].into_iter().chain(later) {
+            self.quarantine(Loss { first_seq, ..loss.clone() });
+        }
+    }
+
     /// Reads all of a damaged segment. If everything is right, it is used again. Returns what was quarantined.
     ///
     /// # Errors
     /// The disk refuses.
     pub fn reinstate(&mut self, index: usize, disk: &mut Disk<'_>) -> Result<Option<Loss>, SegmentError> {
         let id = self.id(index);
-        let Some(lost) = self.lost.get_mut(&index) else { return Ok(None) };
+        // Only a start lists the files, and so finds segments that had vanished.
+        let Some(lost) = self.lost.get_mut(&index).filter(|_| id.edition > 0) else { return Ok(None) };
         let read = retry_read(|| {
             let mut segment = Segment::open(&self.folder, id, disk)?;
+            if segment.manifest().seqs.1 < self.slots[index].last_seq {
+                return Err(self.folder.vanished(segment.manifest().seqs.1 + 1));
+            }
             segment.verify(disk).map(|()| segment)
         });
         match read? {

@@ -52,6 +52,8 @@ pub(super) enum Entry {
     Deferred(Mark),
     /// The progress of the backfill. Checkpoints repeat it.
     Backfill(Backfill),
+    /// Messages without a manifest, within a checkpoint. They may come back as several segments.
+    LostRange { first_seq: u64, last_seq: u64, since: u64 },
 }
 
 /// The last erasure.
@@ -127,14 +129,15 @@ pub(super) fn append(
 pub(super) struct Recovered {
     pub metadata: Option<Metadata>,
     pub accounts: Stored,
-    pub lost: Vec<Loss>,
+    /// Each loss, with a message of the last segment that it covers.
+    pub lost: Vec<(Loss, u64)>,
     pub resets: BTreeMap<u64, bool>,
     /// Parts are joined into messages.
     pub tail: Vec<Entry>,
     /// Whether the files may hold more than these messages.
     pub has_leftovers: bool,
     pending_off: BTreeSet<String>,
-    pending_lost: Vec<Loss>,
+    pending_lost: Vec<(Loss, u64)>,
     pending_resets: BTreeMap<u64, bool>,
     pending_marks: Vec<Entry>,
     pending_message: Vec<u8>,
@@ -145,8 +148,10 @@ impl Recovered {
         match entry {
             Entry::Window(Version1 { next_seq, next_record, cursor, is_anew, off, lost }) => {
                 self.metadata = Some(Metadata { next_seq, next_record, cursor, is_anew, off, ..Metadata::default() });
-                self.lost =
-                    lost.into_iter().map(|(first_seq, since)| Loss { first_seq, since, shards: None }).collect();
+                self.lost = lost
+                    .into_iter()
+                    .map(|(first_seq, since)| (Loss { first_seq, since, shards: None }, first_seq))
+                    .collect();
                 self.has_leftovers = true;
                 self.tail.clear();
             }
@@ -159,7 +164,10 @@ impl Recovered {
             Entry::Synced { seq, is_reset } => _ = self.pending_resets.insert(seq, is_reset),
             Entry::Accounts(stored) => self.accounts = stored,
             Entry::Off(did) => _ = self.pending_off.insert(did),
-            Entry::Lost(loss) => self.pending_lost.push(loss),
+            Entry::Lost(loss @ Loss { first_seq, .. }) => self.pending_lost.push((loss, first_seq)),
+            Entry::LostRange { first_seq, last_seq, since } => {
+                self.pending_lost.push((Loss { first_seq, since, shards: None }, last_seq));
+            }
             Entry::End(metadata) => {
                 self.metadata = Some(Metadata { off: std::mem::take(&mut self.pending_off), ..metadata });
                 self.lost = std::mem::take(&mut self.pending_lost);

@@ -10,7 +10,8 @@
 
 use super::entries::{Entry, Erased};
 use super::{MESSAGES_LOG, News, SPOOL, Store, StoreError};
-use crate::segment::{Dictionary, folder};
+use crate::budget::Budget;
+use crate::segment::{SegmentId, folder};
 use contract::{Disk, Duration};
 use journal::{Failure, Names};
 
@@ -20,6 +21,8 @@ pub(super) struct Pass {
     /// It covers the deletions up to this message; 0 once it has skipped a damaged segment.
     seq: u64,
     segments: std::ops::Range<usize>,
+    /// Whether it waits for a compaction to end. No other one starts meanwhile.
+    pub is_waiting: bool,
 }
 
 impl Store {
@@ -30,13 +33,16 @@ impl Store {
     /// # Errors
     /// A file cannot be read or written. Nothing is lost.
     pub fn compact_all(&mut self, share: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
-        self.clear_log(disk)?;
-        while self.index_some(disk)? {}
+        let budget = &mut Budget::unlimited();
+        self.continue_compaction(budget, disk)?;
+        self.clear_log(budget, disk)?;
+        while self.index_some(budget, disk)? {}
         let mut written = 0;
         for index in 0..self.catalog.len() {
-            written += usize::from(self.compact(index, share, disk)?);
+            self.start_compaction(index, share, budget, disk)?;
+            written += usize::from(self.continue_compaction(budget, disk)?);
         }
-        while self.merge_segments(disk)? {}
+        while self.merge_segments(budget, disk)? {}
         self.sweep(disk)?;
         Ok(written)
     }
@@ -47,12 +53,34 @@ impl Store {
     /// # Errors
     /// A file cannot be read or written. Nothing is lost.
     pub fn erase(&mut self, time_us: u64, interval: Duration, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+        self.erase_within(time_us, interval, &mut Budget::unlimited(), disk)
+    }
+
+    /// Like [`Store::erase`], but leaves the rest of a long step to [`Store::tend_briefly`].
+    pub(crate) fn erase_briefly(
+        &mut self,
+        time_us: u64,
+        interval: Duration,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<News>, StoreError> {
+        self.erase_within(time_us, interval, &mut Budget(self.limits.step_work), disk)
+    }
+
+    fn erase_within(
+        &mut self,
+        time_us: u64,
+        interval: Duration,
+        budget: &mut Budget,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<News>, StoreError> {
         let last = self.metadata.erased;
-        if let Some(pass) = self.pass.take() {
-            self.continue_pass(pass, time_us, disk)?;
+        if self.pass.is_some() {
+            // The pass must not go on after a segment that it has failed to rewrite.
+            self.continue_pass(time_us, budget, disk).inspect_err(|_| self.pass = None)?;
         } else if last.seq < self.last() && Duration::from_micros(time_us.abs_diff(last.time_us)) >= interval {
-            self.clear_log(disk)?;
-            self.pass = Some(Pass { seq: self.last(), segments: 0..self.catalog.len() });
+            self.clear_log(budget, disk)?;
+            let segments = 0..self.catalog.len() + usize::from(self.maintenance.sealing.is_some());
+            self.pass = Some(Pass { seq: self.last(), segments, is_waiting: false });
         }
         Ok(self.news())
     }
@@ -62,79 +90,44 @@ impl Store {
         self.metadata.erased.seq
     }
 
-    fn continue_pass(&mut self, mut pass: Pass, time_us: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+    fn continue_pass(&mut self, time_us: u64, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         for _ in 0..self.limits.checks_max {
+            // Its last segment may still be the window.
+            let Some(pass) = self.pass.as_mut().filter(|pass| pass.segments.end <= self.catalog.len()) else { break };
+            pass.is_waiting = self.maintenance.compaction.is_some();
+            if pass.is_waiting || budget.is_spent() {
+                break;
+            }
             let Some(index) = pass.segments.next() else {
+                let seq = pass.seq.max(self.metadata.erased.seq);
+                self.pass = None;
                 self.sweep(disk)?;
-                return self.commit(vec![Entry::Erased(Erased { time_us, seq: pass.seq.max(self.erased()) })], disk);
+                return self.commit(vec![Entry::Erased(Erased { time_us, seq })], disk);
             };
             self.reinstate(index, disk)?;
-            if self.compact(index, 0, disk)? {
+            self.start_compaction(index, 0, budget, disk)?;
+            if self.continue_compaction(budget, disk)? {
                 break;
             }
-            if self.catalog.group(index).into_iter().any(|member| self.catalog.why(member).is_some()) {
-                pass.seq = 0;
-            }
-        }
-        self.pass = Some(pass);
-        Ok(())
-    }
-
-    /// Compacts the next segment that has reached `compact_share`.
-    pub(super) fn compact_candidate(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        for _ in 0..self.limits.checks_max {
-            let Some(&index) = self.candidates.range(self.turn..).next().or(self.candidates.first()) else { break };
-            self.candidates.remove(&index);
-            self.turn = index + 1;
-            if self.compact(index, self.config.compact_share, disk)? {
-                break;
-            }
+            self.note_damage(index);
         }
         Ok(())
     }
 
-    fn clear_log(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+    /// Voids the running pass if damage keeps it from rewriting this segment.
+    pub(super) fn note_damage(&mut self, index: usize) {
+        if let Some(pass) = self.pass.as_mut().filter(|pass| pass.segments.start == index + 1)
+            && self.catalog.group(index).into_iter().any(|member| self.catalog.why(member).is_some())
+        {
+            pass.seq = 0;
+        }
+    }
+
+    fn clear_log(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         if self.has_leftovers || !self.is_begun || self.window.iter().any(|(_, hidden)| hidden.contains(&true)) {
-            self.restart_log(disk)?;
+            self.restart_log(budget, disk)?;
         }
         Ok(())
-    }
-
-    pub(super) fn restart_log(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        if self.window.len() == 0 { self.begin_window(disk) } else { self.seal(disk) }
-    }
-
-    /// Rewrites a segment if at least `share` percent of its records are hidden and still on the disk.
-    fn compact(&mut self, index: usize, share: u64, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
-        let is_hidden = |record| self.tombstones.is_hidden(record);
-        let records = self.catalog.records(index);
-        let is_much = |count: u64| count > 0 && count * 100 >= (records.end - records.start) * share;
-        // The first count needs no file.
-        let hidden = records.clone().filter(|record| is_hidden(*record)).count() as u64;
-        if share > 0 && !is_much(hidden) {
-            return Ok(false);
-        }
-        let has_garbage = self.catalog.is_merged_with_garbage(index);
-        let compacted = self.catalog.read(index, self.metadata.next_seq, disk, |segment, disk| {
-            let is_due = is_much(hidden) && is_much(segment.waste(is_hidden, disk)?);
-            if !(is_due || share == 0 && (has_garbage || segment.has_trained_dictionary())) {
-                if share == 0 {
-                    segment.unload();
-                }
-                return Ok(None);
-            }
-            let dictionary = Dictionary::standard(self.config.dictionary_bytes);
-            segment.compact_with(&self.config.segments, dictionary, is_hidden, disk).map(Some)
-        });
-        let Some(compacted) = compacted?.flatten() else { return Ok(false) };
-        if self.needs_heads || !self.is_begun {
-            self.restart_log(disk)?;
-        }
-        if !self.rewrite(&self.catalog.group(index), Some(compacted), disk)? {
-            return Ok(false);
-        }
-        self.news.push(News::Compacted(self.catalog.id(index)));
-        Ok(true)
     }
 
     /// Durably removes all files that are no longer in use.
@@ -150,6 +143,10 @@ impl Store {
             let used = self.catalog.dictionaries().into_keys().collect();
             self.catalog.folder.retain_dictionaries(&used, disk)?;
         }
-        Ok(self.catalog.folder.retain(&self.catalog.ids(), disk)?)
+        // The operator may be restoring segments that the catalog does not know.
+        let is_spared = |id: SegmentId, path: &str| {
+            self.maintenance.is_writing(path) || self.catalog.unknown_until(id.first_seq).is_some()
+        };
+        Ok(self.catalog.folder.retain(&self.catalog.ids(), is_spared, disk)?)
     }
 }

@@ -4,7 +4,7 @@ use super::entries::Entry;
 use super::{News, Store, StoreError};
 use crate::budget::Budget;
 use crate::rules::{self, Effect, Head};
-use crate::segment::{Message, Subject};
+use crate::segment::Message;
 use atproto::wire::{Cid, Frame};
 use contract::{Blob, Disk};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +46,11 @@ impl Holdings {
 
     pub fn record(&self, path: &str) -> Option<Cid> {
         self.paths.get(path)?.record
+    }
+
+    /// Frees some of the paths, and returns whether none is left.
+    pub fn release(&mut self, budget: &mut Budget) -> bool {
+        budget.drain(|| self.paths.pop_first())
     }
 
     /// The first path after this one.
@@ -155,14 +160,11 @@ impl Store {
         message: Blob,
         disk: &mut Disk<'_>,
     ) -> Result<Vec<News>, StoreError> {
-        let frame = Frame::decode(&message).ok().filter(rules::is_repair).expect("a repair is a valid frame");
-        let did = Subject::in_frame(&frame).did.to_owned();
+        assert!(Frame::decode(&message).is_ok_and(|frame| rules::is_repair(&frame)), "a repair is a valid frame");
         if !self.is_begun {
             self.begin_window(disk)?;
         }
         self.commit(vec![Entry::Message(time_us, message)], disk)?;
-        self.window.compress_ahead(&did, &self.config);
-        self.is_repairing = true;
         Ok(self.news())
     }
 }

@@ -17,8 +17,12 @@ const INDEX_BYTES_MAX: usize = 512 << 20;
 const OPEN_SEGMENTS_MAX: usize = 64;
 /// The rows of the table of accounts that one step indexes or merges, even if the stream is idle.
 const STEP_ROWS: usize = 2_048;
-/// A window is sealed once repairs have added this many bytes, because sealing holds up the stream for longer with each.
+/// A window is sealed once repairs have added this many bytes, because its last step takes longer with each record.
 const WINDOW_REPAIR_BYTES: usize = 1 << 20;
+/// The [work](crate::budget) of one step of maintenance.
+const MAINTENANCE_WORK: usize = 1_000;
+/// For each unit of that work, a shard keeps this many bytes in memory between steps. The last step writes them.
+const BUFFERED_PER_UNIT: usize = 128;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +35,7 @@ pub(crate) struct Limits {
     pub(super) open_max: usize,
     pub(super) step_rows: usize,
     pub(super) repair_bytes: usize,
+    pub(super) step_work: usize,
     pub(super) merged_max: usize,
     /// Whether this start ignores the index, as if an earlier release had written the archive.
     pub(super) forgets_index: bool,
@@ -47,6 +52,7 @@ impl Default for Limits {
             open_max: OPEN_SEGMENTS_MAX,
             step_rows: STEP_ROWS,
             repair_bytes: WINDOW_REPAIR_BYTES,
+            step_work: MAINTENANCE_WORK,
             merged_max: MERGED_MAX,
             forgets_index: false,
         }
@@ -54,6 +60,10 @@ impl Default for Limits {
 }
 
 impl Limits {
+    pub(super) fn buffered_max(&self) -> usize {
+        self.step_work * BUFFERED_PER_UNIT
+    }
+
     pub(crate) fn of<A: Actor>(ctx: &mut Context<'_, A>) -> Limits {
         Limits {
             file_bytes: limit!(ctx, LOG_FILE_BYTES, 2 << 10),
@@ -64,6 +74,7 @@ impl Limits {
             open_max: limit!(ctx, OPEN_SEGMENTS_MAX, 1),
             step_rows: limit!(ctx, STEP_ROWS, 2),
             repair_bytes: limit!(ctx, WINDOW_REPAIR_BYTES, 1 << 10),
+            step_work: limit!(ctx, MAINTENANCE_WORK, 2),
             merged_max: limit!(ctx, MERGED_MAX, 2),
             forgets_index: ctx.choose("archive.forget_index"),
         }

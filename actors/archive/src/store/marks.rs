@@ -349,7 +349,7 @@ mod tests {
             store.mark(vec![mark(nth)], disk).unwrap();
         }
         store.evict(vec![mark(4)], disk).unwrap();
-        open(disk).restart_log(disk).unwrap();
+        open(disk).restart_log(&mut crate::budget::Budget::unlimited(), disk).unwrap();
         let mut store = open(disk);
         assert!(store.marks.backfill.is_due && store.out_of_step().count() == 5);
         for mark in (4..10).map(mark) {
@@ -357,7 +357,7 @@ mod tests {
         }
         store.mark(vec![mark(9)], disk).unwrap();
         store.unmark(&mark(9).did, disk).unwrap();
-        store.restart_log(disk).unwrap();
+        store.restart_log(&mut crate::budget::Budget::unlimited(), disk).unwrap();
         assert_eq!(open(disk).mark_of(&mark(9).did, disk).unwrap(), None);
     }
 }

@@ -5,7 +5,7 @@ use super::{Cache, PAGE, Recompressed, Store, StoreError};
 use crate::message::{Packed, Proven, Read, Shown, What};
 use crate::planted::{Defect, Planted, leaks};
 use crate::rules;
-use crate::segment::{AddError, Message, Place, Segment, SegmentError, Subject};
+use crate::segment::{AddError, Message, Place, Segment, SegmentError, Subject, Unsealed};
 use crate::tombstones::{PlainEpochs, Tombstones};
 use atproto::wire::Frame;
 use contract::{Blob, Disk};

@@ -97,8 +97,9 @@ fn an_archive_without_the_table_is_indexed_merged_and_erased_whatever_disk_call_
     let migrate = |fake: &mut FakeDisk| {
         let mut store = open(fake)?;
         let disk = &mut Disk::new(fake);
-        while store.index_some(disk)? || store.merge_segments(disk)? {}
-        store.restart_log(disk)?;
+        let budget = &mut Budget::unlimited();
+        while store.index_some(budget, disk)? || store.merge_segments(budget, disk)? {}
+        store.restart_log(budget, disk)?;
         store.compact_all(0, disk).map(|_| store)
     };
     for calls in 0.. {
@@ -169,4 +170,101 @@ fn a_damaged_merged_file_comes_back_without_what_was_deleted_meanwhile() {
         store.compact_all(0, &mut Disk::new(&mut fake)).unwrap();
         assert_eq!((visible(&mut store, &mut fake), stored_records(&mut fake)), (vec![2, 4, 5], 3));
     }
+}
+
+#[test]
+fn missing_segment_files_are_reported_and_come_back_without_what_was_deleted_meanwhile() {
+    let (_, start) = archive(3);
+    let cases = [
+        (&["01.1.manifest"][..], (1, 1), "1.1.manifest"),
+        (&["03.3.manifest"], (3, 3), "3.3.manifest"),
+        (&["01.1.", "02.2."], (1, 2), "1.*"),
+        (&["02.2.", "03.3."], (2, 3), "2.*"),
+        (&["02.2.manifest", "03.3."], (2, 3), "2.2.manifest"),
+    ];
+    for (parts, (first, last), named) in cases {
+        let mut fake = start.clone();
+        let gone = Vec::from_iter(parts.iter().flat_map(|part| files(&fake, part)));
+        for (nth, file) in gone.iter().enumerate() {
+            Disk::new(&mut fake).rename(file, &format!("backup-{nth}")).unwrap();
+        }
+        let mut store = open(&mut fake).unwrap();
+        assert_eq!(store.messages(0, 9, &mut Disk::new(&mut fake)).unwrap().1, [(first, last)], "{parts:?}");
+        assert_eq!(store.why(last), Some(&SegmentError::Missing(format!("archive-segment-000000000000000{named}"))));
+        seal(&mut store, commit(4, last), &mut fake);
+        let mut store = open(&mut fake).unwrap();
+        for (nth, file) in gone.iter().enumerate() {
+            Disk::new(&mut fake).rename(&format!("backup-{nth}"), file).unwrap();
+        }
+        store.reinstate(first as usize - 1, &mut Disk::new(&mut fake)).unwrap();
+        store.restart_log(&mut Budget::unlimited(), &mut Disk::new(&mut fake)).unwrap();
+        store.compact_all(0, &mut Disk::new(&mut fake)).unwrap();
+        let expected = Vec::from_iter((1..=4).filter(|seq| *seq != last));
+        assert_eq!(visible(&mut open(&mut fake).unwrap(), &mut fake), expected, "{parts:?}");
+    }
+}
+
+#[test]
+fn the_missing_list_of_a_merged_file_is_written_again() {
+    let (mut store, mut fake) = archive(3);
+    store.tend(&mut Disk::new(&mut fake)).unwrap();
+    let list = files(&fake, ".with-");
+    Disk::new(&mut fake).unlink(&list[0]).unwrap();
+    assert_eq!(visible(&mut open(&mut fake).unwrap(), &mut fake), [1, 2, 3]);
+    assert_eq!(files(&fake, ".with-"), list);
+}
+
+/// Takes the messages that the store lacks, with one short step of maintenance after each, and erases. For each time that the
+/// first segment had a draft between two steps, returns whether it was sealed by then.
+fn take_in_steps(messages: &[Blob], fake: &mut FakeDisk) -> Result<BTreeSet<bool>, StoreError> {
+    let mut store = open(fake)?;
+    Arc::make_mut(&mut store.config).window_messages = 6;
+    store.limits.step_work = 1;
+    let mut drafted = BTreeSet::new();
+    for _ in 0..500 {
+        if store.erased() == messages.len() as u64 && !store.needs_tending() {
+            return Ok(drafted);
+        }
+        let disk = &mut Disk::new(fake);
+        match messages.get(store.cursor() as usize) {
+            Some(message) => store.add(0, vec![message.clone()], disk)?,
+            None => store.erase_briefly(0, contract::Duration::ZERO, disk)?,
+        };
+        store.tend_briefly(disk)?;
+        drafted.extend(files(fake, "01.0.").first().map(|_| store.catalog.len() > 0));
+    }
+    panic!("the erasure does not end: {:?}", store.pass)
+}
+
+#[test]
+fn sealing_and_compacting_in_steps_lose_nothing_in_a_crash() {
+    // Accounts 1, 2 and 3 write again after their clusters were compressed.
+    let messages = Vec::from_iter((1..).zip([1, 2, 3, 4, 5, 6, 1, 7, 2, 8, 9, 3]).map(|(seq, it)| commit(seq, it)));
+    for calls in (0..).step_by(41) {
+        let mut fake = FakeDisk::default();
+        fake.fuel = Some(calls);
+        let first = take_in_steps(&messages, &mut fake);
+        fake.fuel = None;
+        if calls % 2 == 0 {
+            fake.power_loss();
+        }
+        take_in_steps(&messages, &mut fake).unwrap();
+        let mut store = open(&mut fake).unwrap();
+        store.verify(0, &mut Disk::new(&mut fake)).unwrap();
+        assert_eq!(visible(&mut store, &mut fake), Vec::from_iter(4..=12), "after {calls} calls");
+        assert_eq!(stored_records(&mut fake), 9, "after {calls} calls");
+        if let Ok(drafted) = first {
+            assert_eq!(drafted, [false, true].into(), "both the seal and the compaction took several steps");
+            assert!(store.catalog.seqs(0).1 > 6, "the window took messages while it was sealed");
+            break;
+        }
+    }
+}
+
+#[test]
+fn the_largest_epochs_take_little_memory() {
+    let config = Arc::new(Config { epoch_words: 1 << 26, ..component::config::defaults().unwrap() });
+    let (store, _) =
+        Store::open(&config, [1, 2], Planted::default(), &mut Disk::new(&mut FakeDisk::default())).unwrap();
+    assert_eq!(tombstones::Epochs::epoch_words(store.tombstones.epochs()), 65_536);
 }

@@ -1,12 +1,11 @@
 //! The messages that are not part of a segment yet.
 
-use super::Config;
 use super::accounts::add_rows;
 use super::table::Rows;
+use crate::budget::Budget;
 use crate::rules::{self, Head};
-use crate::segment::builder::compress;
 use crate::segment::mask::mask;
-use crate::segment::{Dictionary, Message, Subject};
+use crate::segment::{Message, Subject, Unsealed};
 use atproto::wire::Frame;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,16 +21,14 @@ pub struct Window {
     pub repair_bytes: usize,
     /// The rows that the table of accounts gets when the window is sealed.
     pub rows: Rows,
-    /// The clusters that are compressed already, by their first and last message.
-    pub compressed: BTreeMap<(u64, u64), Vec<u8>>,
+    /// The number of records in the messages.
+    pub records: usize,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Account {
     /// The places of its messages in the window.
     messages: Vec<usize>,
-    /// How many of them are in compressed clusters.
-    compressed: usize,
     /// The visible records of each path: the place of the message, and that of the record in it.
     visible: BTreeMap<String, Vec<(usize, usize)>>,
     /// The last head, and the number of its message.
@@ -51,6 +48,7 @@ impl Window {
         for (nth, path) in subject.paths.iter().enumerate() {
             account.visible.entry((*path).to_owned()).or_default().push((place, nth));
         }
+        self.records += subject.paths.len();
         self.bytes += message.bytes.len();
         if rules::is_repair(frame) {
             self.repair_bytes += message.bytes.len();
@@ -58,21 +56,15 @@ impl Window {
         self.messages.push((message, vec![false; subject.paths.len()]));
     }
 
-    /// Compresses an account's next cluster if it is full, which spreads the cost of sealing over the steps of a repair.
-    pub fn compress_ahead(&mut self, did: &str, config: &Config) {
-        let Some(account) = self.accounts.get_mut(did) else { return };
-        let mut cluster = Vec::new();
-        let mut bytes = 0;
-        for (message, _) in account.messages[account.compressed..].iter().map(|place| &self.messages[*place]) {
-            cluster.push(message);
-            bytes += message.bytes.len();
-            if bytes >= config.segments.cluster_bytes {
-                let packed =
-                    compress(&cluster, &config.segments, Dictionary::standard(config.dictionary_bytes).as_ref());
-                self.compressed.insert((cluster[0].seq, message.seq), packed);
-                account.compressed += cluster.len();
-                return;
-            }
+    /// Frees a part of a window that has been sealed.
+    pub fn release(&mut self, budget: &mut Budget) {
+        while !budget.is_spent()
+            && let Some((message, _)) = self.messages.pop()
+        {
+            budget.spend_on_copy(message.bytes.len());
+        }
+        if budget.drain(|| self.accounts.pop_first()) && budget.drain(|| self.rows.pop_first()) {
+            *self = Window::default();
         }
     }
 
@@ -84,12 +76,6 @@ impl Window {
     /// Their total length.
     pub fn bytes(&self) -> usize {
         self.bytes
-    }
-
-    /// The message with that number.
-    pub fn get(&self, seq: u64) -> Option<&Message> {
-        let index = self.messages.binary_search_by_key(&seq, |(message, _)| message.seq).ok()?;
-        Some(&self.messages[index].0)
     }
 
     /// Hides all versions of a record, and returns whether any was visible. `None` stands for everything from the account.
@@ -124,6 +110,19 @@ impl Window {
         }
         let earlier = self.of(did).filter(|(message, _)| message.seq < before);
         earlier.into_iter().find_map(|(message, _)| rules::head(&Frame::decode(&message.bytes).ok()?))
+    }
+}
+
+impl Unsealed for Window {
+    fn get(&self, seq: u64) -> Option<&Message> {
+        let place = seq.checked_sub(self.messages.first()?.0.seq)?;
+        self.messages.get(place as usize).map(|(message, _)| message)
+    }
+
+    fn since(&self, did: &str, seq: u64) -> impl Iterator<Item = &Message> {
+        let places = self.accounts.get(did).map_or(&[][..], |account| &account.messages);
+        let start = places.partition_point(|place| self.messages[*place].0.seq < seq);
+        places[start..].iter().map(|place| &self.messages[*place].0)
     }
 }
 

@@ -1,0 +1,91 @@
+//! Schedules sealing, merging, compaction and indexing. A node does them in bounded steps, between which the stream goes on.
+//!
+//! No progress is durable: after a crash, the work starts again.
+
+use super::accounts::Indexing;
+use super::compaction::Compaction;
+use super::window::Window;
+use super::{News, Store, StoreError};
+use crate::budget::Budget;
+use crate::segment::{Sealing, SegmentError};
+use contract::Disk;
+
+/// A step does at least this multiple of the work that new messages have added. So a window at most doubles while it is sealed.
+const PACE: usize = 2;
+
+/// The work in progress.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Maintenance {
+    pub sealing: Option<Sealing>,
+    /// What is not yet freed of the last window.
+    pub retired: Window,
+    pub compaction: Option<Compaction>,
+    pub indexing: Indexing,
+    /// The cost of sealing the messages that were taken since the last step.
+    pub new_work: usize,
+    /// Whether the last step ran out of budget.
+    is_unfinished: bool,
+}
+
+impl Maintenance {
+    /// Whether this file belongs to a segment that is being written.
+    pub fn is_writing(&self, path: &str) -> bool {
+        self.sealing.as_ref().is_some_and(|it| it.draft.has(path))
+            || self.compaction.as_ref().is_some_and(|it| it.edition.draft.has(path))
+    }
+}
+
+impl Store {
+    /// Makes a segment of the new messages if there are enough, reinstates segments that were restored, and compacts one that
+    /// has reached `compact_share`. Also does a step of indexing and merging. Call it after [`Store::add`], when its news have been told.
+    ///
+    /// # Errors
+    /// A file cannot be written. Nothing is lost.
+    pub fn tend(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+        self.tend_within(&mut Budget::unlimited(), disk)
+    }
+
+    /// Does a bounded part of [`Store::tend`]. Repeat it while the store [needs it](Store::needs_tending).
+    pub(crate) fn tend_briefly(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+        self.tend_within(&mut Budget(self.limits.step_work.max(PACE * self.maintenance.new_work)), disk)
+    }
+
+    pub(crate) fn needs_tending(&self) -> bool {
+        !self.admits_repairs() || self.maintenance.is_unfinished || self.maintenance.compaction.is_some()
+    }
+
+    /// Repairs must not fill the window faster than it is sealed, so they wait for maintenance after each message.
+    pub(crate) fn admits_repairs(&self) -> bool {
+        self.maintenance.new_work == 0 && self.maintenance.sealing.is_none()
+    }
+
+    fn tend_within(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+        self.maintenance.new_work = 0;
+        self.maintenance.retired.release(budget);
+        if (self.maintenance.sealing.is_some() || self.is_window_full()) && self.restart_log(budget, disk)? {
+            let lost = self.catalog.quarantined();
+            if let Some(turn) = self.catalog.len().checked_rem(lost.len()) {
+                self.reinstate(lost[turn], disk)?;
+            }
+        }
+        self.merge_segments(budget, disk)?;
+        self.merge_runs(disk)?;
+        self.compact_candidate(budget, disk)?;
+        self.index_some(budget, disk)?;
+        self.read_again(disk)?;
+        self.maintenance.is_unfinished = budget.is_spent();
+        Ok(self.news())
+    }
+
+    /// Tries the segments that are quarantined because of EIO, less and less often. The disk may recover by itself, and their
+    /// turn may be days away.
+    fn read_again(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let is_refused = |index: &usize| matches!(self.catalog.why(*index), Some(SegmentError::Disk { .. }));
+        let refused: Vec<usize> = self.catalog.quarantined().into_iter().rev().filter(is_refused).collect();
+        self.waited = if refused.is_empty() { 0 } else { self.waited + 1 };
+        if !self.waited.is_power_of_two() {
+            return Ok(());
+        }
+        refused.into_iter().try_for_each(|index| self.reinstate(index, disk))
+    }
+}
