@@ -9,6 +9,10 @@ use super::{AddError, Config, Dictionary, Draft, Folder, Message, Sealed, Segmen
 use crate::budget::Budget;
 use contract::Disk;
 
+/// A cluster also ends once it has this many records, as a repair's message does. No step can handle less than a cluster, and
+/// replacing one record reads all of it.
+const CLUSTER_RECORDS: usize = atproto::wire::frame::OPS_MAX;
+
 /// The messages that become a segment.
 pub(crate) trait Unsealed {
     /// The message with that number.
@@ -64,7 +68,9 @@ impl Sealing {
     ) -> Result<Vec<Entry>, AddError> {
         let mut entries = Vec::new();
         let mut len = 0;
+        let mut records = 0;
         while (entries.is_empty() || len < self.config.cluster_bytes)
+            && records < CLUSTER_RECORDS
             && let Some(Message { seq, time_us, bytes }) = messages.next().cloned()
         {
             len += bytes.len();
@@ -73,6 +79,7 @@ impl Sealing {
             self.leaves.resize(self.leaves.len().max(place + 1), None);
             self.leaves[place] = Some(leaf(seq, &bytes));
             let paths = Subject::of(&bytes)?.paths;
+            records += paths.len();
             let paths = paths.iter().map(|path| Some(path_hash(path, self.config.path_hash_bits))).collect();
             entries.push(Entry { seq, time_us, bytes, paths });
         }

@@ -395,9 +395,14 @@ impl Store {
         }
         self.add_to_index(&segments, &rows, disk)?;
         self.merge_runs(disk)?;
+        self.log_table(disk).map(|()| true)
+    }
+
+    /// Logs the table's files between two checkpoints.
+    pub(super) fn log_table(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         entries::append(&mut self.log, [self.accounts.sync(disk)?].into_iter(), disk)?;
         self.accounts.collect_garbage(disk);
-        Ok(true)
+        Ok(())
     }
 
     /// Advances the table's merges in proportion to what the store has taken.

@@ -34,7 +34,6 @@ impl Store {
     /// A file cannot be read or written. Nothing is lost.
     pub fn compact_all(&mut self, share: u64, disk: &mut Disk<'_>) -> Result<usize, StoreError> {
         let budget = &mut Budget::unlimited();
-        self.continue_compaction(budget, disk)?;
         self.clear_log(budget, disk)?;
         while self.index_some(budget, disk)? {}
         let mut written = 0;
@@ -132,6 +131,7 @@ impl Store {
 
     /// Durably removes all files that are no longer in use.
     fn sweep(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.cut_log(disk)?;
         let logs = Names::new(0).find(MESSAGES_LOG, disk).map_err(Failure::Refused)?;
         // `clear_log` has ensured that the log starts with a file.
         for name in logs.iter().filter(|name| name.first < self.log.start()) {

@@ -22,7 +22,7 @@ const WINDOW_REPAIR_BYTES: usize = 1 << 20;
 /// The [work](crate::budget) of one step of maintenance.
 const MAINTENANCE_WORK: usize = 1_000;
 /// For each unit of that work, a shard keeps this many bytes in memory between steps. The last step writes them.
-const BUFFERED_PER_UNIT: usize = 128;
+const BUFFERED_PER_UNIT: usize = 64;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]

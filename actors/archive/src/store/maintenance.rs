@@ -19,6 +19,10 @@ pub(super) struct Maintenance {
     pub sealing: Option<Sealing>,
     /// What is not yet freed of the last window.
     pub retired: Window,
+    /// The segment of that window, until the table of accounts has its rows.
+    pub unindexed: Option<usize>,
+    /// The last checkpoint, until the log is cut before it.
+    pub uncut: Option<u64>,
     pub compaction: Option<Compaction>,
     pub indexing: Indexing,
     /// The cost of sealing the messages that were taken since the last step.
@@ -51,7 +55,10 @@ impl Store {
     }
 
     pub(crate) fn needs_tending(&self) -> bool {
-        !self.admits_repairs() || self.maintenance.is_unfinished || self.maintenance.compaction.is_some()
+        !self.admits_repairs()
+            || self.maintenance.is_unfinished
+            || self.maintenance.compaction.is_some()
+            || self.maintenance.uncut.is_some()
     }
 
     /// Repairs must not fill the window faster than it is sealed, so they wait for maintenance after each message.
@@ -61,7 +68,7 @@ impl Store {
 
     fn tend_within(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
         self.maintenance.new_work = 0;
-        self.maintenance.retired.release(budget);
+        self.retire_window(budget, disk)?;
         if (self.maintenance.sealing.is_some() || self.is_window_full()) && self.restart_log(budget, disk)? {
             let lost = self.catalog.quarantined();
             if let Some(turn) = self.catalog.len().checked_rem(lost.len()) {

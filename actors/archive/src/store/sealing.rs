@@ -9,6 +9,8 @@
 //! | 2. what was hidden in the window is hidden in the segment | the same messages hide it again |
 //! | 3. the table of accounts gets its rows | the segment is indexed later, and searched until then |
 //! | 4. the log goes on from here | that is done before the next message is taken |
+//!
+//! If that step has no budget left, later ones cut the log and add the rows.
 
 use super::window::Window;
 use super::{News, Store, StoreError, catalog};
@@ -59,9 +61,37 @@ impl Store {
             return Ok(false);
         }
         budget.spend_on_entries(self.window.records + self.window.rows.len());
+        self.retire_window(&mut Budget::unlimited(), disk)?;
         self.publish(sealing, disk)?;
-        self.maintenance.retired.release(budget);
+        if budget.is_spent() {
+            self.write_checkpoint(disk)?;
+        } else {
+            self.index_retired(disk)?;
+            self.begin_window(disk)?;
+            self.maintenance.retired.release(budget);
+        }
         Ok(true)
+    }
+
+    /// Goes on with what the last step of sealing has left undone.
+    pub(super) fn retire_window(&mut self, budget: &mut Budget, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        if self.maintenance.uncut.is_some() {
+            budget.spend_on_copy(self.maintenance.retired.bytes());
+            self.cut_log(disk)?;
+        }
+        if self.maintenance.unindexed.is_some() && !budget.is_spent() {
+            budget.spend_on_entries(self.maintenance.retired.rows.len());
+            self.index_retired(disk)?;
+            self.log_table(disk)?;
+        }
+        self.maintenance.retired.release(budget);
+        Ok(())
+    }
+
+    fn index_retired(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let Some(index) = self.maintenance.unindexed.take() else { return Ok(()) };
+        let rows = std::mem::take(&mut self.maintenance.retired.rows);
+        self.add_to_index(&[index], &rows, disk)
     }
 
     fn publish(&mut self, sealing: Sealing, disk: &mut Disk<'_>) -> Result<(), StoreError> {
@@ -83,11 +113,10 @@ impl Store {
         self.metadata.next_record = segment.manifest().records().end;
         self.catalog.push(segment);
         self.catalog.unindexed.insert(index);
-        let window = std::mem::take(&mut self.window);
-        self.add_to_index(&[index], &window.rows, disk)?;
-        self.maintenance.retired = window;
+        self.maintenance.unindexed = Some(index);
+        self.maintenance.retired = std::mem::take(&mut self.window);
         self.news.push(News::Sealed(id));
-        self.begin_window(disk)
+        Ok(())
     }
 }
 

@@ -63,7 +63,7 @@ impl Window {
         {
             budget.spend_on_copy(message.bytes.len());
         }
-        if budget.drain(|| self.accounts.pop_first()) && budget.drain(|| self.rows.pop_first()) {
+        if budget.drain(|| self.accounts.pop_first()) {
             *self = Window::default();
         }
     }
