@@ -110,7 +110,7 @@ impl Source {
                 return Some(batch);
             }
             Finding::Skipped(_) if !probe.is_searching => {
-                self.continuity = search(self.anchor().saturating_sub(SEARCHED))
+                self.continuity = search(self.anchor().saturating_sub(SEARCHED));
             }
             // Another connection would be unchecked, and the server may go back before it is made.
             Finding::Skipped(index) if batch.cursor >= self.cursor => {
