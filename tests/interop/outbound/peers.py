@@ -80,6 +80,10 @@ gateway, kills = rig.gateway(), 0
 with ThreadPoolExecutor(len(SENDERS)) as pool:
     clients = {sender: pool.submit(converse, sender) for sender in SENDERS}
     while not all(client.done() for client in clients.values()):
+        # On a busy machine, a timer alone would kill each gateway before it has served a request.
+        size = (rig.FOLDER / "arrived").stat().st_size
+        while (rig.FOLDER / "arrived").stat().st_size == size and not all(client.done() for client in clients.values()):
+            time.sleep(0.1)
         time.sleep(random.uniform(1, 3))
         gateway.kill()
         gateway.wait()
@@ -88,5 +92,6 @@ print(f"the gateway was killed {kills} times")
 for sender, client in clients.items():
     print(f"{sender}: {client.result()} of {REQUESTS} answers were complete and right; the others broke off")
     assert client.result() >= REQUESTS - kills, "an answer broke off without a kill"
+    assert client.result() > 0, "no answer was complete, so nothing was tested"
 compare()
 print(rig.outbound("report", "--by", "sender", "--page", "report.html"), f"page: {rig.FOLDER}/report.html", sep="")
