@@ -107,7 +107,7 @@ fn await_delivered(setup: &Running, count: usize) {
 }
 
 /// The cost of a node's start, up to the end of its recovery.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Start {
     wall: Duration,
     processor: Duration,
