@@ -48,9 +48,15 @@ fn hidden_blocks(event: &CommitEvent<'_>, hidden: &[bool]) -> Vec<Cid> {
 /// `None` if the archive is invalid.
 fn without(archive: &[u8], hidden: &[Cid]) -> Option<Vec<u8>> {
     let blocks = Blocks::read(archive).ok()?;
-    let is_visible = |(_, block): &(Cid, &[u8])| !hidden.iter().any(|cid| cid.matches(block));
+    // Reading has verified each block's hash, so the identifiers can stand in for the contents.
+    let is_visible = |(cid, _): &(Cid, &[u8])| !hidden.iter().any(|hidden| digest(hidden) == digest(cid));
     let visible: Vec<(Cid, &[u8])> = blocks.iter().filter(is_visible).collect();
     Some(write_car(&blocks.root(), visible.iter().map(|(cid, block)| (cid, *block))))
+}
+
+/// The SHA-256 hash at the end of an identifier, which is the same for every codec.
+fn digest(cid: &Cid) -> &[u8] {
+    &cid.as_bytes()[Cid::LEN - 32..]
 }
 
 /// The message with other bytes in place of `old`, a byte string in it. Everything else stays as it was received, also
