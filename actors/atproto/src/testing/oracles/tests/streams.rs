@@ -51,6 +51,19 @@ fn numbers_and_revisions_only_grow() {
 }
 
 #[test]
+fn a_refused_commit_may_pass_once_the_account_has_written_it() {
+    after_start(
+        "
+        pds0 server.forged server=0 seq=5 did=anna commit=13
+        pds0 server.sent server=0 seq=7 did=anna rev=r3 commit=13 key=k1
+        relay intake.refused by=relay server=https://pds-0.test did=anna rev=r3 commit=13 why=inactive
+        relay relay.sent seq=1 did=anna rev=r3 commit=13
+        pds0 server.forged server=0 seq=8 did=anna commit=12
+        mesh mesh.seen number=1 did=anna rev=r2 commit=12      <- K1",
+    );
+}
+
+#[test]
 fn the_key_decides() {
     after_start(
         "
