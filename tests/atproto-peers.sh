@@ -70,14 +70,10 @@ while kill -0 $author 2> /dev/null; do
     kills=$((kills + 1))
 done
 wait $author
-compare() { node "$peers/compare.js" "$folder/all" "$folder/parts" "$(cat "$folder/commits")"; }
-# On a busy machine, catching up takes longer. An event that the cursor has skipped stays missing.
-for seconds in 3 10 60; do
-    (follow --cursors "$folder/cursors" --seconds $seconds) >> "$folder/parts" 2>> "$folder/errors"
-    if compare > /dev/null; then break; fi
-done
+(follow --cursors "$folder/cursors" --seconds 3) >> "$folder/parts" 2>> "$folder/errors"
+sleep 1
 echo "Followers:"
-compare || fail "$folder/errors"
+node "$peers/compare.js" "$folder/all" "$folder/parts" "$(cat "$folder/commits")" || fail "$folder/errors"
 
 echo "The protocol's client behind our relay, which was killed $kills times:"
 timeout 120 node "$peers/consume.js" ws://localhost:2583 $directory 5 > "$folder/served" 2> "$folder/consumer2" || true
