@@ -18,8 +18,10 @@ impl Behaviour {
     pub const EXACT_CALLS: Behaviour = Behaviour(3);
     /// Requested faults happen and compose, executables get the disks of real file systems, and a run waits for its clients.
     pub const FAITHFUL_RUNS: Behaviour = Behaviour(4);
+    /// Executables get the fuller Linux that packaged servers need, and an error for whatever it lacks.
+    pub const SERVERS: Behaviour = Behaviour(5);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::FAITHFUL_RUNS;
+    pub const LATEST: Behaviour = Behaviour::SERVERS;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {
