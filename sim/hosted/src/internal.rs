@@ -38,20 +38,23 @@ pub struct SystemCall {
 pub fn system_calls() -> impl Iterator<Item = SystemCall> {
     table::numbers().filter_map(|number| {
         let [in_executable, in_function] =
-            [executable::CAPABILITIES, function::CAPABILITIES].map(|it| support(it.level(number)));
+            [executable::CAPABILITIES, function::CAPABILITIES].map(|it| support(it.level(number), !it.has_full_linux));
         Some(SystemCall { name: table::name(number)?, in_executable, in_function })
     })
 }
 
-fn support(level: Level) -> Support {
+fn support(level: Level, is_minimal: bool) -> Support {
     match level {
-        Level::Simulated | Level::Mapping | Level::NeedsProcesses => Support::Simulated,
+        Level::Optional if is_minimal => Support::Fails("ENOSYS"),
+        Level::OnlyFull | Level::Privileged | Level::Refused if is_minimal => Support::Refused,
+        Level::Simulated | Level::Optional | Level::OnlyFull | Level::Mapping | Level::NeedsProcesses => {
+            Support::Simulated
+        }
         Level::Ignored => Support::Ignored,
-        Level::Probe | Level::Fails(libc::ENOSYS) => Support::Fails("ENOSYS"),
+        Level::Probe | Level::Refused | Level::Fails(libc::ENOSYS) => Support::Fails("ENOSYS"),
         Level::Fails(libc::ENOTSUP) => Support::Fails("ENOTSUP"),
-        Level::Fails(libc::EPERM) => Support::Fails("EPERM"),
+        Level::Privileged | Level::Fails(libc::EPERM) => Support::Fails("EPERM"),
         Level::Fails(error) => panic!("add the name of the error {error}"),
-        Level::Refused => Support::Refused,
     }
 }
 

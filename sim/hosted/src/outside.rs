@@ -325,6 +325,11 @@ impl Outside {
         number
     }
 
+    /// Computes a number that a replay could not compute again.
+    pub fn recorded(&mut self, compute: impl FnOnce() -> u64) -> u64 {
+        self.ask_steps(|_| compute())
+    }
+
     /// Asks the simulated machine. A real host answers 0.
     pub fn ask_machine(&mut self, ask: impl FnOnce(&mut dyn Machine) -> u64) -> u64 {
         if !self.is_simulated {

@@ -1,5 +1,6 @@
 //! What an operator can do to a world. The procedures themselves are the runner's.
 
+use crate::disk::footprint::FOOTPRINT_MAX;
 use crate::disk::quota::Quota;
 use crate::disk::{Doer, FileSystem};
 use crate::event::Event;
@@ -130,7 +131,12 @@ impl World {
 
     /// Copies what is visible on a node's disk.
     pub fn copy_disk(&self, node: NodeId) -> Files {
-        let paths = self.files(node).into_iter().map(|(path, ..)| path.trim_matches('/').to_owned());
+        let files = self.files(node);
+        assert!(
+            files.iter().all(|(_, len, _)| *len <= FOOTPRINT_MAX as u64),
+            "the operator cannot copy a file above 1 GiB, and holes count: configure smaller files"
+        );
+        let paths = files.into_iter().map(|(path, ..)| path.trim_matches('/').to_owned());
         paths.filter(|path| !path.is_empty()).map(|path| (path.clone(), self.read_file(node, &path))).collect()
     }
 

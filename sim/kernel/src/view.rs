@@ -66,9 +66,17 @@ impl World {
 
     /// The visible contents of a file; `None` if there is no such file.
     pub fn read_file(&self, node: NodeId, path: &str) -> Option<Vec<u8>> {
+        self.read_file_start(node, path, usize::MAX)
+    }
+
+    /// Like [`World::read_file`], up to `most` bytes. A sparse file may be larger than any memory.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn read_file_start(&self, node: NodeId, path: &str, most: usize) -> Option<Vec<u8>> {
         let disk = &self.nodes.get(node.0 as usize)?.disk;
         let ino = disk.resolve(path).ok()?;
-        let mut bytes = vec![0; disk.len(ino).ok()?];
+        let mut bytes = vec![0; disk.len(ino).ok()?.min(most)];
         disk.read(ino, 0, &mut bytes).ok()?;
         Some(bytes)
     }

@@ -114,6 +114,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
     for exit in &verdict.error_exits {
         console.say_as(Tone::Doubtful, format!("  error exit of {exit}").replace('\n', "\n    "));
     }
+    console.say_all(verdict.unsimulated.iter().map(|answer| format!("  not simulated: {answer}")));
     if let Some(signature) = &verdict.signature {
         console.say_as(Tone::Faint, format!("  signature {signature}"));
     }

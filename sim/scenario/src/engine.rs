@@ -278,7 +278,8 @@ impl Engine {
 
     /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
     fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
-        let ran = running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
+        let run = || running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
+        let ran = self.judge.calls.collect(run);
         ran.map_err(|unwound| {
             self.judge.interruption = Some(unwound.reason);
             if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }

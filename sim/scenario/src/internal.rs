@@ -10,6 +10,7 @@ pub use crate::panics::{Interruption, Unwound};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};
 pub use crate::running::{ErrorExit, check_alarm};
+pub use crate::system_calls::{Unsimulated, is_strict, is_traced, report_unsimulated, trace};
 pub use crate::tested::Tested;
 pub use crate::undecided::how_to_decide;
 pub use kernel::internal::Behaviour;

@@ -10,6 +10,7 @@ use crate::panics::Interruption;
 use crate::registry::Registry;
 use crate::running::ErrorExit;
 use crate::setup_warnings::SetupWarnings;
+use crate::system_calls::CallLog;
 use crate::tested::{Exposure, Finding, Tested, unread};
 use crate::work::Work;
 use contract::history::INVOKE;
@@ -48,6 +49,7 @@ pub struct Judge {
     setup: Option<SetupWarnings>,
     /// What its executables have read.
     pub host_files: HostFiles,
+    pub(crate) calls: CallLog,
     /// The distinct error exits of its servers.
     pub(crate) error_exits: Vec<ErrorExit>,
     /// Why a handler was unwound, if that ended the run.
@@ -115,6 +117,7 @@ impl Judge {
             work: Work::default(),
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
+            calls: CallLog::new(scenario),
             error_exits: Vec::new(),
             interruption: None,
             unexplained_stall: None,

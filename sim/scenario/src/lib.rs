@@ -55,6 +55,7 @@ pub mod schema;
 mod setup_warnings;
 #[doc(hidden)]
 pub mod stalls;
+mod system_calls;
 #[doc(hidden)]
 pub mod template;
 mod tested;

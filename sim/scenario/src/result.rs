@@ -10,6 +10,7 @@ use crate::judge::Judge;
 use crate::panics::Interruption;
 use crate::replay_token::ReplayToken;
 use crate::running::ErrorExit;
+use crate::system_calls::Unsimulated;
 use crate::tested::Tested;
 use crate::token::quoted_for_shell;
 use crate::verdict::Verdict;
@@ -51,6 +52,9 @@ pub struct RunResult {
     /// The distinct ways in which its servers exited with an error.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_exits: Vec<ErrorExit>,
+    /// What its programs asked for that is not simulated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsimulated: Vec<Unsimulated>,
     /// In a sweep, what it was the first run to learn about this machine's files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inputs: Vec<HostInput>,
@@ -99,6 +103,7 @@ impl RunResult {
             excused: *end == End::Hopeless && unexplained_stall.is_none(),
             unexplained_stall,
             error_exits: judge.error_exits.clone(),
+            unsimulated: judge.calls.unsimulated.clone(),
             ..RunResult::default()
         }
     }
@@ -206,6 +211,22 @@ impl RunResult {
 }
 
 impl Engine {
+    /// What its programs have asked for that is not simulated.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn unsimulated(&self) -> &[Unsimulated] {
+        &self.judge.calls.unsimulated
+    }
+
+    /// Prints the system calls of this node to the error output.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn trace_calls(&mut self, node: &str) {
+        self.judge.calls.traced_node = Some(node.to_owned());
+    }
+
     /// Whose fault it is that the run has failed, if it has.
     ///
     /// Internal.

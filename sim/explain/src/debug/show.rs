@@ -135,7 +135,8 @@ fn bare(path: &str) -> &str {
 }
 
 fn file(world: &World, node: NodeId, path: &str) -> Vec<String> {
-    let Some(bytes) = world.read_file(node, path) else { return Vec::new() };
+    const BYTES_MAX: usize = 1 << 30;
+    let Some(bytes) = world.read_file_start(node, path, BYTES_MAX) else { return Vec::new() };
     let pending = world.unsynced(node).into_iter();
     let here = pending.filter(|it| it.path.as_deref().is_some_and(|it| bare(it) == path));
     let ranges: Vec<Range<u64>> = here.filter_map(|it| it.bytes).map(|(from, to)| from..to).collect();

@@ -32,7 +32,7 @@ use case::Case;
 use contract::Time;
 use episode::Episodes;
 use scenario::Registry;
-use scenario::internal::{Behaviour, Blame, Model, RunResult, RunSetup};
+use scenario::internal::{Behaviour, Blame, Model, RunResult, RunSetup, Unsimulated};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
 use screen::Room;
@@ -63,6 +63,8 @@ pub struct Story {
     episodes: Episodes,
     /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
+    /// A gap can cause a failure long after its step, which then ranks too low to be told.
+    unsimulated: Vec<Unsimulated>,
     first_watched: u64,
     blame: Option<Blame>,
     behaviour: Option<Behaviour>,
@@ -83,6 +85,7 @@ impl Story {
         }
         let course = Course::abridged(scenario, registry, drawn);
         story.blame = course.end.blame();
+        story.unsimulated = course.end.unsimulated().to_vec();
         story.copied_at = course.check().map(|check| check.at);
         story.first_watched = watch::first_event(&course, &report.failing);
         story.watched = watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
@@ -183,6 +186,7 @@ impl Story {
         if most == SHOWN && self.waits.len() > WAITS_SHOWN {
             lines.push(format!("`--text` has {} more.", self.waits.len() - WAITS_SHOWN));
         }
+        lines.extend(self.unsimulated.iter().map(|gap| screen::printable(&format!("Not simulated: {gap}"))));
         lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
         (lines, ends)
     }

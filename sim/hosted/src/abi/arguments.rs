@@ -7,9 +7,9 @@
 #![allow(clippy::wildcard_imports, reason = "most lines name a constant of Linux and a variant")]
 
 use super::Errno;
-use super::memory::{In, Out, Sink, Source, Text, ValueResult, length};
+use super::memory::{In, Out, Sink, Source, TRANSFER_MAX, Text, ValueResult, length};
 use super::plain::Plain;
-use super::process::{ChildReport, ChildWait, ProcessCall};
+use super::process::{ChildReport, ChildWait, ProcessCall, ProcessOption};
 use super::signal::{Receiver, SignalCall, SignalInfo};
 use super::syscall::*;
 use libc::*;
@@ -130,6 +130,21 @@ pub unsafe fn receive_from<'c>(into: Sink<'c>, flags: i32, sender: Option<ValueR
     SocketCall::Receive(Incoming { into: Ok(into), flags, sender, control, control_len, result_flags })
 }
 
+/// Each end is a descriptor and the address of its offset, which may be null.
+pub unsafe fn copying<'c>(kind: CopyKind, from: [usize; 2], to: [usize; 2], len: usize, flags: usize) -> Syscall<'c> {
+    let [from, to] = [from, to].map(|[descriptor, at]| CopyEnd {
+        descriptor: descriptor as i32,
+        offset: input(at),
+        new_offset: output(at),
+    });
+    let is_nonblocking = flags as u32 & SPLICE_F_NONBLOCK != 0;
+    Syscall::Extra(ExtraCall::Copy(CopyCall { kind, from, to, len: len.min(TRANSFER_MAX), is_nonblocking }))
+}
+
+pub fn watching(operation: WatchCall<'_>) -> Syscall<'_> {
+    Syscall::Extra(ExtraCall::Watch(operation))
+}
+
 pub fn send_signal(to: Receiver, signal: usize, info: Option<In<'_, SignalInfo>>) -> Syscall<'_> {
     Syscall::Signal(SignalCall::Send { to, signal: signal as i32, info })
 }
@@ -155,6 +170,7 @@ pub fn selector(kind: usize, id: i32) -> Option<i32> {
 
 pub unsafe fn fcntl_command<'c>(command: i32, argument: usize) -> DescriptorCall<'c> {
     let conflict = match command {
+        F_GETOWN_EX => return DescriptorCall::Owner { into: output(argument) },
         F_GETLK | F_OFD_GETLK => output(argument),
         F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW => Out::ABSENT,
         _ => return DescriptorCall::Fcntl { command, argument: argument as i32 },
@@ -163,24 +179,41 @@ pub unsafe fn fcntl_command<'c>(command: i32, argument: usize) -> DescriptorCall
 }
 
 pub unsafe fn ioctl_request<'c>(request: u32, argument: usize) -> DescriptorCall<'c> {
-    // An `ifreq` has the name of an interface, and then its index.
-    let index = argument.wrapping_add(IFNAMSIZ);
+    // An `ifreq` has the name of an interface, and then one of its properties.
+    let property = argument.wrapping_add(IFNAMSIZ);
+    let interface = |operation| DescriptorCall::Interface { request: request.into(), operation };
     match request.into() {
         FIONBIO => DescriptorCall::SetNonblocking { flag: input(argument) },
         FIONREAD => DescriptorCall::CountUnread { into: output(argument) },
-        SIOCGIFINDEX => DescriptorCall::InterfaceIndex { name: Text::new(argument, IFNAMSIZ - 1), into: output(index) },
-        SIOCGIFNAME => DescriptorCall::InterfaceName { index: input(index), into: Out::new(argument, IFNAMSIZ) },
+        SIOCGIFINDEX => {
+            DescriptorCall::InterfaceIndex { name: Text::new(argument, IFNAMSIZ - 1), into: output(property) }
+        }
+        SIOCGIFNAME => DescriptorCall::InterfaceName { index: input(property), into: Out::new(argument, IFNAMSIZ) },
+        FIOASYNC => DescriptorCall::SetAsync { flag: input(argument) },
+        TIOCOUTQ => DescriptorCall::CountUnsent { into: output(argument) },
+        SIOCGIFCONF => {
+            // An `ifconf` has the length of a buffer, and then its address.
+            let into = input::<[usize; 2]>(argument).read().map(|[len, at]| array(at, len));
+            interface(InterfaceCall::List { into, len: output(argument) })
+        }
+        SIOCGIFFLAGS | SIOCGIFADDR | SIOCGIFDSTADDR | SIOCGIFBRDADDR | SIOCGIFNETMASK | SIOCGIFHWADDR
+        | SIOCGIFMETRIC | SIOCGIFMTU | SIOCGIFTXQLEN => {
+            let into = Out::new(property, size_of::<sockaddr>());
+            interface(InterfaceCall::Property { name: Text::new(argument, IFNAMSIZ - 1), into })
+        }
         request => DescriptorCall::Ioctl { request },
     }
 }
 
 pub unsafe fn prctl_option<'c>(option: i32, argument: usize, len: usize) -> Syscall<'c> {
+    let of_process = |option| Syscall::Process(ProcessCall::Option(option));
     match option {
         PR_SET_NAME => Syscall::Thread(ThreadCall::Rename { name: Text::new(argument, THREAD_NAME_MAX) }),
         PR_SET_PDEATHSIG if argument <= 64 => Syscall::Process(ProcessCall::WatchParent { signal: argument as i32 }),
         PR_GET_AUXV => Syscall::System(SystemCall::AuxiliaryVector { into: Sink::new(argument, len) }),
-        // An older Linux gives this error for an option that it lacks, so programs are prepared for it.
-        _ => Syscall::Answered(Err(Errno(EINVAL))),
+        PR_GET_NAME => of_process(ProcessOption::Name { into: Out::new(argument, THREAD_NAME_MAX + 1) }),
+        PR_GET_PDEATHSIG => of_process(ProcessOption::OrphanSignal { into: output(argument) }),
+        _ => of_process(ProcessOption::Plain { option, value: argument }),
     }
 }
 

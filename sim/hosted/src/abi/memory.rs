@@ -14,7 +14,7 @@ use std::marker::PhantomData;
 /// `IOV_MAX`.
 const PARTS_MAX: i32 = 1024;
 /// Linux transfers no more in one call.
-const TRANSFER_MAX: usize = 0x7fff_f000;
+pub(super) const TRANSFER_MAX: usize = 0x7fff_f000;
 
 /// Values that the call may read.
 #[derive(Clone, Copy)]
@@ -209,7 +209,12 @@ pub(crate) struct Buffers<P>(Parts, PhantomData<P>);
 #[derive(Clone, Copy)]
 enum Parts {
     One(libc::iovec),
-    Many { at: *const libc::iovec, count: usize },
+    /// A slice of the simulator itself, which stays borrowed for the lifetime of the permission.
+    Own(libc::iovec),
+    Many {
+        at: *const libc::iovec,
+        count: usize,
+    },
 }
 
 impl<P: Copy> Buffers<P> {
@@ -242,16 +247,18 @@ impl<P: Copy> Buffers<P> {
         self.parts().map(|part| part.iov_len).sum()
     }
 
-    /// The address and the length of each buffer.
+    /// The address and the length of each buffer in the program's memory.
     pub fn ranges(self) -> impl Iterator<Item = [usize; 2]> {
-        self.parts().map(|part| [part.iov_base as usize, part.iov_len])
+        self.parts()
+            .filter(move |_| !matches!(self.0, Parts::Own(_)))
+            .map(|part| [part.iov_base as usize, part.iov_len])
     }
 
     #[inline]
     fn parts(self) -> impl Iterator<Item = libc::iovec> {
         let count = if let Parts::Many { count, .. } = self.0 { count } else { 1 };
         (0..count).map(move |nth| match self.0 {
-            Parts::One(part) => part,
+            Parts::One(part) | Parts::Own(part) => part,
             Parts::Many { at, .. } => {
                 // SAFETY: `nth` is within the array that `vectored` was given.
                 let entry = unsafe { In::<[usize; 2]>::new(at.wrapping_add(nth) as usize, 1) };
@@ -262,10 +269,24 @@ impl<P: Copy> Buffers<P> {
     }
 }
 
-impl Source<'_> {
+impl<'c> Source<'c> {
+    /// Lets a handler write bytes that it has read itself.
+    pub fn of(bytes: &'c [u8]) -> Self {
+        Buffers(
+            Parts::Own(libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() }),
+            PhantomData,
+        )
+    }
+
     /// Copies at most `most` bytes, after the first `skip`.
     #[inline]
     pub fn gather(self, mut skip: usize, most: usize) -> Result<Vec<u8>, Errno> {
+        if let Parts::Own(own) = self.0 {
+            // SAFETY: this is the slice that `of` has borrowed.
+            let all = unsafe { std::slice::from_raw_parts(own.iov_base.cast::<u8>(), own.iov_len) };
+            let rest = all.get(skip..).unwrap_or_default();
+            return Ok(rest[..most.min(rest.len())].to_vec());
+        }
         let mut bytes = Vec::with_capacity(self.len().saturating_sub(skip).min(most).min(TRANSFER_MAX));
         for part in self.parts() {
             check_null(part.iov_base, part.iov_len)?;
@@ -279,10 +300,23 @@ impl Source<'_> {
     }
 }
 
-impl Sink<'_> {
+impl<'c> Sink<'c> {
+    /// Lets a handler read into a buffer of its own.
+    pub fn of(room: &'c mut [u8]) -> Self {
+        Buffers(Parts::Own(libc::iovec { iov_base: room.as_mut_ptr().cast(), iov_len: room.len() }), PhantomData)
+    }
+
     /// Stores as many of `bytes` as fit after the first `skip`, and returns their number.
     #[inline]
     pub fn scatter(self, mut skip: usize, bytes: &[u8]) -> Result<usize, Errno> {
+        if let Parts::Own(own) = self.0 {
+            // SAFETY: `of` has borrowed this slice exclusively, and no copy of the sink keeps a reference to it.
+            let all = unsafe { std::slice::from_raw_parts_mut(own.iov_base.cast::<u8>(), own.iov_len) };
+            let room = all.get_mut(skip..).unwrap_or_default();
+            let count = room.len().min(bytes.len());
+            room[..count].copy_from_slice(&bytes[..count]);
+            return Ok(count);
+        }
         let mut stored = 0;
         for part in self.parts() {
             check_null(part.iov_base, part.iov_len)?;

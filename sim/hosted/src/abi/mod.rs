@@ -20,9 +20,11 @@
 mod arguments;
 pub mod copy;
 mod decode;
+pub mod flags;
 pub mod library;
 pub mod memory;
 pub mod messages;
+pub mod names;
 pub mod plain;
 pub mod process;
 pub mod remote;
@@ -52,7 +54,7 @@ pub type Registers = [usize; 7];
 pub const SERVE: usize = PAGE - 16;
 /// Where glibc keeps a thread's id, which its mutexes use.
 pub const THREAD_ID: usize = 0x2d0;
-/// The id of the main thread, and so of the process.
+/// The id of the main thread, and so of the process, unless the seed draws one.
 pub const MAIN_THREAD: u32 = 100;
 /// The id of the user who starts the program and owns all files, and of that user's group.
 pub const USER: u32 = 1000;

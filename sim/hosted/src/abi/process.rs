@@ -13,6 +13,15 @@ pub(crate) enum ProcessCall<'c> {
     Session { process: u32 },
     NewSession,
     WatchParent { signal: i32 },
+    Option(ProcessOption<'c>),
+}
+
+/// An option of `prctl`. `Plain` stands for those whose argument is not a pointer, or is unknown.
+#[derive(Clone, Copy)]
+pub(crate) enum ProcessOption<'c> {
+    Name { into: Out<'c, u8> },
+    OrphanSignal { into: Out<'c, i32> },
+    Plain { option: i32, value: usize },
 }
 
 /// The arguments of `wait4` and `waitid`.

@@ -8,6 +8,9 @@ use super::messages::Batch;
 use super::plain::{Flock, SystemInfo};
 use libc::{epoll_event, itimerspec, pollfd, timespec};
 
+/// The crate `libc` lacks this command of linux/fcntl.h, with which glibc implements `F_GETOWN`.
+pub const F_GETOWN_EX: i32 = 16;
+
 /// A call, by the module of `linux` that handles it. `Other` stands for all calls whose arguments do not matter, and `Answered`
 /// is the result of a call on the program's mappings or registers, which the back end carries out itself.
 #[derive(Clone, Copy)]
@@ -30,8 +33,62 @@ pub(crate) enum Syscall<'c> {
     Signal(super::signal::SignalCall<'c>),
     Process(super::process::ProcessCall<'c>),
     Privilege(super::process::PrivilegeCall<'c>),
+    Extra(ExtraCall<'c>),
     Answered(Result<usize, Errno>),
     Other,
+}
+
+/// The calls that the minimal Linux lacks. The offset -1 stands for the file's own.
+#[derive(Clone, Copy)]
+pub(crate) enum ExtraCall<'c> {
+    Copy(CopyCall<'c>),
+    Watch(WatchCall<'c>),
+    Read { descriptor: i32, into: Result<Sink<'c>, Errno>, offset: i64 },
+    Write { descriptor: i32, from: Result<Source<'c>, Errno>, offset: i64, flags: i32 },
+    CloseRange { first: u32, last: u32, flags: u32 },
+    ReadTimer { descriptor: i32, into: Out<'c, itimerspec> },
+}
+
+/// The arguments of `sendfile` and its relatives.
+#[derive(Clone, Copy)]
+pub(crate) struct CopyCall<'c> {
+    pub kind: CopyKind,
+    pub from: CopyEnd<'c>,
+    pub to: CopyEnd<'c>,
+    pub len: usize,
+    /// Whether it must not wait for a pipe.
+    pub is_nonblocking: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CopyKind {
+    SendFile,
+    FileRange,
+    Splice,
+    Tee,
+}
+
+/// A descriptor with an optional offset, which the call both reads and advances.
+#[derive(Clone, Copy)]
+pub(crate) struct CopyEnd<'c> {
+    pub descriptor: i32,
+    pub offset: In<'c, u64>,
+    pub new_offset: Out<'c, u64>,
+}
+
+/// The calls of inotify.
+#[derive(Clone, Copy)]
+pub(crate) enum WatchCall<'c> {
+    Create { flags: i32 },
+    Add { descriptor: i32, path: PathAt<'c>, mask: u32 },
+    Remove { descriptor: i32, watch: i32 },
+}
+
+/// The requests of `ioctl` that describe network interfaces.
+#[derive(Clone, Copy)]
+pub(crate) enum InterfaceCall<'c> {
+    List { into: Result<Out<'c, u8>, Errno>, len: Out<'c, i32> },
+    Property { name: Text<'c>, into: Out<'c, u8> },
 }
 
 /// What a program does with a waker, which is known by its data.
@@ -70,6 +127,10 @@ pub(crate) enum DescriptorCall<'c> {
     Fcntl { command: i32, argument: i32 },
     SetNonblocking { flag: In<'c, i32> },
     CountUnread { into: Out<'c, i32> },
+    CountUnsent { into: Out<'c, i32> },
+    SetAsync { flag: In<'c, i32> },
+    Owner { into: Out<'c, [i32; 2]> },
+    Interface { request: libc::Ioctl, operation: InterfaceCall<'c> },
     InterfaceIndex { name: Text<'c>, into: Out<'c, u32> },
     InterfaceName { index: In<'c, u32>, into: Out<'c, u8> },
     Ioctl { request: libc::Ioctl },

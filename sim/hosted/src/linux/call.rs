@@ -72,6 +72,8 @@ pub enum Stop {
     Wait { on: Wait, until: Option<Time> },
     /// It is not simulated, and the run ends.
     Refused(Box<Refusal>),
+    /// It is not simulated. `Os::answer_gap` turns this into an error number or a refusal.
+    Gap(Box<Gap>),
 }
 
 impl From<Errno> for Stop {
@@ -101,6 +103,8 @@ pub enum Wait {
     Vfork(u32),
     /// Any work of another thread.
     Spin,
+    /// The `SIGCONT` that continues its process.
+    Stopped,
 }
 
 #[derive(Debug)]
@@ -109,6 +113,29 @@ pub struct Refusal {
     pub what: String,
     pub remedy: &'static str,
     pub blame: Blame,
+}
+
+/// Something that Linux may have, and the simulator does not.
+#[derive(Debug)]
+pub struct Gap {
+    /// Completes "… is not simulated".
+    pub what: String,
+    /// The error of a Linux that lacks it.
+    pub error: i32,
+    /// The advice if the call is refused. Without any, it never is.
+    pub remedy: Option<&'static str>,
+}
+
+/// Fails a call that is not simulated. That ends the run on the minimal Linux, and for a strict role.
+#[cold]
+pub fn lack<T>(error: i32, what: impl Into<String>, remedy: &'static str) -> Result<T, Stop> {
+    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, remedy: Some(remedy) })))
+}
+
+/// Fails a call that is not simulated, and for which programs have a fallback. The run always goes on.
+#[cold]
+pub fn decline<T>(error: i32, what: impl Into<String>) -> Result<T, Stop> {
+    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, remedy: None })))
 }
 
 pub fn errno<T>(number: i32) -> Result<T, Stop> {

@@ -10,6 +10,8 @@ pub(crate) struct Capabilities {
     pub has_processes: bool,
     /// The program is loaded from a file of the node, and brings its own C library or runtime.
     pub has_loader: bool,
+    /// The program gets the full Linux if the run's behaviour version has it, and otherwise the minimal one.
+    pub has_full_linux: bool,
     /// A fault of the processor is a signal, which can end one process without ending the run.
     pub delivers_faults: bool,
     /// A thread can be preempted at any instruction, and not only at an atomic one.

@@ -1,20 +1,20 @@
 //! File descriptors, and the calls that work on all kinds of them.
 
-use super::call::{Call, Reply, Stop, Wait, errno, refuse};
+use super::Os;
+use super::call::{Call, Reply, Stop, Wait, errno};
+use super::commands::store_count;
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
-use super::{Os, UNLISTED};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::plain::Flock;
-use crate::abi::syscall::DescriptorCall;
+use crate::abi::syscall::{DescriptorCall, F_GETOWN_EX};
 use crate::addresses;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 /// An `eventfd` never counts further.
 const COUNT_MAX: u64 = u64::MAX - 1;
-/// From linux/fcntl.h.
-const F_SET_RW_HINT: i32 = 1036;
 pub const PIPE_BYTES: usize = 65_536;
 pub const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
 pub const WRITABLE: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
@@ -34,6 +34,8 @@ pub enum Object {
         is_semaphore: bool,
     },
     Timer(Timer),
+    Inotify,
+    Netlink,
     /// A `signalfd`.
     Signals {
         set: u64,
@@ -219,7 +221,7 @@ impl Os {
                     conflict.write(Flock { l_type: libc::F_UNLCK as i16, ..request.read()? })?;
                     Ok(0)
                 }
-                _ => refuse_fcntl(command),
+                _ => self.lack_fcntl(command),
             },
             DescriptorCall::Fcntl { command: libc::F_GETFD, .. } => {
                 Ok((!self.process().descriptors.inheritable.contains(&(descriptor as usize))).into())
@@ -229,15 +231,14 @@ impl Os {
                 Ok(0)
             }
             DescriptorCall::Fcntl { command, argument } => self.fcntl(handle, command, argument),
-            DescriptorCall::SetNonblocking { flag } => {
-                let flag = if flag.read()? == 0 { 0 } else { libc::O_NONBLOCK };
-                description.flags = description.flags & !libc::O_NONBLOCK | flag;
-                Ok(0)
-            }
-            DescriptorCall::CountUnread { into } => {
-                into.write(self.count_unread(handle)? as i32)?;
-                Ok(0)
-            }
+            DescriptorCall::Owner { .. } if self.is_minimal => self.fcntl(handle, F_GETOWN_EX, 0),
+            DescriptorCall::Owner { into } => self.report_owner(handle, into),
+            DescriptorCall::SetNonblocking { flag } => self.switch_flag(handle, libc::O_NONBLOCK, flag),
+            DescriptorCall::SetAsync { .. } if self.is_minimal => self.ioctl(handle, libc::FIOASYNC),
+            DescriptorCall::SetAsync { flag } => self.switch_flag(handle, libc::O_ASYNC, flag),
+            DescriptorCall::CountUnread { into } => store_count(into, self.count_unread(handle)?),
+            DescriptorCall::CountUnsent { into } => store_count(into, self.count_unsent(handle)?),
+            DescriptorCall::Interface { request, operation } => self.ask_interface(handle, request, operation),
             DescriptorCall::Ioctl { request: request @ (libc::FIOCLEX | libc::FIONCLEX) } => {
                 self.process_mut().descriptors.set_inheritable(descriptor as usize, request == libc::FIONCLEX);
                 Ok(0)
@@ -256,30 +257,6 @@ impl Os {
         }
     }
 
-    fn ioctl(&self, handle: Handle, request: libc::Ioctl) -> Reply {
-        match request {
-            // C and Python pass each line to a terminal at once, and a fact that waited in a buffer would have the wrong time.
-            libc::TCGETS | libc::TCGETS2 if matches!(self.descriptors[handle].object, Object::Facts(_)) => Ok(0),
-            // Nothing else is a terminal or a block device, and the file system has neither flags nor shared extents.
-            libc::TCGETS..=libc::TIOCSPGRP
-            | libc::TCGETS2
-            | libc::TIOCGWINSZ
-            | libc::BLKSSZGET
-            | libc::FS_IOC_GETFLAGS
-            | libc::FS_IOC_SETFLAGS => errno(libc::ENOTTY),
-            libc::FICLONE | libc::FICLONERANGE => errno(libc::EOPNOTSUPP),
-            _ => refuse_ioctl(request),
-        }
-    }
-
-    fn count_unread(&self, handle: Handle) -> Reply {
-        match self.descriptors[handle].object {
-            Object::Socket(socket) => Ok(self.net.unread(socket)),
-            Object::Fifo { inode } => Ok(self.fifos[&inode].bytes.len()),
-            _ => refuse_ioctl(libc::FIONREAD),
-        }
-    }
-
     /// Fails with `EAGAIN` if the description does not block, and otherwise waits for it to change.
     pub(super) fn block<T>(&self, handle: Handle) -> Result<T, Stop> {
         match self.descriptors[handle].flags & libc::O_NONBLOCK {
@@ -292,7 +269,9 @@ impl Os {
         let count = match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => return self.socket_read(call, handle, socket, into),
             &mut Object::File(file) => return self.file_read(handle, file, into),
-            &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into),
+            &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into, false),
+            Object::Inotify => return self.read_events(handle, into),
+            Object::Netlink => return self.netlink_read(handle, into, 0),
             Object::Null | Object::Output | Object::Facts(_) => return Ok(0),
             Object::Steps(rest) => {
                 let mut rest =
@@ -318,10 +297,12 @@ impl Os {
         if count == 0 { self.block(handle) } else { Ok(into.scatter(0, &count.to_ne_bytes())?) }
     }
 
-    fn write(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
+    pub(super) fn write(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
         match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
-            &mut Object::File(file) => self.file_write(handle, file, from),
+            &mut Object::File(file) => self.file_write(handle, file, from, 0),
+            Object::Netlink => self.netlink_write(handle, from),
+            Object::Inotify => errno(libc::EBADF),
             &mut Object::Fifo { inode } => self.fifo_write(call, handle, inode, from),
             Object::Null | Object::Zero | Object::Random => Ok(from.len()),
             Object::Output => {
@@ -355,6 +336,18 @@ impl Os {
             self.release_process_locks(file);
         }
         self.release(handle);
+        Ok(0)
+    }
+
+    pub(super) fn close_range(&mut self, range: RangeInclusive<u32>, flags: u32) -> Reply {
+        let open = self.process().descriptors.all().map(|(descriptor, _)| descriptor);
+        for descriptor in Vec::from_iter(open.filter(|it| range.contains(&(*it as u32)))) {
+            if flags & libc::CLOSE_RANGE_CLOEXEC == 0 {
+                self.close(descriptor as i32)?;
+            } else {
+                self.process_mut().descriptors.set_inheritable(descriptor, false);
+            }
+        }
         Ok(0)
     }
 
@@ -401,44 +394,23 @@ impl Os {
 
     fn drop_reference(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
+        if self.descriptors[handle].references == 0 {
+            self.owners.remove(&handle);
+        }
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
             Some(Object::Socket(socket)) => self.socket_close(socket),
             Some(Object::File(file)) => self.file_close(file),
             Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
             Some(Object::Facts(unfinished)) => self.report_line(&unfinished),
             Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
+            Some(Object::Inotify) => _ = self.files.watchers.all.remove(&handle),
+            Some(Object::Netlink) => _ = self.net.netlinks.remove(&handle),
             Some(Object::Epoll(_)) => {
                 for description in self.descriptors.descriptions.iter_mut().flatten() {
                     description.interests.retain(|interest| interest.epoll != handle);
                 }
             }
             _ => {}
-        }
-    }
-
-    fn fcntl(&mut self, handle: Handle, command: i32, argument: i32) -> Reply {
-        const CHANGEABLE: i32 = libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT;
-        let description = &mut self.descriptors[handle];
-        match command {
-            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.duplicate(handle, argument as usize),
-            libc::F_GETFL => Ok(description.flags as usize),
-            libc::F_SETFL => {
-                description.flags = description.flags & !CHANGEABLE | argument & CHANGEABLE;
-                Ok(0)
-            }
-            _ if matches!(description.object, Object::File(file) if self.files[file].is_path_only()) => {
-                errno(libc::EBADF)
-            }
-            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => match description.object {
-                Object::Socket(id) if !self.net.is_pipe(id) => errno(libc::EBADF),
-                Object::Socket(_) | Object::Fifo { .. } => {
-                    let grows = command == libc::F_SETPIPE_SZ && argument as usize > PIPE_BYTES;
-                    if grows { errno(libc::EPERM) } else { Ok(PIPE_BYTES) }
-                }
-                _ => errno(libc::EBADF),
-            },
-            libc::F_ADD_SEALS | libc::F_GET_SEALS | libc::F_SETLEASE | F_SET_RW_HINT => errno(libc::EINVAL),
-            _ => refuse_fcntl(command),
         }
     }
 
@@ -453,15 +425,9 @@ impl Os {
             Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
             Object::Timer(timer) => readable(timer.expirations > 0),
             Object::Signals { set, process } => readable(self.pending_signals(*process) & set != 0),
+            Object::Inotify => readable(self.files.watchers.has_events(handle)),
+            Object::Netlink => readable(!self.net.netlinks[&handle].replies.is_empty()) | WRITABLE,
             _ => READABLE | WRITABLE,
         }
     }
-}
-
-fn refuse_fcntl(command: i32) -> Reply {
-    refuse(format!("the command {command} of `fcntl`"), UNLISTED)
-}
-
-fn refuse_ioctl(request: libc::Ioctl) -> Reply {
-    refuse(format!("the request {request:#x} of `ioctl`"), UNLISTED)
 }

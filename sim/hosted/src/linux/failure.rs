@@ -91,7 +91,9 @@ impl Os {
     /// Fails at the innermost line of the program itself.
     pub fn fail_as(&mut self, blame: Blame, message: String) {
         let place = caller().unwrap_or_else(|| {
-            if self.setup.capabilities.has_loader {
+            if !self.is_minimal {
+                self.process().command.path.clone()
+            } else if self.setup.capabilities.has_loader {
                 self.setup.command().path
             } else {
                 format!("a library in {}", self.threads.name(self.threads.current))

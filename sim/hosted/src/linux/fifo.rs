@@ -61,7 +61,7 @@ impl Os {
         self.duplicate(handle, 0)
     }
 
-    pub(super) fn fifo_read(&mut self, handle: Handle, inode: u64, into: Sink<'_>) -> Reply {
+    pub(super) fn fifo_read(&mut self, handle: Handle, inode: u64, into: Sink<'_>, is_peek: bool) -> Reply {
         let fifo = self.fifos.get_mut(&inode).expect("it is open");
         if !fifo.readers.contains(&handle) {
             return errno(libc::EBADF);
@@ -70,6 +70,9 @@ impl Os {
         }
         let was_full = PIPE_BYTES - fifo.bytes.len() < PIPE_BUF;
         let count = into.scatter(0, fifo.bytes.make_contiguous())?;
+        if is_peek {
+            return Ok(count);
+        }
         fifo.bytes.drain(..count);
         if was_full {
             self.changed.extend(&fifo.writers);

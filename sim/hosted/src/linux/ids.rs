@@ -1,7 +1,7 @@
 //! Indices into the tables of a process.
 
 /// Identifies an open file description, which duplicated descriptors share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handle(pub(super) usize);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,6 @@ use super::pending::Signals;
 use super::process::{Exit, INIT, Process, State};
 use super::threads::ThreadId;
 use super::{End, Os};
-use crate::abi::MAIN_THREAD;
 use crate::abi::plain::zeroed;
 use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
 use crate::setup::Command;
@@ -17,6 +16,8 @@ const LIVING_MAX: usize = 128;
 const STARTED_MAX: u32 = 10_000;
 /// The exit code of a shell or the dynamic linker that misses a file.
 const NOT_FOUND: i32 = 127;
+/// The wait status of a child that has been continued.
+const CONTINUED: i32 = 0xffff;
 
 impl Os {
     /// Copies the current process. Returns the only thread of the copy, whose number is its id.
@@ -65,7 +66,7 @@ impl Os {
     pub(super) fn exit(&mut self, exit: Exit) {
         let id = self.process().id;
         let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating;
-        if id == MAIN_THREAD && !leaves_daemon || self.processes.living().count() == 1 {
+        if id == self.threads.first_number && !leaves_daemon || self.processes.living().count() == 1 {
             return self.end_node(exit);
         }
         self.close_table();
@@ -114,6 +115,7 @@ impl Os {
         let result = match operation {
             ProcessCall::Wait(wait) => return self.wait_for_child(wait),
             ProcessCall::SetGroup { process, group } => return self.set_group(process, group),
+            ProcessCall::Option(option) => return self.process_option(option),
             ProcessCall::Id => own,
             ProcessCall::Parent => self.process().parent,
             ProcessCall::Group { process } => self.processes.find(process)?.group,
@@ -139,7 +141,7 @@ impl Os {
         let exists =
             group == target.id || self.processes.iter().any(|it| (it.group, it.session) == (group, own.session));
         // The first process is exempt, because a program that is started from a shell does not lead its session.
-        let leads_session = target.session == target.id && target.id != MAIN_THREAD;
+        let leads_session = target.session == target.id && target.id != self.threads.first_number;
         if group.cast_signed() < 0 {
             return errno(libc::EINVAL);
         } else if target.id != own.id && target.parent != own.id {
@@ -156,11 +158,14 @@ impl Os {
     fn wait_for_child(&mut self, wait: ChildWait<'_>) -> Reply {
         let selected = self.selected(wait.selector.ok_or(Stop::Errno(libc::EINVAL))?);
         let children: Vec<&Process> = selected.filter(|process| process.parent == self.process().id).collect();
-        let exited = children.iter().find_map(|child| match child.state {
+        let is_wanted =
+            |code| wait.options & if code == libc::CLD_STOPPED { libc::WSTOPPED } else { libc::WCONTINUED } != 0;
+        let changed = children.iter().find_map(|child| match child.state {
             State::Zombie(exit) if wait.options & libc::WEXITED != 0 => Some(child.exit_signal(exit)),
+            State::Living => child.unreported.filter(|info| is_wanted(info.code)),
             _ => None,
         });
-        let Some(info) = exited else {
+        let Some(info) = changed else {
             if children.is_empty() {
                 return errno(libc::ECHILD);
             } else if wait.options & libc::WNOHANG == 0 {
@@ -171,13 +176,21 @@ impl Os {
             return Ok(0);
         };
         if wait.options & libc::WNOWAIT == 0 {
-            self.processes.find_mut(info.process)?.state = State::Reaped;
+            match self.processes.find_mut(info.process)? {
+                Process { state: State::Living, unreported, .. } => *unreported = None,
+                zombie => zombie.state = State::Reaped,
+            }
         }
         wait.usage.write_optional(zeroed())?;
         let status = info.value as i32;
         match wait.report {
             ChildReport::Status(into) => {
-                into.write_optional(if info.code == libc::CLD_EXITED { status << 8 } else { status })?;
+                into.write_optional(match info.code {
+                    libc::CLD_EXITED => libc::W_EXITCODE(status, 0),
+                    libc::CLD_STOPPED => libc::W_STOPCODE(status),
+                    libc::CLD_CONTINUED => CONTINUED,
+                    _ => status,
+                })?;
                 Ok(info.process as usize)
             }
             ChildReport::Info(into) => {

@@ -6,23 +6,29 @@
 pub mod busy_wait;
 pub mod call;
 pub mod capabilities;
+mod commands;
 mod descriptors;
 mod error_lines;
 mod failure;
 mod fifo;
 mod files;
+mod gaps;
 mod ids;
+mod job_control;
 mod lifecycle;
 pub mod net;
 mod pending;
 mod poll;
+mod prctl;
 mod preemption;
 mod privileges;
 mod process;
 mod reports;
+mod sigio;
 mod signalfd;
 pub mod signals;
 mod steps;
+mod strace;
 mod system;
 pub mod tasks;
 pub mod threads;
@@ -30,7 +36,7 @@ mod time;
 mod waiting;
 
 use crate::abi::private;
-use crate::abi::syscall::Syscall;
+use crate::abi::syscall::{DataCall, DescriptorCall, ExtraCall, Syscall};
 use crate::outside::{Input, Outside, Random};
 use crate::setup::Setup;
 use call::{Call, Reply, Stop};
@@ -38,13 +44,13 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
-use scenario::internal::Blame;
-use std::collections::BTreeMap;
+use scenario::internal::{Behaviour, Blame, is_traced};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
 pub use failure::End;
-pub use files::{mapped, mounted, robust};
+pub use files::{encoding, mapped, mounted, robust};
 
 /// The remedy for something that is not simulated and has no substitute.
 pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
@@ -91,6 +97,13 @@ pub struct Os {
     pub busy: busy_wait::BusyWaits,
     /// Whether a planned stop has begun.
     pub is_terminating: bool,
+    /// Rust functions and older stored runs have the minimal Linux, which simulates less and refuses what it lacks.
+    is_minimal: bool,
+    /// Whether `--strace` names this node.
+    is_traced: bool,
+    narrated_gaps: BTreeSet<String>,
+    /// The receivers of `SIGIO` are keyed by description.
+    owners: BTreeMap<Handle, sigio::Owner>,
     quirks: waiting::Quirks,
     processes: process::Processes,
     views: Vec<Arc<mapped::View>>,
@@ -131,14 +144,22 @@ impl Os {
         let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
+        let quirks = waiting::Quirks::draw(Random(seeds.bits()));
+        let is_minimal = !setup.capabilities.has_full_linux || !outside.behaves_as(Behaviour::SERVERS);
+        let first_id = if is_minimal { crate::abi::MAIN_THREAD } else { process::draw_first_id(&mut seeds) };
+        threads.first_number = first_id;
         let mut os = Os {
             setup: Arc::clone(setup),
             threads,
             preemption,
             busy: busy_wait::BusyWaits::default(),
             is_terminating: false,
-            quirks: waiting::Quirks::draw(Random(seeds.bits())),
-            processes: process::Processes::new(setup),
+            is_minimal,
+            is_traced: false,
+            narrated_gaps: BTreeSet::new(),
+            owners: BTreeMap::new(),
+            quirks,
+            processes: process::Processes::new(setup, first_id),
             views: Vec::new(),
             has_wall_deadlines: false,
             last_counter: 0,
@@ -178,6 +199,7 @@ impl Os {
     #[inline]
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
+        self.is_traced = is_traced(&self.setup.name);
         self.full_turns += u32::from(self.turn_calls >= TURN_CALLS && self.outside.is_simulated);
         self.turn_calls = 0;
         self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
@@ -186,6 +208,7 @@ impl Os {
             Input::Notice(notice) => self.take_notice(notice),
             Input::Packet { from, packet } => self.receive(from, packet),
         }
+        self.signal_owners();
         self.announce();
     }
 
@@ -211,8 +234,14 @@ impl Os {
         if self.end.is_some() || self.is_busy {
             return None;
         }
-        let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
-        self.processes.switch_to(self.threads[thread].process);
+        let thread = loop {
+            let thread = self.threads.next(&mut self.outside.random).or_else(|| self.examine_deadlock())?;
+            self.processes.switch_to(self.threads[thread].process);
+            if !self.process().is_stopped {
+                break thread;
+            }
+            self.threads.suspend(call::Wait::Stopped, None);
+        };
         if self.threads.count() > 1 {
             self.preemption.offer();
             self.threads.stir_spinners(self.outside.now);
@@ -307,6 +336,7 @@ impl Os {
             Err(Stop::Errno(libc::EPIPE)) => self.break_pipe(syscall),
             Err(Stop::Errno(number)) => -(number as isize),
             Err(Stop::Refused(refusal)) => return self.refuse(&refusal),
+            Err(Stop::Gap(_)) => unreachable!("`carry_out` answers it"),
             Err(Stop::Wait { on, until }) => {
                 if let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall {
                     self.hold(call, descriptor);
@@ -371,7 +401,7 @@ impl Os {
         if self.outside.touched.is_some() {
             self.refresh_mapped();
         }
-        reply
+        self.answer_gap(reply)
     }
 
     /// Fires the timers that expired during a call, and wakes threads whose descriptors became ready.
@@ -380,6 +410,7 @@ impl Os {
         if self.outside.now != before {
             self.expire();
         }
+        self.signal_owners();
         if !self.changed.is_empty() {
             self.announce();
         }
@@ -452,7 +483,29 @@ impl Os {
             Syscall::Process(operation) => self.process_call(operation),
             Syscall::Privilege(operation) => self.privilege_call(operation),
             Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
-            Syscall::Other => self.other_call(call.number),
+            Syscall::Extra(operation) if !self.is_minimal => self.extra_call(call, operation),
+            Syscall::Extra(_) | Syscall::Other => self.answer_by_level(call.number),
+        }
+    }
+
+    fn extra_call(&mut self, call: &mut Call, operation: ExtraCall<'_>) -> Reply {
+        match operation {
+            ExtraCall::Copy(copy) => self.copy_call(call, &copy),
+            ExtraCall::Watch(operation) => self.watch_call(operation),
+            ExtraCall::Read { descriptor, into, offset: -1 } => {
+                self.descriptor_call(call, descriptor, DescriptorCall::Read { into })
+            }
+            ExtraCall::Read { descriptor, into, offset } => {
+                self.data_call(descriptor, DataCall::ReadAt { into, offset })
+            }
+            ExtraCall::Write { descriptor, from, offset, flags } => {
+                self.write_with_flags(call, descriptor, from?, offset, flags)
+            }
+            ExtraCall::CloseRange { first, last, flags } => self.close_range(first..=last, flags),
+            ExtraCall::ReadTimer { descriptor, into } => {
+                into.write(self.timer_setting(self.handle(descriptor)?)?)?;
+                Ok(0)
+            }
         }
     }
 }

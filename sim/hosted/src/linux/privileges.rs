@@ -8,12 +8,28 @@ use crate::abi::memory::In;
 use crate::abi::process::PrivilegeCall;
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RR, rlimit};
 
+/// A program can lower these limits and read them back, but it can also exceed them.
+const UNENFORCED: [(u32, &str); 6] = [
+    (libc::RLIMIT_AS, "RLIMIT_AS"),
+    (libc::RLIMIT_CPU, "RLIMIT_CPU"),
+    (libc::RLIMIT_DATA, "RLIMIT_DATA"),
+    (libc::RLIMIT_FSIZE, "RLIMIT_FSIZE"),
+    (libc::RLIMIT_NPROC, "RLIMIT_NPROC"),
+    (libc::RLIMIT_STACK, "RLIMIT_STACK"),
+];
+
 impl Os {
     pub(super) fn privilege_call(&mut self, operation: PrivilegeCall<'_>) -> Reply {
         let credentials = self.process().credentials;
         match operation {
             PrivilegeCall::Limit { process, resource, new, old } => {
-                let before = self.replace_limit(process, resource, new.map(In::read).transpose()?)?;
+                let new = new.map(In::read).transpose()?;
+                let before = self.replace_limit(process, resource, new)?;
+                if let Some((_, name)) = UNENFORCED.iter().find(|(known, _)| *known == resource)
+                    && new.is_some_and(|new| new.rlim_cur < before.rlim_cur)
+                {
+                    self.note_ignored(&format!("the limit {name}"));
+                }
                 old.map(|old| old.write(before)).transpose()?;
             }
             PrivilegeCall::Id(kind) => return Ok(credentials.id(kind) as usize),

@@ -8,12 +8,15 @@ use super::pending::Signals;
 use crate::abi::process::IdKind;
 use crate::abi::signal::SignalInfo;
 use crate::abi::{MAIN_THREAD, USER};
+use crate::outside::Random;
 use crate::setup::{Command, Setup};
 use libc::{RLIM_INFINITY, rlimit};
 use std::sync::Arc;
 
 /// The parent of the first process, and of orphans.
 pub const INIT: u32 = 1;
+/// The number of ids that the first process can have.
+const FIRST_IDS: usize = 30_000;
 /// Linux's usual soft limit of descriptors, and its `fs.nr_open`.
 const DESCRIPTORS: rlimit = rlimit { rlim_cur: 1024, rlim_max: 1 << 20 };
 
@@ -35,6 +38,25 @@ pub(crate) struct Process {
     pub signals: Signals,
     /// The signal that the process gets when its parent exits, or 0.
     pub orphan_signal: i32,
+    /// Whether a signal has stopped the process.
+    pub is_stopped: bool,
+    /// The last stop or continuation, until the parent has waited for it.
+    pub unreported: Option<SignalInfo>,
+    pub switches: Switches,
+}
+
+/// The attributes that `prctl` turns on and off.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Switches {
+    pub hides_memory: bool,
+    pub keeps_capabilities: bool,
+    pub gains_no_privileges: bool,
+    pub avoids_huge_pages: bool,
+}
+
+/// Half of all starts get the same id, as in a container. So a stale pid file sometimes names its reader.
+pub fn draw_first_id(random: &mut Random) -> u32 {
+    if random.one_in(2) { MAIN_THREAD } else { MAIN_THREAD + random.below(FIRST_IDS) as u32 }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,6 +90,11 @@ impl Credentials {
 }
 
 impl Process {
+    /// The name of its executable, without the folder.
+    pub fn program(&self) -> &str {
+        self.command.path.rsplit('/').next().unwrap_or_default()
+    }
+
     /// Every descriptor that the process opens is below this limit.
     pub fn descriptor_limit(&self) -> usize {
         self.limits[libc::RLIMIT_NOFILE as usize].rlim_cur as usize
@@ -103,17 +130,17 @@ pub struct Processes {
 }
 
 impl Processes {
-    pub fn new(setup: &Setup) -> Processes {
+    pub fn new(setup: &Setup, id: u32) -> Processes {
         let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
         limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
         if let Some(stack) = &setup.capabilities.main_stack {
             limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
         }
         let first = Process {
-            id: MAIN_THREAD,
+            id,
             parent: INIT,
-            group: MAIN_THREAD,
-            session: MAIN_THREAD,
+            group: id,
+            session: id,
             state: State::Living,
             command: Arc::new(setup.command()),
             has_executed: true,
@@ -124,6 +151,9 @@ impl Processes {
             umask: 0o022,
             signals: Signals::default(),
             orphan_signal: 0,
+            is_stopped: false,
+            unreported: None,
+            switches: Switches::default(),
         };
         Processes { all: vec![first], current: 0, started: 1 }
     }
@@ -136,6 +166,7 @@ impl Processes {
             id,
             parent,
             has_executed: false,
+            unreported: None,
             orphan_signal: 0,
             signals: own.signals.for_child(),
             command: Arc::clone(&own.command),

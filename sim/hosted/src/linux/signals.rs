@@ -1,13 +1,14 @@
 //! Signals: their actions, who blocks them, and which calls they interrupt.
 
 use super::Os;
-use super::call::{Call, Reply, Stop, Wait, duration, errno};
+use super::call::{Call, Reply, Stop, Wait, decline, duration, errno};
+use super::job_control::STOPPING;
 use super::pending::{FIRST_REAL_TIME, Pending, QUEUED_MAX, ThreadSignals, bit};
 use super::process::{Exit, INIT, Process};
 use super::threads::ThreadId;
 use crate::abi::memory::In;
 use crate::abi::signal::{Action, Receiver, SignalCall, SignalInfo, SignalStack};
-use crate::abi::syscall::{DescriptorCall, SocketCall, Syscall};
+use crate::abi::syscall::{DescriptorCall, ExtraCall, SocketCall, Syscall};
 use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
@@ -18,8 +19,6 @@ const SIGNALS: RangeInclusive<i32> = 1..=64;
 const UNCATCHABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
 /// By default these signals do nothing.
 const IGNORED: [i32; 4] = [libc::SIGCHLD, libc::SIGCONT, libc::SIGURG, libc::SIGWINCH];
-/// By default these signals stop a process, which here continues at once.
-const STOPPING: [i32; 4] = [libc::SIGSTOP, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU];
 /// The processor raises these signals. A handler that has reported one often sends it again.
 const FAULTS: [i32; 5] = [libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGSEGV, libc::SIGTRAP];
 
@@ -58,6 +57,11 @@ impl Os {
                 old.write_optional(before)?;
             }
             SignalCall::Stack { new, old } => {
+                if !self.is_minimal
+                    && new.read_optional()?.is_some_and(|it| !(0..=libc::SS_DISABLE).contains(&it.flags))
+                {
+                    return decline(libc::EINVAL, "a flag of `sigaltstack`");
+                }
                 let before = self.own_signals().stack;
                 self.own_signals().stack =
                     new.read_optional()?.or(before).filter(|it| it.flags & libc::SS_DISABLE == 0);
@@ -107,12 +111,16 @@ impl Os {
         self.process_mut().signals.actions.insert(signal, action);
         // POSIX discards a pending signal that becomes ignored, even if it is blocked.
         if action.handler == SIG_IGN || action.handler == SIG_DFL && IGNORED.contains(&signal) {
-            self.process_mut().signals.pending.discard(signal);
-            for thread in Vec::from_iter(self.threads.of(self.process().id)) {
-                self.threads[thread].signals.pending.discard(signal);
-            }
+            self.discard_pending(signal);
         }
         Ok(())
+    }
+
+    pub(super) fn discard_pending(&mut self, signal: i32) {
+        self.process_mut().signals.pending.discard(signal);
+        for thread in Vec::from_iter(self.threads.of(self.process().id)) {
+            self.threads[thread].signals.pending.discard(signal);
+        }
     }
 
     /// Answers `kill`, `tgkill` and their relatives. Those for `sigqueue` pass the sender's own information as `given`.
@@ -140,6 +148,7 @@ impl Os {
         // The sender comes last, because the signal may end it.
         processes.sort_by_key(|id| *id == own.id);
         for id in processes {
+            self.within(id, |os| os.control_job(signal));
             self.within(id, |os| match thread {
                 Some(thread) => os.send_to_thread(info, thread),
                 None => os.send_signal(info, os.threads.current),
@@ -164,6 +173,7 @@ impl Os {
     pub(super) fn break_pipe(&mut self, syscall: &Syscall<'_>) -> isize {
         let raises = match syscall {
             Syscall::Socket { operation: SocketCall::Send(message), .. } => message.flags & libc::MSG_NOSIGNAL == 0,
+            Syscall::Extra(ExtraCall::Copy(_) | ExtraCall::Write { .. }) => true,
             _ => matches!(syscall, Syscall::Descriptor { operation: DescriptorCall::Write { .. }, .. }),
         };
         if raises
@@ -270,7 +280,13 @@ impl Os {
         }
         match self.process().signals.action(signal).handler {
             SIG_IGN => {}
-            SIG_DFL if IGNORED.contains(&signal) || STOPPING.contains(&signal) => {}
+            SIG_DFL if IGNORED.contains(&signal) => {}
+            SIG_DFL if STOPPING.contains(&signal) => self.stop_process(signal),
+            // Any other signal ends a stopped process only when it continues.
+            SIG_DFL if self.process().is_stopped && signal != libc::SIGKILL => {
+                self.threads[thread].signals.pending.push(info);
+                self.threads.interrupt(thread);
+            }
             SIG_DFL if signal == libc::SIGABRT => self.abort(),
             SIG_DFL if FAULTS.contains(&signal) && self.setup.capabilities.delivers_faults => {
                 self.crash_by(signal, false, false);
@@ -351,7 +367,7 @@ impl Os {
     }
 }
 
-fn from_kernel(signal: i32) -> SignalInfo {
+pub(super) fn from_kernel(signal: i32) -> SignalInfo {
     SignalInfo { signal, code: libc::SI_KERNEL, ..SignalInfo::default() }
 }
 

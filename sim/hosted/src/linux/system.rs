@@ -1,13 +1,12 @@
-//! The system calls on the machine as a whole, and those that their level of support alone answers.
+//! The system calls on the machine as a whole.
 
-use super::call::{Reply, errno, refuse};
+use super::Os;
+use super::call::{Reply, errno};
 use super::descriptors::Object;
 use super::poll::Epoll;
-use super::{Os, UNLISTED};
 use crate::abi::memory::Sink;
 use crate::abi::plain::{SystemInfo, zeroed};
 use crate::abi::syscall::{LibraryCall, SystemCall};
-use crate::abi::table::{self, Level};
 use crate::abi::{PAGE, PROCESSORS};
 
 /// Linux returns no more from one `getrandom`, and we no more from a device.
@@ -74,20 +73,6 @@ impl Os {
             SystemCall::AuxiliaryVector { into } => return auxiliary_vector(into),
         }
         Ok(0)
-    }
-
-    /// Answers or refuses a call whose arguments do not matter.
-    pub(super) fn other_call(&self, number: i64) -> Reply {
-        let capabilities = &self.setup.capabilities;
-        match capabilities.level(number) {
-            Level::Ignored => Ok(0),
-            Level::Fails(error) => errno(error),
-            Level::Probe => errno(libc::ENOSYS),
-            _ => match table::name(number) {
-                Some(name) => refuse(format!("the system call `{name}`"), (capabilities.remedy)(name)),
-                None => refuse(format!("the system call with the number {number}"), UNLISTED),
-            },
-        }
     }
 
     fn system_names(&self) -> libc::utsname {

@@ -1,9 +1,10 @@
 //! Which thread runs next, and futexes. The seed decides.
 
-use super::call::{Call, Reply, Stop, Wait, errno, exceed, refuse};
+use super::call::{Call, Reply, Stop, Wait, errno, exceed, lack};
 use super::ids::Handle;
 use super::pending::ThreadSignals;
 use super::{Os, UNLISTED};
+use crate::abi::names;
 use crate::abi::syscall::{FutexWait, Start, ThreadCall};
 use crate::outside::Random;
 use contract::{Duration, Time};
@@ -75,7 +76,9 @@ pub struct Threads {
     all: Vec<Thread>,
     ready: Vec<ThreadId>,
     pub current: ThreadId,
-    started: u32,
+    /// The number of the first thread, which is also the id of the first process.
+    pub first_number: u32,
+    pub started: u32,
     /// How many have ended so far.
     pub ended: u64,
     /// Whether the seed picks when threads switch. Otherwise each runs until it waits, in the order in which they woke.
@@ -106,7 +109,7 @@ impl Threads {
     pub fn spawn(&mut self, start: Option<Start>, process: u32) -> ThreadId {
         let id = ThreadId(self.all.iter().position(|it| it.state == State::Ended).unwrap_or(self.all.len()));
         let thread = Thread {
-            number: crate::abi::MAIN_THREAD + if start.is_some() { id.0 as u32 } else { self.started },
+            number: self.first_number + if start.is_some() { id.0 as u32 } else { self.started },
             process,
             state: State::Ready,
             name: String::new(),
@@ -146,6 +149,10 @@ impl Threads {
     #[inline]
     pub fn count(&self) -> usize {
         self.count
+    }
+
+    pub fn is_ready(&self, thread: ThreadId) -> bool {
+        self[thread].state == State::Ready
     }
 
     pub fn living(&self) -> impl Iterator<Item = ThreadId> {
@@ -315,6 +322,7 @@ impl fmt::Debug for Threads {
             State::Waiting { on: Wait::Signal, .. } => Some("waits for a signal"),
             State::Waiting { on: Wait::Child | Wait::Vfork(_), .. } => Some("waits for a child process"),
             State::Waiting { on: Wait::Time, .. } => Some("sleeps"),
+            State::Waiting { on: Wait::Stopped, .. } => Some("is stopped by a signal"),
             State::Waiting { .. } => Some("waits for input or output"),
             State::Ended => None,
         };
@@ -338,7 +346,18 @@ impl Os {
             }
             ThreadCall::Wait(wait) => self.futex_wait(call, wait),
             ThreadCall::Wake { address, bits, most } => Ok(self.futex_wake(address, bits, most)),
-            ThreadCall::OtherFutex { operation } => refuse(format!("the operation {operation} of `futex`"), UNLISTED),
+            ThreadCall::OtherFutex { operation } => {
+                let name = if self.is_minimal { operation.to_string() } else { names::futex_operation(operation) };
+                lack(libc::ENOSYS, format!("the operation {name} of `futex`"), UNLISTED)
+            }
+        }
+    }
+
+    /// The name that a thread has given itself, or else that of its program.
+    pub(super) fn thread_name(&self, thread: ThreadId) -> String {
+        match (&*self.threads[thread].name, self.processes.find(self.threads[thread].process)) {
+            ("", Ok(process)) => process.program().chars().take(15).collect(),
+            (name, _) => name.to_owned(),
         }
     }
 

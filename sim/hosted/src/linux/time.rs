@@ -3,6 +3,7 @@
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, duration, errno, timespec};
 use super::descriptors::Object;
+use super::ids::Handle;
 use crate::abi::memory::{In, Out};
 use crate::abi::syscall::TimeCall;
 use crate::outside::Random;
@@ -98,12 +99,11 @@ impl Os {
     ) -> Result<(), Stop> {
         let handle = self.handle(descriptor)?;
         let now = self.outside.now;
-        let Object::Timer(Timer { clock, due, interval, .. }) = self.descriptors[handle].object else {
+        let Object::Timer(Timer { clock, .. }) = self.descriptors[handle].object else {
             return errno(libc::EINVAL);
         };
         let libc::itimerspec { it_interval, it_value } = new.read()?;
-        let left = timespec(due.map_or(Duration::ZERO, |due| due.since(now)));
-        old.write_optional(libc::itimerspec { it_interval: timespec(interval), it_value: left })?;
+        old.write_optional(self.timer_setting(handle)?)?;
         let due = match duration(it_value)? {
             Duration::ZERO => None,
             reading if flags & libc::TFD_TIMER_ABSTIME != 0 => Some(self.when(clock, reading)),
@@ -115,6 +115,13 @@ impl Os {
         self.descriptors[handle].object = Object::Timer(timer);
         self.expire_timers();
         Ok(())
+    }
+
+    /// The interval of a `timerfd`, and the time until it expires.
+    pub(super) fn timer_setting(&self, handle: Handle) -> Result<libc::itimerspec, Stop> {
+        let Object::Timer(timer) = &self.descriptors[handle].object else { return errno(libc::EINVAL) };
+        let left = timer.due.map_or(Duration::ZERO, |due| due.since(self.outside.now));
+        Ok(libc::itimerspec { it_interval: timespec(timer.interval), it_value: timespec(left) })
     }
 
     /// Moves the timers that wait for a date, after the wall clock has jumped.

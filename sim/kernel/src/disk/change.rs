@@ -1,8 +1,10 @@
 //! Changes that are visible but not yet durable, each with the data to undo it.
 
+use super::image::FarPages;
 use super::{Doer, Ino};
 use contract::ProcessId;
 use std::fmt;
+use std::sync::Arc;
 
 /// One change that a power loss may undo.
 #[derive(Clone, Debug)]
@@ -23,6 +25,8 @@ pub struct Pending {
     /// Its process has been told that it was abandoned.
     pub(super) is_reported: bool,
     pub(super) change: Change,
+    /// What a truncation has cut off beyond the `tail` of its change. Few files are that long.
+    pub(super) far_tail: Option<Arc<FarPages>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +66,7 @@ pub enum Change {
         len: usize,
         /// The length before.
         old_len: usize,
-        /// The bytes cut off, without a hole at their end.
+        /// The bytes cut off within the first GiB, without a hole at their end.
         tail: Box<[u8]>,
     },
     /// Directory entries, changed atomically: name, inode before, inode now.
@@ -84,6 +88,7 @@ impl Pending {
             others,
             writeback,
             is_reported: false,
+            far_tail: None,
             change,
         }
     }

@@ -3,7 +3,7 @@
 //! The capacity does not: it is huge by default, and counts neither removed files nor the data to undo changes.
 
 use super::change::Pending;
-use super::image::PAGE;
+use super::image::{NEAR_PAGES, PAGE};
 use super::{Body, FileSystem, Inode};
 
 /// The most bytes for one disk.
@@ -15,7 +15,7 @@ const MEASURE_EVERY: usize = 128 << 20;
 
 /// The memory that so many bytes of a file take before they are written.
 pub(crate) fn index_bytes(len: usize) -> usize {
-    len / PAGE * size_of::<usize>()
+    (len / PAGE).min(NEAR_PAGES) * size_of::<usize>()
 }
 
 impl FileSystem {
@@ -43,6 +43,8 @@ impl FileSystem {
         for inode in self.inodes.iter().flatten() {
             bytes += size_of::<Inode>() + inode.pending.capacity() * size_of::<Pending>();
             bytes += inode.pending.iter().map(|pending| pending.change.undo_bytes()).sum::<usize>();
+            bytes +=
+                inode.pending.iter().flat_map(|pending| &pending.far_tail).map(|far| far.len() * PAGE).sum::<usize>();
             if let Body::File(image) = &inode.body {
                 bytes += index_bytes(image.len()) + image.distinct_pages() * PAGE;
             }

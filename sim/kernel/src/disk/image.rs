@@ -1,10 +1,16 @@
 //! A file's contents, in pages that clones of the world share until one of them writes.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 /// Size of a page of the page cache, in bytes.
 pub(super) const PAGE: usize = 4096;
+/// Each of a file's first pages has an entry in a vector, which is fast. Later holes take no memory.
+pub(super) const NEAR_PAGES: usize = if cfg!(test) { 3 } else { 1 << 18 };
+
+/// The written pages from [`NEAR_PAGES`] on, by their numbers.
+pub(super) type FarPages = BTreeMap<usize, Arc<[u8; PAGE]>>;
 
 /// Contents of one file.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +19,11 @@ pub struct Image {
     /// `None` is a hole.
     pages: Vec<Option<Arc<[u8; PAGE]>>>,
     holes: usize,
+    far: FarPages,
+    /// This many far pages take space even if they are unwritten, because the file had them while it was not sparse.
+    far_reserved: usize,
+    /// The number of written pages beyond the reserved ones.
+    far_allocated: usize,
     /// Whether it grows by holes. Otherwise it has none.
     is_sparse: bool,
 }
@@ -30,7 +41,10 @@ impl Image {
 
     /// The bytes that it takes on the disk: its length without the holes.
     pub(super) fn space(&self) -> usize {
-        if self.is_sparse { (self.pages.len() - self.holes) * PAGE } else { self.len }
+        if !self.is_sparse {
+            return self.len;
+        }
+        (self.pages.len() - self.holes + self.far_reserved + self.far_allocated) * PAGE
     }
 
     /// How much [`Image::space`] grows if these bytes are written.
@@ -39,14 +53,40 @@ impl Image {
         if !self.is_sparse {
             return bytes.end.saturating_sub(self.len);
         }
-        let is_new = |page: &usize| self.pages.get(*page).is_none_or(Option::is_none);
+        let is_new = |page: &usize| self.page(*page).is_none() && !self.reserved().contains(page);
         PAGE * (bytes.start / PAGE..bytes.end.div_ceil(PAGE)).filter(is_new).count()
+    }
+
+    fn reserved(&self) -> Range<usize> {
+        NEAR_PAGES..NEAR_PAGES + self.far_reserved
+    }
+
+    #[inline]
+    fn page(&self, number: usize) -> Option<&[u8; PAGE]> {
+        self.pages.get(number).map_or_else(|| self.far.get(&number), Option::as_ref).map(|page| &**page)
+    }
+
+    /// Allocates the page if it is a hole.
+    #[inline]
+    fn page_mut(&mut self, number: usize) -> &mut Arc<[u8; PAGE]> {
+        if number < NEAR_PAGES {
+            return self.pages[number].get_or_insert_with(|| {
+                self.holes -= 1;
+                zeros()
+            });
+        }
+        let is_hole = !self.reserved().contains(&number);
+        self.far.entry(number).or_insert_with(|| {
+            self.far_allocated += usize::from(is_hole);
+            zeros()
+        })
     }
 
     /// About how many pages it keeps in memory. Neighbours that were never written share one.
     pub(super) fn distinct_pages(&self) -> usize {
         let address = |page: &Option<Arc<[u8; PAGE]>>| page.as_ref().map(Arc::as_ptr);
         self.pages.chunk_by(|one, next| address(one) == address(next)).filter(|run| run[0].is_some()).count()
+            + self.far.len()
     }
 
     pub(super) fn is_sparse(&self) -> bool {
@@ -55,6 +95,9 @@ impl Image {
 
     /// Switching it off fills the holes with zeros.
     pub(super) fn set_sparse(&mut self, is_sparse: bool) {
+        if !self.is_sparse {
+            (self.far_reserved, self.far_allocated) = (self.len.div_ceil(PAGE).saturating_sub(NEAR_PAGES), 0);
+        }
         self.is_sparse = is_sparse;
         if !is_sparse && self.holes > 0 {
             let zeros = zeros();
@@ -65,7 +108,19 @@ impl Image {
         }
     }
 
-    /// The bytes from `offset` on, without a hole at the end.
+    /// The far pages that have bytes from `offset` on.
+    pub(super) fn far_tail(&self, offset: usize) -> FarPages {
+        self.far.range(offset / PAGE..).map(|(number, page)| (*number, Arc::clone(page))).collect()
+    }
+
+    /// Puts back what [`Image::far_tail`] has returned, once the file has its old length again.
+    pub(super) fn restore(&mut self, pages: &FarPages) {
+        for (number, page) in pages {
+            *self.page_mut(*number) = Arc::clone(page);
+        }
+    }
+
+    /// The bytes of the near pages from `offset` on, without a hole at the end.
     pub(super) fn tail(&self, offset: usize) -> Vec<u8> {
         let end = self.pages.iter().rposition(Option::is_some).map_or(0, |last| (last + 1) * PAGE);
         self.slice(offset, end.saturating_sub(offset))
@@ -79,7 +134,7 @@ impl Image {
             let page = (offset + done) / PAGE;
             let at = (offset + done) % PAGE;
             let step = (PAGE - at).min(count - done);
-            match &self.pages[page] {
+            match self.page(page) {
                 Some(page) => into[done..done + step].copy_from_slice(&page[at..at + step]),
                 None => into[done..done + step].fill(0),
             }
@@ -95,7 +150,7 @@ impl Image {
         let mut bytes = Vec::with_capacity(count);
         while bytes.len() < count {
             let from = offset + bytes.len();
-            let page = self.pages[from / PAGE].as_deref().unwrap_or(&[0; PAGE]);
+            let page = self.page(from / PAGE).unwrap_or(&[0; PAGE]);
             let rest = &page[from % PAGE..];
             bytes.extend_from_slice(&rest[..rest.len().min(count - bytes.len())]);
         }
@@ -105,7 +160,7 @@ impl Image {
     /// Writes `bytes` at `offset`; a gap after the old end reads as zeros.
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
-        if end > self.pages.len() * PAGE {
+        if end > self.len.next_multiple_of(PAGE) {
             self.resize(end);
         }
         self.len = self.len.max(end);
@@ -114,23 +169,22 @@ impl Image {
             let page = (offset + done) / PAGE;
             let at = (offset + done) % PAGE;
             let step = (PAGE - at).min(bytes.len() - done);
-            let page = self.pages[page].get_or_insert_with(|| {
-                self.holes -= 1;
-                zeros()
-            });
-            Arc::make_mut(page)[at..at + step].copy_from_slice(&bytes[done..done + step]);
+            Arc::make_mut(self.page_mut(page))[at..at + step].copy_from_slice(&bytes[done..done + step]);
             done += step;
         }
     }
 
     /// Sets the length; new bytes are zeros.
     pub fn resize(&mut self, len: usize) {
-        let pages = len.div_ceil(PAGE);
+        let pages = len.div_ceil(PAGE).min(NEAR_PAGES);
         if len < self.len {
             self.holes -= self.pages.drain(pages..).filter(Option::is_none).count();
-            if let (at @ 1.., Some(Some(last))) = (len % PAGE, self.pages.last_mut()) {
+            self.far.split_off(&len.div_ceil(PAGE));
+            self.far_reserved = self.far_reserved.min(len.div_ceil(PAGE) - pages);
+            self.far_allocated = self.far.range(self.reserved().end..).count();
+            if let (at @ 1.., Some(_)) = (len % PAGE, self.page(len / PAGE)) {
                 // The bytes after the end must read as zeros if the file grows again.
-                Arc::make_mut(last)[at..].fill(0);
+                Arc::make_mut(self.page_mut(len / PAGE))[at..].fill(0);
             }
         } else if self.is_sparse {
             self.holes += pages - self.pages.len();
@@ -178,8 +232,12 @@ mod tests {
                 prop_assert_eq!(&read[..count], &expected);
                 prop_assert_eq!(image.slice(offset / 2, len), expected);
                 prop_assert_eq!(image.holes, image.pages.iter().filter(|page| page.is_none()).count());
-                let tail = image.tail(0);
-                prop_assert!(model.starts_with(&tail) && model[tail.len()..].iter().all(|byte| *byte == 0));
+                let mut undone = image.clone();
+                undone.resize(offset);
+                undone.resize(image.len());
+                undone.write(offset.min(image.len()), &image.tail(offset));
+                undone.restore(&image.far_tail(offset));
+                prop_assert_eq!(undone.slice(0, undone.len()), model.clone(), "the tails undo a truncation");
             }
         }
     }

@@ -93,7 +93,7 @@ impl FileSystem {
         let Ok(inode) = self.inode_mut(ino) else { return Vec::new() };
         let mut undone = Vec::new();
         for pending in inode.pending.split_off(first).into_iter().rev() {
-            let bytes = self.undo(ino, &pending.change);
+            let bytes = self.undo(ino, &pending);
             undone.push(Undone { pending, bytes });
         }
         undone.reverse();
@@ -101,8 +101,8 @@ impl FileSystem {
     }
 
     /// Like [`FileSystem::redo`], this leaves the used space to be counted again.
-    fn undo(&mut self, ino: Ino, change: &Change) -> Vec<u8> {
-        match (change, &mut self.inodes[ino as usize]) {
+    fn undo(&mut self, ino: Ino, pending: &Pending) -> Vec<u8> {
+        match (&pending.change, &mut self.inodes[ino as usize]) {
             (Change::Write { offset, len, old, old_len }, Some(Inode { body: Body::File(image), .. })) => {
                 let bytes = image.slice(*offset, *len);
                 image.resize(*old_len);
@@ -113,6 +113,9 @@ impl FileSystem {
                 image.resize(*old_len);
                 if !tail.is_empty() {
                     image.write(*len, tail);
+                }
+                if let Some(pages) = &pending.far_tail {
+                    image.restore(pages);
                 }
                 Vec::new()
             }

@@ -222,11 +222,14 @@ impl FileSystem {
         let old_len = image.len();
         let old_space = image.space();
         let tail = image.tail(len).into_boxed_slice();
+        let far_tail = Some(image.far_tail(len)).filter(|pages| !pages.is_empty()).map(Into::into);
         image.resize(len);
         let space = image.space();
         inode.undo_bytes += tail.len();
         let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
-        inode.pending.push(Pending::new(doer, order, Change::Resize { len, old_len, tail }));
+        let mut pending = Pending::new(doer, order, Change::Resize { len, old_len, tail });
+        pending.far_tail = far_tail;
+        inode.pending.push(pending);
         inode.touch(doer.process);
         if inode.links > 0 {
             self.used = self.used + space as u64 - old_space as u64;

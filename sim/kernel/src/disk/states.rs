@@ -8,6 +8,7 @@
 
 use super::change::{Change, Pending};
 use super::fates::{Chooser, Fate, Fates, Sector, Tear, sectors};
+use super::image::{NEAR_PAGES, PAGE};
 use super::linux::Ledger;
 use super::{Body, FileSystem, Ino, Inode, ROOT};
 use std::collections::{BTreeMap, BTreeSet};
@@ -243,7 +244,14 @@ impl Digest {
         match &inode.body {
             Body::File(image) => {
                 self.number(0);
-                self.text(&image.slice(0, image.len()));
+                self.text(&image.slice(0, NEAR_PAGES * PAGE));
+                if image.len() > NEAR_PAGES * PAGE {
+                    self.number(image.len() as u64);
+                    for (number, page) in image.far_tail(0).into_iter().filter(|(_, page)| **page != [0; PAGE]) {
+                        self.number(number as u64);
+                        self.text(&*page);
+                    }
+                }
             }
             Body::Directory(entries) => {
                 self.number(1 + entries.len() as u64);

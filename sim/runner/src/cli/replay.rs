@@ -29,6 +29,9 @@ pub struct ReplayArgs {
     /// Prints every event.
     #[arg(long, conflicts_with = "json")]
     trace: bool,
+    /// Prints the system calls of a node's programs to the error output.
+    #[arg(long, value_name = "NODE")]
+    strace: Option<String>,
     /// For the recording of a real node: stops after this event, and prints the actor's state.
     #[arg(long, value_name = "EVENT")]
     until: Option<u64>,
@@ -51,6 +54,9 @@ struct Earlier {
 pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let what = &args.token_or_file;
     if first_bytes(what).is_some_and(|start| start.starts_with(OF_NODE)) {
+        if args.strace.is_some() {
+            return Err(Error::usage("--strace is for simulated runs, and this is the recording of a real node"));
+        }
         return of_node(session, args);
     }
     if args.until.is_some() {
@@ -65,7 +71,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
     // The plan of a shrunk file would only repeat that file.
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
-    let finished = run::one(session, scenario, seed, is_quiet, keep, &args.limit.start())?;
+    let finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &args.limit.start())?;
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
     let changed = earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests));

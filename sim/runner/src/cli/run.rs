@@ -29,6 +29,9 @@ pub struct RunArgs {
     /// Prints every event.
     #[arg(long, conflicts_with = "json", help_heading = "Output")]
     trace: bool,
+    /// Prints the system calls of a node's programs to the error output.
+    #[arg(long, value_name = "NODE", conflicts_with = "real", help_heading = "Output")]
+    strace: Option<String>,
     /// Runs the seed twice in lock-step, together with a copied world, and reports the first difference.
     #[arg(long, conflicts_with = "real")]
     check_determinism: bool,
@@ -67,7 +70,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     let scenario = session.load(&args.what.file)?;
     let seed = args.what.seed.or(scenario.seed).unwrap_or(0);
     let limit = args.limit.start();
-    let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace), &limit)?;
+    let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace), args.strace.as_deref(), &limit)?;
     let mut verdict = finished.verdict.clone();
     // The further runs of a seed that has exceeded the limit would take as long.
     let checks_determinism = args.check_determinism && verdict.is_reproducible();
@@ -110,10 +113,15 @@ pub fn one(
     seed: u64,
     is_quiet: bool,
     keep: Keep,
+    traced_node: Option<&str>,
     limit: &RunLimit,
 ) -> Result<FinishedRun, Error> {
     let drawn = scenario.draw(seed, keep.trace, keep.narrate).map_err(Error::usage)?;
     let mut engine = scenario.checked_engine(session.registry, &drawn);
+    if let Some(node) = traced_node {
+        check_traceable(&scenario.sized(seed).node_names(), node)?;
+        engine.trace_calls(node);
+    }
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
@@ -124,6 +132,13 @@ pub fn one(
     });
     limit.diagnose_disk(scenario, session.registry, &mut finished);
     Ok(finished)
+}
+
+fn check_traceable(nodes: &[String], node: &str) -> Result<(), Error> {
+    if nodes.iter().any(|known| known == node) {
+        return Ok(());
+    }
+    Err(Error::usage(format!("this run has no node {node:?}: give --strace one of {}", nodes.join(", "))))
 }
 
 fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {

@@ -5,6 +5,7 @@
 use super::{End, Engine, Phase};
 use crate::judge::Judge;
 use crate::liveness::Check;
+use crate::system_calls::trace;
 use contract::{NodeId, Observed};
 use kernel::World;
 use std::collections::{BTreeSet, VecDeque};
@@ -35,7 +36,11 @@ impl Engine {
     /// Runs the copies. The first one that fails replaces this run.
     pub(super) fn run_copies(&mut self) {
         for mut copy in std::mem::take(&mut self.copies) {
+            if let (Some(_), Some(Check { at, .. })) = (&self.judge.calls.traced_node, &copy.check) {
+                trace(format_args!("--- a liveness check continues a copy of the run from {at}"));
+            }
             copy.run_out();
+            self.judge.calls.add_copy(&copy.judge.calls);
             for exit in &copy.judge.error_exits {
                 exit.clone().add_to(&mut self.judge.error_exits);
             }

@@ -7,6 +7,8 @@ use scenario::units::counted;
 
 /// The most distinct error exits of one scenario in a brief report.
 const EXITS_SHOWN: usize = 20;
+/// The most answers that differ from Linux in a brief summary.
+const GAPS_SHOWN: usize = 8;
 
 /// How much a report says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,14 +95,20 @@ impl<'t> Digest<'t> {
     /// What deserves a look although it fails no run.
     pub fn notices(self, detail: Detail) -> Vec<String> {
         let Tally { notices, counts, .. } = self.0;
+        let gaps = |most| notices.unsimulated.lines(counts.runs, "used what is not simulated", most);
         let exits = |most| notices.error_exits.lines(counts.runs, "had an error exit", most);
         let excuses = |most| notices.excuses.lines(counts.runs, "had a check excused", most);
         match detail {
-            Detail::Brief if self.is_excused() => [self.0.warnings(), exits(EXITS_SHOWN), excuses(1)].concat(),
-            Detail::Brief => [self.0.warnings(), exits(EXITS_SHOWN), Vec::from_iter(self.usual_doubt())].concat(),
+            Detail::Brief if self.is_excused() => {
+                [self.0.warnings(), exits(EXITS_SHOWN), gaps(GAPS_SHOWN), excuses(1)].concat()
+            }
+            Detail::Brief => {
+                [self.0.warnings(), exits(EXITS_SHOWN), gaps(GAPS_SHOWN), Vec::from_iter(self.usual_doubt())].concat()
+            }
             Detail::Full => {
                 let doubts = notices.doubts.lines(counts.runs, "proved nothing", usize::MAX);
-                [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), excuses(usize::MAX), doubts].concat()
+                [self.0.warnings_up_to(usize::MAX), exits(usize::MAX), gaps(usize::MAX), excuses(usize::MAX), doubts]
+                    .concat()
             }
         }
     }

@@ -21,6 +21,7 @@ pub(super) struct Notices {
     pub doubts: Distinct,
     pub unexplained_stalls: Distinct,
     pub error_exits: Distinct,
+    pub unsimulated: Distinct,
 }
 
 /// Notices of one kind, by their signatures.
@@ -39,6 +40,9 @@ impl Notices {
     pub fn add(&mut self, run: &RunResult) {
         for exit in &run.error_exits {
             self.error_exits.add(exit.signature(), &exit.to_string(), run.seed);
+        }
+        for answer in &run.unsimulated {
+            self.unsimulated.add(answer.summary(), &answer.summary(), run.seed);
         }
         if run.failed() {
             return;

@@ -46,6 +46,7 @@ fn scenario(tally: &Tally) -> Value {
         "scenario": tally.path, "verdict": Digest::of(tally).word(), "why": why, "negative": tally.is_negative(),
         "blame": Digest::of(tally).failure().map(|(blame, _)| blame),
         "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
+        "unsimulated": tally.notices.unsimulated.list(),
         "tested": tally.tested.to_json(), "tested_restarts": tally.tested.restarts(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),

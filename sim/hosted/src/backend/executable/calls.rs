@@ -11,7 +11,8 @@ use crate::abi::syscall::{DataCall, DescriptorCall, FutexWait, Incoming, SocketC
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, decode_remote, private};
 use crate::linux::Next;
-use crate::linux::call::{Call, Reply, Stop, Wait, errno, refuse};
+use crate::linux::call::{Call, Reply, Stop, Wait, errno, lack};
+use crate::linux::encoding::to_text;
 use crate::setup::Command;
 use libc::*;
 use std::cell::RefCell;
@@ -39,7 +40,9 @@ impl Node {
     pub(super) fn attempt(&mut self, thread: &mut Thread, mut call: Call) -> bool {
         let registers = thread.context.system_call();
         let is_vfork = call.number == SYS_vfork || call.number == SYS_clone && registers[1] as i32 & CLONE_VFORK != 0;
-        let next = match self.answer_here(thread, &registers) {
+        let answer = self.answer_here(thread, &registers).map(|reply| self.os.answer_gap(reply));
+        let is_answered = answer.is_some();
+        let next = match answer {
             Some(Ok(child)) if is_vfork => {
                 self.os.threads.suspend(Wait::Vfork(child as u32), None);
                 Next::Yield(child as isize)
@@ -47,9 +50,14 @@ impl Node {
             Some(Ok(result)) => self.os.attempt(&mut call, &Syscall::Answered(Ok(result))),
             Some(Err(Stop::Errno(number))) => self.os.attempt(&mut call, &Syscall::Answered(Err(Errno(number)))),
             Some(Err(Stop::Refused(refusal))) => self.os.refuse(&refusal),
-            Some(Err(Stop::Wait { .. })) => unreachable!("none of these calls waits"),
+            Some(Err(Stop::Wait { .. } | Stop::Gap(_))) => {
+                unreachable!("none of these calls waits, and gaps are answered")
+            }
             None => self.pass_on(thread, &mut call, &registers),
         };
+        if is_answered {
+            self.os.trace_call(&registers, &Syscall::Other, next);
+        }
         match next {
             Next::Return(result) | Next::Yield(result) => thread.context[REG_RAX] = result as usize,
             Next::Retry => thread.call = Some(call),
@@ -80,7 +88,9 @@ impl Node {
                 }
                 _ => {}
             }
-            self.os.attempt(call, &syscall)
+            let next = self.os.attempt(call, &syscall);
+            self.os.trace_call(registers, &syscall, next);
+            next
         })
     }
 
@@ -88,10 +98,12 @@ impl Node {
         let [number, a, b, c, ..] = *registers;
         let memory = self.space(thread).link.memory;
         let level = table::level(number as i64);
+        if !thread.context.is_native_call() {
+            return Some(lack(ENOSYS, "a 32-bit system call", "use a build for x86-64"));
+        } else if let Err(error) = self.os.check_flags(registers) {
+            return Some(Err(error.into()));
+        }
         let result = match number as i64 {
-            _ if !thread.context.is_native_call() => {
-                return Some(refuse("a 32-bit system call", "use a build for x86-64"));
-            }
             ..0 | private::SPAWN.. => Err(Errno(ENOSYS)),
             SYS_exit if memory.write(thread.exit_word, &[0; 4]).is_ok() => {
                 let key = self.space(thread).futex_key(thread.space, thread.exit_word);
@@ -149,7 +161,7 @@ impl Node {
             _ if has(CLONE_PIDFD) || has(CLONE_SETTLS) && thread_pointer >= USABLE.end => return errno(EINVAL),
             OF_THREAD if has(CLONE_VM) && !has(CLONE_VFORK) => self.os.spawn(None)?,
             0 => self.os.fork()?,
-            _ => return refuse(format!("`clone` with the flags {flags:#x}"), "use plain threads and processes"),
+            _ => return lack(EINVAL, format!("`clone` with the flags {flags:#x}"), "use plain threads and processes"),
         };
         let mut child = Thread {
             id,
@@ -183,11 +195,12 @@ impl Node {
 
     fn sys_execve(&mut self, thread: &mut Thread, &[_, path, args, env, ..]: &Registers) -> Reply {
         let memory = self.space(thread).link.memory;
-        let path = String::from_utf8_lossy(&memory.string(path, PATH_MAX as usize)?).into_owned();
+        let path = to_text(&memory.string(path, PATH_MAX as usize)?);
         let mut command = Command { path, args: strings(memory, args)?, env: strings(memory, env)? };
         let loaded = loader::load(&mut self.os, &mut command)?;
         self.os.count_start()?;
         self.os.outside.narrate(format_args!("runs {}", command.path.escape_debug()));
+        self.os.trace_remark(format_args!("runs {:?} with {:?}", command.path, command.args));
         self.abandon_mutexes(thread);
         *thread = self.adopt(loaded);
         Ok(0)

@@ -8,6 +8,7 @@ use crate::abi::{Errno, PAGE, STACK};
 use crate::backend::region::{self, WRITABLE};
 use crate::linux::Os;
 use crate::linux::call::{Stop, errno};
+use crate::linux::encoding;
 use crate::linux::mounted::Contents;
 use crate::setup::Command;
 use crate::shortage::{NO_MEMORY, Needed};
@@ -49,14 +50,14 @@ pub(super) fn load(os: &mut Os, command: &mut Command) -> Result<Loaded, Stop> {
             Format::Script(words) => words,
         };
         let script = std::mem::replace(&mut command.path, String::from_utf8_lossy(&words[0]).into_owned());
-        let first = words.iter().cloned().chain([script.into_bytes()]).flat_map(CString::new);
+        let first = words.iter().cloned().chain([encoding::to_bytes(&script).into_owned()]).flat_map(CString::new);
         command.args.splice(..command.args.len().min(1), first);
     }
     errno(libc::ELOOP)
 }
 
 fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
-    let found = os.find_executable(path.as_bytes())?;
+    let found = os.find_executable(&encoding::to_bytes(path))?;
     let (source, copy) = match found.contents {
         Contents::Mounted(file) => (file.source.clone(), None),
         Contents::Stored(bytes) => {

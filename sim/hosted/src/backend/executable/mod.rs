@@ -36,6 +36,7 @@ use std::sync::LazyLock;
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     has_processes: true,
     has_loader: true,
+    has_full_linux: true,
     delivers_faults: true,
     preempts_anywhere: true,
     ignores_sigpipe: false,

@@ -73,7 +73,7 @@ impl Backend for Node {
             let mut thread = self.threads.remove(&id.index()).expect("a thread that has ended is not run");
             let is_ready = loop {
                 let goes_on = self.advance(&mut thread) && self.is_alive(&thread);
-                if !goes_on || self.ended != Some(self.os.threads.ended) {
+                if !goes_on || self.os.process().is_stopped || self.ended != Some(self.os.threads.ended) {
                     break goes_on;
                 }
             };
@@ -97,7 +97,7 @@ impl Backend for Node {
 
 impl Node {
     pub fn new(mut os: Os) -> Node {
-        os.threads.spawn(None, crate::abi::MAIN_THREAD);
+        os.threads.spawn(None, os.process().id);
         Node {
             os,
             threads: BTreeMap::new(),

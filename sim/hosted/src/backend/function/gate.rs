@@ -207,9 +207,11 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
         if pages().is_dirty() && call.number != private::SPIN && !os.write_back(pages().take_dirty()) {
             return Next::Retry;
         } else if matches!(syscall, Syscall::Other) && table::level(call.number) == Level::Mapping {
-            *syscall = Syscall::Answered(pages().answer(os, registers));
+            *syscall = Syscall::Answered(os.check_flags(registers).and_then(|()| pages().answer(os, registers)));
         }
-        os.attempt(call, syscall)
+        let next = os.attempt(call, syscall);
+        os.trace_call(registers, syscall, next);
+        next
     };
     catch_unwind(AssertUnwindSafe(attempt)).unwrap_or_else(|payload| {
         os.end = Some(End::Unwound(payload));

@@ -31,6 +31,7 @@ use std::sync::LazyLock;
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     has_processes: false,
     has_loader: false,
+    has_full_linux: false,
     delivers_faults: false,
     preempts_anywhere: false,
     ignores_sigpipe: true,

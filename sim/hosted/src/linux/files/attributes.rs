@@ -36,6 +36,13 @@ impl Os {
         *self.files.inodes.known.entry(inode).or_insert(stored.unwrap_or(created_at(inherited)))
     }
 
+    /// Reports an access that Linux would deny, because the mode lacks one of the bits `needed`.
+    pub(super) fn note_if_forbidden(&mut self, inode: u64, needed: u32) {
+        if !self.is_minimal && self.attributes(inode).permissions.is_some_and(|mode| mode & needed != needed) {
+            self.note_ignored("a file mode that denies access");
+        }
+    }
+
     pub(super) fn links(&mut self, inode: u64) -> u32 {
         match self.stored(inode) {
             Some(id) => self.outside.inode_metadata(id).links.saturating_sub(self.files.specials.hidden_names(inode)),
@@ -59,6 +66,7 @@ impl Os {
     pub(super) fn note_created(&mut self, path: &str, mode: i32) {
         let Ok(stat) = self.stat_stored(path) else { return };
         self.note_entry(path);
+        self.notify_entry(path, stat, libc::IN_CREATE);
         let permissions = Some(mode as u32 & PERMISSIONS & !self.process().umask);
         let new = Attributes { permissions, ..created_at(self.clock(libc::CLOCK_REALTIME)) };
         self.files.inodes.links.remove(&stat.inode);
@@ -73,6 +81,7 @@ impl Os {
     /// This name has been added to its directory, or removed.
     pub(super) fn note_entry(&mut self, path: &str) {
         if let Ok(directory) = self.stat_path(parent(path)) {
+            self.note_if_forbidden(directory.inode, libc::S_IWUSR);
             self.note_modified(directory.inode);
         }
     }

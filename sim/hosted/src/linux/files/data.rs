@@ -6,7 +6,7 @@ use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
 use crate::linux::Os;
-use crate::linux::call::{Reply, Stop, errno, exceed};
+use crate::linux::call::{Call, Reply, Stop, decline, errno, exceed};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
@@ -14,8 +14,9 @@ use contract::{DiskError, File, Open};
 use scenario::internal::Behaviour;
 use std::ops::Range;
 
-/// The simulated disk keeps a file in memory, with an entry for each page of a hole.
-const FILE_BYTES_MAX: u64 = 1 << 30;
+/// This is the largest file of ext4.
+const FILE_BYTES_MAX: u64 = (16 << 40) - 4096;
+const MINIMAL_FILE_BYTES_MAX: u64 = 1 << 30;
 /// With `O_DIRECT`, offsets, addresses and lengths are multiples of this.
 const DIRECT_BYTES: u64 = 512;
 
@@ -28,8 +29,7 @@ impl Os {
             }
             DataCall::WriteAt { from, offset } => {
                 let offset = unsigned(offset)?;
-                let written = self.write_file(self.file_at(descriptor, libc::ESPIPE)?, offset, from?)?;
-                Ok((written.end - written.start) as usize)
+                self.write_at(self.file_at(descriptor, libc::ESPIPE)?, offset, from?, 0)
             }
             DataCall::List { into } => self.read_directory(descriptor, into),
             DataCall::Seek { by, whence } => self.seek_file(descriptor, by, whence),
@@ -41,6 +41,33 @@ impl Os {
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
         }
+    }
+
+    /// Answers `pwritev2`.
+    pub(in crate::linux) fn write_with_flags(
+        &mut self,
+        call: &mut Call,
+        descriptor: i32,
+        from: Source<'_>,
+        offset: i64,
+        flags: i32,
+    ) -> Reply {
+        match (self.file_at(descriptor, libc::ESPIPE), offset) {
+            (Ok(open), -1) => self.file_write(open.handle, open.id, from, flags),
+            (Err(_), -1) => self.write(call, self.handle(descriptor)?, from),
+            (open, _) => self.write_at(open?, unsigned(offset)?, from, flags),
+        }
+    }
+
+    pub(super) fn write_at(&mut self, open: Descriptor, offset: u64, from: Source<'_>, flags: i32) -> Reply {
+        self.write_file(open, offset, from, flags).map(|written| (written.end - written.start) as usize)
+    }
+
+    pub(in crate::linux) fn bytes_after_offset(&mut self, id: FileId) -> Reply {
+        if self.files[id].is_directory() {
+            return errno(libc::ENOTTY);
+        }
+        Ok(self.file_len(id)?.saturating_sub(self.files[id].offset) as usize)
     }
 
     pub(super) fn read_file(&mut self, open: Descriptor, offset: u64, into: Sink<'_>) -> Reply {
@@ -60,6 +87,7 @@ impl Os {
             return Ok(0);
         }
         let count = self.outside.read_at(file, offset, &mut bytes)?;
+        self.notify_open(open.id, libc::IN_ACCESS);
         Ok(into.scatter(0, &bytes[..count])?)
     }
 
@@ -75,30 +103,48 @@ impl Os {
     }
 
     /// Returns where the bytes went. With `O_APPEND` Linux ignores the offset, even that of `pwrite`.
-    pub(super) fn write_file(&mut self, open: Descriptor, offset: u64, from: Source<'_>) -> Result<Range<u64>, Stop> {
+    /// The `flags` are those of `pwritev2`.
+    pub(super) fn write_file(
+        &mut self,
+        open: Descriptor,
+        offset: u64,
+        from: Source<'_>,
+        flags: i32,
+    ) -> Result<Range<u64>, Stop> {
         let (Kind::Regular { file, syncs }, true) = (&self.files[open.id].kind, self.may_write(open)) else {
             return errno(libc::EBADF);
         };
         let file = *file;
-        let syncs = *syncs;
+        let syncs = *syncs || flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0;
         let bytes = from.gather(0, usize::MAX)?;
         if bytes.is_empty() {
             return Ok(offset..offset);
         }
-        let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0;
+        let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0 || flags & libc::RWF_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
         self.check_alignment(open, start, from.ranges())?;
-        check_len(start + bytes.len() as u64)?;
+        self.check_len(start + bytes.len() as u64)?;
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
         }
         let count =
             if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
         self.note_modified(self.files[open.id].inode);
+        self.notify_open(open.id, libc::IN_MODIFY);
         if syncs {
             self.sync_written(file, start..start + count as u64)?;
         }
         Ok(start..start + count as u64)
+    }
+
+    fn check_len(&self, len: u64) -> Result<(), Stop> {
+        if self.is_minimal && len > MINIMAL_FILE_BYTES_MAX {
+            return exceed(
+                format!("a file of {len} bytes"),
+                "configure smaller files: the limit is 1 GiB, and holes count",
+            );
+        }
+        if len > FILE_BYTES_MAX { errno(libc::EFBIG) } else { Ok(()) }
     }
 
     fn check_alignment(
@@ -137,7 +183,10 @@ impl Os {
             // Linux allows a file system to report no holes.
             libc::SEEK_DATA | libc::SEEK_HOLE if by as u64 >= self.file_len(id)? => return errno(libc::ENXIO),
             libc::SEEK_DATA => by,
-            libc::SEEK_HOLE => self.file_len(id)? as i64,
+            libc::SEEK_HOLE => {
+                self.note_difference("SEEK_HOLE", "the end of the file");
+                self.file_len(id)? as i64
+            }
             _ => return errno(libc::EINVAL),
         };
         let file = &mut self.files[id];
@@ -164,7 +213,9 @@ impl Os {
     fn truncate_file(&mut self, descriptor: i32, len: u64) -> Reply {
         let open = self.file_at(descriptor, libc::EINVAL)?;
         match self.files[open.id].kind {
-            Kind::Regular { file, .. } if self.may_write(open) => self.set_len(file, self.files[open.id].inode, len),
+            Kind::Regular { file, .. } if self.may_write(open) => self
+                .set_len(file, self.files[open.id].inode, len)
+                .inspect(|_| self.notify_open(open.id, libc::IN_MODIFY)),
             _ => errno(libc::EINVAL),
         }
     }
@@ -181,7 +232,7 @@ impl Os {
         let file = self.outside.open(&target.path, Open::Write)?;
         let reply = self.set_len(file, stat.inode, len);
         self.outside.close(file);
-        reply
+        reply.inspect(|_| self.notify_path(&target.path, stat, libc::IN_MODIFY))
     }
 
     /// It reserves all holes of the file, also those outside the range, and nothing beyond the end.
@@ -196,9 +247,17 @@ impl Os {
         let grows = match mode {
             0 => offset + len > self.outside.len(file)?,
             libc::FALLOC_FL_KEEP_SIZE => false,
-            _ => return errno(libc::EOPNOTSUPP),
+            _ if mode & libc::FALLOC_FL_PUNCH_HOLE != 0 => {
+                return decline(libc::EOPNOTSUPP, "the flag FALLOC_FL_PUNCH_HOLE");
+            }
+            libc::FALLOC_FL_ZERO_RANGE => return decline(libc::EOPNOTSUPP, "the flag FALLOC_FL_ZERO_RANGE"),
+            _ => return decline(libc::EOPNOTSUPP, format!("the mode {mode:#x} of `fallocate`")),
         };
+        if mode != 0 && !self.is_minimal && offset + len > self.outside.len(file)? {
+            self.note_ignored("reserving space beyond the end of a file");
+        }
         self.outside.set_sparse(file, false)?;
+        self.notify_open(open.id, libc::IN_MODIFY);
         if grows { self.resize_file(file, self.files[open.id].inode, offset + len) } else { Ok(0) }
     }
 
@@ -211,7 +270,7 @@ impl Os {
     }
 
     fn resize_file(&mut self, file: File, inode: u64, len: u64) -> Reply {
-        check_len(len)?;
+        self.check_len(len)?;
         self.outside.truncate(file, len)?;
         self.note_modified(inode);
         Ok(0)
@@ -258,11 +317,4 @@ impl Os {
 
 fn unsigned(number: i64) -> Result<u64, Stop> {
     u64::try_from(number).or(errno(libc::EINVAL))
-}
-
-fn check_len(len: u64) -> Result<(), Stop> {
-    if len <= FILE_BYTES_MAX {
-        return Ok(());
-    }
-    exceed(format!("a file of {len} bytes"), "configure smaller files: the limit is 1 GiB, and holes count")
 }

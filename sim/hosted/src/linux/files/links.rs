@@ -1,6 +1,7 @@
 //! The calls on symbolic links, and the paths of named pipes and Unix sockets.
 
-use super::paths::{Lookup, path_text};
+use super::encoding::to_bytes;
+use super::paths::Lookup;
 use super::special::Special;
 use crate::abi::memory::{Out, Sink, Text};
 use crate::abi::syscall::PathAt;
@@ -9,7 +10,7 @@ use crate::linux::call::{Reply, Stop, errno};
 
 impl Os {
     pub(super) fn make_link(&mut self, target: Text<'_>, path: PathAt<'_>) -> Reply {
-        let link = Special::Link(path_text(&target.to_vec()?)?.to_owned());
+        let link = Special::Link(self.path_text(&target.to_vec()?)?);
         self.add_special(path.start, &path.text.to_vec()?, link, 0o777).map(|_| 0)
     }
 
@@ -23,8 +24,9 @@ impl Os {
         }
         let link = self.look_up(path, Lookup::NoFollow)?;
         let Some(Special::Link(target)) = self.special(link.stat()?.inode) else { return errno(libc::EINVAL) };
+        let target = to_bytes(&target);
         let count = target.len().min(into.len());
-        into.write_at(0, &target.as_bytes()[..count])?;
+        into.write_at(0, &target[..count])?;
         Ok(count)
     }
 
@@ -33,7 +35,8 @@ impl Os {
         let target = self.target(path)?;
         target.stat()?;
         let text = format!("/{}\0", target.path);
-        into.scatter(0, text.as_bytes())?;
+        let text = to_bytes(&text);
+        into.scatter(0, &text)?;
         Ok(text.len())
     }
 

@@ -1,6 +1,7 @@
 //! `getdents64`. Linux promises no order, so the seed draws one.
 
 use super::Kind;
+use super::encoding::to_bytes;
 use super::paths::{Location, join, parent};
 use super::provided::Provided;
 use super::special::{REGISTER, Special};
@@ -87,11 +88,12 @@ impl Os {
 impl Entry {
     /// A `dirent64`. `next` is the offset of the entry after it.
     fn record(&self, next: u64) -> Vec<u8> {
-        let len = (HEADER_BYTES + self.name.len() + 1).next_multiple_of(align_of::<libc::dirent64>());
+        let name = to_bytes(&self.name);
+        let len = (HEADER_BYTES + name.len() + 1).next_multiple_of(align_of::<libc::dirent64>());
         let inode = self.inode.to_ne_bytes();
         let next = next.to_ne_bytes();
         let size = (len as u16).to_ne_bytes();
-        let mut record = [&inode[..], &next, &size, &[self.kind], self.name.as_bytes()].concat();
+        let mut record = [&inode[..], &next, &size, &[self.kind], &name].concat();
         record.resize(len, 0);
         record
     }

@@ -16,11 +16,14 @@ use crate::shortage::{NO_MEMORY, Needed};
 use contract::DiskError;
 use contract::disk::Storage;
 use contract::machine::DiskTiming;
+use scenario::internal::Blame;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 const CHUNK: u64 = 256 << 10;
+/// Filling a page cache reads the holes of its file too, which takes real time.
+const MAPPED_FILE_BYTES_MAX: u64 = 64 << 30;
 
 /// What one call of `mmap` has mapped.
 pub struct View {
@@ -107,6 +110,11 @@ impl Os {
             Change::Appended => old_len..len,
             Change::Resized => return Ok(()),
         };
+        if end.saturating_sub(start) > MAPPED_FILE_BYTES_MAX {
+            let limit = MAPPED_FILE_BYTES_MAX >> 30;
+            self.fail_as(Blame::Limit, format!("a mapped file has more than {limit} GiB: configure a smaller one"));
+            return Err(DiskError::Io);
+        }
         while start < end {
             let mut bytes = vec![0; CHUNK.min(end - start) as usize];
             let count @ 1.. = self.outside.read_at(view.file, start, &mut bytes)? else { return Err(DiskError::Io) };

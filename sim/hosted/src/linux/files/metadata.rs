@@ -3,6 +3,7 @@
 //! Modes are reported but not enforced, and reading changes no time.
 
 use super::attributes::{PERMISSIONS, created_at};
+use super::encoding::to_bytes;
 use super::paths::{Lookup, NAME_MAX, device};
 use super::provided::Provided;
 use super::special::Special;
@@ -10,7 +11,7 @@ use crate::abi::USER;
 use crate::abi::plain::zeroed;
 use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::linux::Os;
-use crate::linux::call::{Reply, Stop, duration, errno};
+use crate::linux::call::{Reply, Stop, decline, duration, errno};
 use crate::linux::descriptors::Object;
 use crate::volume::Volume;
 use contract::Duration;
@@ -64,9 +65,19 @@ impl Os {
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
             MetadataCall::SetTimes { times } => self.set_times(subject, times.read_optional()?)?,
             // As on a file system without extended attributes.
-            MetadataCall::Attribute => return errno(libc::ENOTSUP),
+            MetadataCall::Attribute => return decline(libc::ENOTSUP, "an extended attribute"),
             MetadataCall::ListAttributes => {}
             MetadataCall::SetOwner { user, group } => check_owner([user, group])?,
+        }
+        match (operation, subject) {
+            (MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. } | MetadataCall::SetOwner { .. }, _) => {
+                self.notify_attributes(file)
+            }
+            // The owner's bits of a mode are those of `access`, shifted.
+            (MetadataCall::Access { mode }, Subject::Stored { stat, .. }) => {
+                self.note_if_forbidden(stat.inode, (mode as u32) << 6)
+            }
+            _ => {}
         }
         Ok(0)
     }
@@ -88,8 +99,7 @@ impl Os {
             let path = self.process().working.path.clone();
             return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
         }
-        let lookup = if flags & libc::AT_SYMLINK_NOFOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow };
-        let target = self.look_up(path, lookup)?;
+        let target = self.look_up(path, Lookup::of_flags(flags))?;
         let stat = target.stat()?;
         Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
     }
@@ -145,7 +155,7 @@ impl Os {
                 let declared = self.setup.capabilities.default_permissions;
                 let permissions = |usual| attributes.permissions.or(declared).unwrap_or(usual);
                 let (mode, len) = match self.special(inode) {
-                    Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, target.len() as u64),
+                    Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, to_bytes(&target).len() as u64),
                     Some(Special::Socket) => (libc::S_IFSOCK | permissions(0o755), 0),
                     Some(Special::Fifo) => (libc::S_IFIFO | permissions(0o644), 0),
                     None if directory => (libc::S_IFDIR | permissions(0o755), BLOCK_BYTES),
@@ -178,7 +188,7 @@ impl Os {
     }
 
     /// The file system that the program is told about. An abstract profile passes for ext4.
-    pub(super) fn linux_fs(&self) -> LinuxFs {
+    pub(in crate::linux) fn linux_fs(&self) -> LinuxFs {
         self.outside.conditions.disk.linux.unwrap_or(LinuxFs::Ext4)
     }
 }

@@ -4,23 +4,31 @@
 //! `stat` and `len`, which are free, and then makes only the disk calls that Linux would need the device for.
 
 mod attributes;
+mod copy;
 mod data;
+mod defaults;
+pub mod encoding;
+mod inotify;
 mod links;
 mod listing;
 mod locks;
 pub mod mapped;
 mod metadata;
+mod missing;
 pub mod mounted;
 mod names;
+mod network;
 mod open;
 mod paths;
+mod processes;
 mod provided;
 pub mod robust;
 mod special;
 mod system;
+mod watches;
 
 use super::Os;
-use super::call::{Call, Reply, Stop, errno, refuse};
+use super::call::{Call, Reply, Stop, errno, lack};
 use super::descriptors::Object;
 use super::ids::{FileId, Handle};
 use crate::abi::memory::{Sink, Source};
@@ -40,6 +48,7 @@ pub struct Files {
     mutexes: robust::Mutexes,
     specials: special::Specials,
     layer: provided::Layer,
+    pub(super) watchers: watches::Watchers,
     /// The files of this machine that have been reported.
     inputs: BTreeSet<String>,
     /// When a provided file was first read. `/proc` gives that as the start of the process.
@@ -48,6 +57,8 @@ pub struct Files {
     booted: contract::Duration,
     /// The boot id is the boot time in milliseconds as of the first read, so that a clock jump does not change it.
     boot_id: Option<u64>,
+    /// Each read draws this anew, for `/proc/sys/kernel/random/uuid`.
+    uuid_seed: u64,
 }
 
 /// An open file description.
@@ -57,6 +68,7 @@ pub struct OpenFile {
     /// In a directory it counts entries.
     offset: u64,
     kind: Kind,
+    is_writable: bool,
 }
 
 enum Kind {
@@ -81,12 +93,14 @@ impl Os {
         match operation {
             NameCall::Open { path, flags, mode } => match call.held {
                 Some(fifo) => self.finish_opening(fifo),
-                None => self.open_path(call, path, flags, mode),
+                None => self.open_path(call, path, flags, mode).or_else(|stop| self.explain_missing(path, stop)),
             },
             NameCall::MakeNode { path, mode } if mode as u32 & libc::S_IFMT == libc::S_IFIFO => {
                 self.make_fifo(path, mode)
             }
-            NameCall::MakeNode { .. } => refuse("`mknod` for anything but a named pipe", "use `open` or `bind`"),
+            NameCall::MakeNode { .. } => {
+                lack(libc::EPERM, "`mknod` for anything but a named pipe", "use `open` or `bind`")
+            }
             NameCall::MakeDirectory { path, mode } => self.make_directory(path, mode),
             NameCall::Remove { path, flags: 0 } => self.remove_file(path),
             NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),
@@ -113,8 +127,8 @@ impl Os {
         Ok(count)
     }
 
-    pub(super) fn file_write(&mut self, handle: Handle, id: FileId, from: Source<'_>) -> Reply {
-        let written = self.write_file(Descriptor { handle, id }, self.files[id].offset, from)?;
+    pub(super) fn file_write(&mut self, handle: Handle, id: FileId, from: Source<'_>, flags: i32) -> Reply {
+        let written = self.write_file(Descriptor { handle, id }, self.files[id].offset, from, flags)?;
         self.files[id].offset = written.end;
         Ok((written.end - written.start) as usize)
     }
@@ -122,7 +136,13 @@ impl Os {
     /// Releases a file whose last descriptor has been closed.
     pub(super) fn file_close(&mut self, id: FileId) {
         self.release_locks(id);
-        if let Some(OpenFile { kind: Kind::Regular { file, .. }, .. }) = self.files.open[id.0].take() {
+        let mask = if self.files[id].is_writable { libc::IN_CLOSE_WRITE } else { libc::IN_CLOSE_NOWRITE };
+        self.notify_open(id, mask);
+        let closed = self.files.open[id.0].take().expect("the file is open");
+        if closed.location.is_removed {
+            self.notify_if_deleted(closed.inode, closed.is_directory());
+        }
+        if let Kind::Regular { file, .. } = closed.kind {
             contract::disk::Storage::close(&mut self.outside, file);
         }
     }

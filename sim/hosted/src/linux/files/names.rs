@@ -34,6 +34,7 @@ impl Os {
         let result = self.outside.rmdir(&target.path);
         if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
+            self.notify_entry(&target.path, stat, libc::IN_DELETE);
         }
         Ok(result.map(|()| 0)?)
     }
@@ -49,6 +50,7 @@ impl Os {
         let result = self.outside.unlink(&target.path);
         if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
+            self.notify_entry(&target.path, stat, libc::IN_DELETE);
         }
         Ok(result.map(|()| 0)?)
     }
@@ -72,6 +74,8 @@ impl Os {
         if result.is_ok() || self.stat_stored(&to.path).is_ok() {
             self.note_links(stat.inode, 1);
             self.note_entry(&to.path);
+            self.notify_links(stat);
+            self.notify_entry(&to.path, stat, libc::IN_CREATE);
         }
         Ok(result.map(|()| 0)?)
     }
@@ -105,6 +109,7 @@ impl Os {
         }
         let result = self.outside.rename(&from.path, &to.path);
         if result.is_ok() || self.stat_stored(&from.path).is_err() {
+            self.notify_renamed(&from.path, &to.path, moved);
             if let Some(replaced) = to.found {
                 self.forget_name(&to.path, replaced);
             }
@@ -118,6 +123,7 @@ impl Os {
             location.is_removed = true;
         }
         self.note_links(stat.inode, -1);
+        self.notify_links(stat);
         self.note_entry(path);
     }
 

@@ -1,12 +1,13 @@
 //! `open` and its flags.
 
+use super::missing::belongs_to_kernel;
 use super::paths::{Location, Lookup, Target, device};
 use super::provided::{Provided, is_provided};
 use super::special::Special;
 use super::{Kind, OpenFile};
 use crate::abi::syscall::PathAt;
 use crate::linux::Os;
-use crate::linux::call::{Call, Reply, Stop, errno};
+use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::Open;
@@ -29,6 +30,9 @@ impl Os {
         }
         let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
         let target = self.look_up(path, lookup)?;
+        if has(O_CREAT) && !self.is_minimal && belongs_to_kernel(&target.path) && is_provided(target.stat()?.inode) {
+            return errno(libc::EACCES);
+        }
         // An empty file must not silently take the place of a mounted one.
         let is_mounted =
             matches!(target.found.and_then(|stat| self.provided_inode(stat.inode)), Some(Provided::Mounted(_)));
@@ -47,7 +51,7 @@ impl Os {
         } else if has(O_DIRECTORY) && !stat.directory {
             return errno(libc::ENOTDIR);
         } else if has(O_TMPFILE) {
-            return errno(libc::EOPNOTSUPP);
+            return decline(libc::EOPNOTSUPP, "the flag O_TMPFILE");
         } else if let Some(object) = device(&target.path) {
             return Ok(self.open_object(object, flags)?.descriptor);
         }
@@ -64,9 +68,11 @@ impl Os {
             false if is_provided(stat.inode) && changes => return errno(libc::EACCES),
             false if is_provided(stat.inode) => self.open_provided(&target.path)?,
             false => {
+                self.note_if_forbidden(stat.inode, if changes { libc::S_IWUSR } else { libc::S_IRUSR });
                 let file = self.outside.open(&target.path, if changes { Open::Write } else { Open::Read })?;
                 if has(O_TRUNC) {
                     self.empty_file(file, stat).inspect_err(|_| self.outside.close(file))?;
+                    self.notify_path(&target.path, stat, libc::IN_MODIFY);
                 }
                 // `O_SYNC` includes the bit of `O_DSYNC`.
                 Kind::Regular { file, syncs: has(O_DSYNC) }
@@ -95,7 +101,8 @@ impl Os {
         let at = open.iter().position(Option::is_none).unwrap_or(open.len());
         open.resize_with(open.len().max(at + 1), || None);
         let location = Location { path: target.path, is_removed: false };
-        open[at] = Some(OpenFile { location, inode, offset: 0, kind });
+        open[at] = Some(OpenFile { location, inode, offset: 0, kind, is_writable: flags & O_ACCMODE != O_RDONLY });
+        self.notify_open(FileId(at), libc::IN_OPEN);
         Ok(self.open_object(Object::File(FileId(at)), flags)?.descriptor)
     }
 }

@@ -1,5 +1,6 @@
 //! From the paths of a program to those of the disk, which have no leading slash and no dots.
 
+use super::encoding::{to_bytes, to_text};
 use super::provided::{Provided, is_provided};
 use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
@@ -34,6 +35,13 @@ pub(crate) enum Lookup {
     Entry,
     /// The same, and only the disk counts: a program may create `/etc` although it seems to exist.
     StoredEntry,
+}
+
+impl Lookup {
+    /// The lookup of a call that takes `AT_SYMLINK_NOFOLLOW`.
+    pub fn of_flags(flags: i32) -> Lookup {
+        if flags & libc::AT_SYMLINK_NOFOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow }
+    }
 }
 
 /// The path of something that is open. It follows renames.
@@ -97,7 +105,7 @@ impl Os {
     }
 
     pub(super) fn resolve(&mut self, start: i32, bytes: &[u8], lookup: Lookup) -> Result<Target, Stop> {
-        let mut text = path_text(bytes)?.to_owned();
+        let mut text = self.path_text(bytes)?;
         let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
         let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
         self.load_specials(Volume::Disk)?;
@@ -158,7 +166,7 @@ impl Os {
             }
             REGISTER if path.is_empty() => errno(libc::EACCES),
             _ if path.is_empty() && name.starts_with(RECORDS) => errno(libc::EACCES),
-            _ if name.len() > NAME_MAX => errno(libc::ENAMETOOLONG),
+            _ if name.len() > NAME_MAX && to_bytes(name).len() > NAME_MAX => errno(libc::ENAMETOOLONG),
             _ => {
                 *path = join(path, name);
                 Ok(Last::Name)
@@ -218,6 +226,7 @@ impl Os {
         }
         self.prepare_parent(directory)?;
         self.outside.mkdir(directory)?;
+        self.move_watches(directory);
         // The program would not sync a name that has always been there. That of `/tmp` is synced along with its entries.
         if directory == TEMPORARY { Ok(()) } else { self.outside.sync_dir(parent(directory)) }
     }
@@ -243,24 +252,25 @@ impl Os {
 
     pub(super) fn working_directory(&self, into: Out<'_, u8>) -> Reply {
         let text = format!("/{}\0", self.process().working.path);
+        let text = to_bytes(&text);
         if self.process().working.is_removed {
             return errno(libc::ENOENT);
         } else if text.len() > into.len() {
             return errno(libc::ERANGE);
         }
-        into.write_at(0, text.as_bytes())?;
+        into.write_at(0, &text)?;
         Ok(text.len())
     }
-}
 
-pub fn path_text(bytes: &[u8]) -> Result<&str, Stop> {
-    let Ok(text) = str::from_utf8(bytes) else {
-        return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
-    };
-    match text.len() {
-        0 => errno(libc::ENOENT),
-        PATH_MAX.. => errno(libc::ENAMETOOLONG),
-        _ => Ok(text),
+    pub(super) fn path_text(&self, bytes: &[u8]) -> Result<String, Stop> {
+        if self.is_minimal && str::from_utf8(bytes).is_err() {
+            return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
+        }
+        match bytes.len() {
+            0 => errno(libc::ENOENT),
+            PATH_MAX.. => errno(libc::ENAMETOOLONG),
+            _ => Ok(to_text(bytes)),
+        }
     }
 }
 

@@ -26,9 +26,32 @@ pub(crate) enum Provided {
 pub struct Layer {
     /// The paths that have been looked up, by their inodes.
     paths: BTreeMap<u64, String>,
-    /// What the process `viewer` has found at a path. Making the system files takes long.
+    /// What has been found at a path while `view` was the same. Making the system files takes long.
     found: RefCell<BTreeMap<String, Option<Provided>>>,
-    viewer: Cell<u32>,
+    /// The reader, and the counts that change when a process or a thread comes or goes.
+    view: Cell<[u64; 4]>,
+}
+
+/// System files and links by their paths.
+#[derive(Default)]
+pub(super) struct Tree(pub BTreeMap<String, Provided>);
+
+impl Tree {
+    /// Appends a line to a file, which it creates if necessary.
+    pub fn line(&mut self, path: &str, text: impl std::fmt::Display) {
+        if let Provided::File(bytes) = self.0.entry(path.to_owned()).or_insert(Provided::File(Vec::new())) {
+            bytes.extend(format!("{text}\n").bytes());
+        }
+    }
+
+    pub fn link(&mut self, path: &str, target: impl Into<String>) {
+        self.0.insert(path.to_owned(), Provided::Link(target.into()));
+    }
+
+    /// Adds another tree below a directory.
+    pub fn graft(&mut self, directory: &str, other: Tree) {
+        self.0.extend(other.0.into_iter().map(|(name, provided)| (format!("{directory}/{name}"), provided)));
+    }
 }
 
 pub fn is_provided(inode: u64) -> bool {
@@ -50,11 +73,17 @@ impl Os {
         let mut names = path.split('/');
         if !matches!(names.next(), Some("etc" | "proc" | "sys" | "usr")) {
             return None;
-        } else if matches!(names.nth(1), Some("cwd" | "exe" | "fd")) {
+        } else if matches!(names.nth(1), Some("cwd" | "exe" | "fd")) || path == "proc/thread-self" {
             return self.system_file(path);
         }
         let mut found = self.files.layer.found.borrow_mut();
-        if self.files.layer.viewer.replace(self.process().id) != self.process().id {
+        let view = [
+            self.process().id.into(),
+            self.threads.started.into(),
+            self.threads.ended,
+            self.processes.iter().count() as u64,
+        ];
+        if self.files.layer.view.replace(view) != view {
             found.retain(|path, _| !path.starts_with("proc"));
         }
         found.entry(path.to_owned()).or_insert_with(|| self.system_file(path)).clone()

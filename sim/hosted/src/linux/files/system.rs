@@ -1,21 +1,18 @@
 //! The files of `/etc`, `/proc`, `/sys` and `/usr` that libraries read.
 //!
-//! There are none about control groups, overcommitment or huge pages. Runtimes and allocators look for those at every
+//! There are none about control groups or huge pages. Runtimes and allocators look for those at every
 //! start, and do without them.
 
-use super::provided::Provided;
-use crate::abi::{PAGE, PROCESSORS};
+use super::provided::{Provided, Tree};
+use super::{defaults, network, watches};
+use crate::abi::PROCESSORS;
 use crate::addresses;
 use crate::linux::Os;
-use crate::linux::descriptors::Object;
-use crate::linux::process::Process;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
+use crate::outside::Random;
 use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
-/// The memory that every process claims to use.
-const VIRTUAL_BYTES: usize = 256 << 20;
-const RESIDENT_BYTES: usize = 32 << 20;
 const CONSTANT: &[(&str, &str)] = &[
     ("etc/group", "root:x:0:\nuser:x:1000:"),
     ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns"),
@@ -35,27 +32,6 @@ const CONSTANT: &[(&str, &str)] = &[
     ("proc/sys/vm/max_map_count", "65530"),
     ("proc/version", "Linux version 6.1.0"),
 ];
-/// The name and the unit of each limit, in the order of their numbers.
-const LIMITS: &str = "cpu time:seconds,file size:bytes,data size:bytes,stack size:bytes,core file size:bytes,\
-    resident set:bytes,processes:processes,open files:files,locked memory:bytes,address space:bytes,file locks:locks,\
-    pending signals:signals,msgqueue size:bytes,nice priority:,realtime priority:,realtime timeout:us";
-
-#[derive(Default)]
-struct Tree(BTreeMap<String, Provided>);
-
-impl Tree {
-    /// Appends a line to a file, which it creates if necessary.
-    fn line(&mut self, path: &str, text: impl std::fmt::Display) {
-        if let Provided::File(bytes) = self.0.entry(path.to_owned()).or_insert(Provided::File(Vec::new())) {
-            bytes.extend(format!("{text}\n").bytes());
-        }
-    }
-
-    fn link(&mut self, path: &str, target: impl Into<String>) {
-        self.0.insert(path.to_owned(), Provided::Link(target.into()));
-    }
-}
-
 impl Os {
     /// The present files and links at and below `path`, and some others.
     pub(super) fn system_files(&self, path: &str) -> BTreeMap<String, Provided> {
@@ -64,16 +40,10 @@ impl Os {
         match top {
             "etc" => self.add_settings(&mut tree),
             "proc" => {
-                let process = self.process().id.to_string();
-                if second != process && second != "self" {
+                if second != "self" && second.parse::<u32>().is_err() {
                     self.add_machine(&mut tree);
                 }
-                if second == process || second.is_empty() {
-                    for (name, provided) in self.process_files(third).0 {
-                        tree.0.insert(format!("proc/{process}/{name}"), provided);
-                    }
-                }
-                tree.link("proc/self", process);
+                self.add_processes(&mut tree, second, third);
             }
             "sys" => {
                 for name in ["online", "possible", "present"] {
@@ -88,7 +58,11 @@ impl Os {
             }
             _ => return tree.0,
         }
-        for (path, text) in CONSTANT.iter().filter(|(known, _)| known.starts_with(path)) {
+        if !self.is_minimal {
+            self.add_server_files(&mut tree, top, second);
+        }
+        let further = if self.is_minimal { &[] } else { defaults::FILES };
+        for (path, text) in CONSTANT.iter().chain(further).filter(|(known, _)| known.starts_with(path)) {
             tree.line(path, text);
         }
         tree.0
@@ -99,6 +73,9 @@ impl Os {
         self.files.first_read.get_or_insert(self.outside.now);
         self.files.booted = self.clock(libc::CLOCK_REALTIME).saturating_sub(self.monotonic());
         self.files.boot_id.get_or_insert(self.files.booted.as_millis() as u64);
+        if !self.is_minimal {
+            self.files.uuid_seed = self.random_word();
+        }
     }
 
     fn add_settings(&self, tree: &mut Tree) {
@@ -118,7 +95,23 @@ impl Os {
         }
     }
 
-    fn root_mount(&self) -> String {
+    /// Adds those variable files at and below `/top/second` that the minimal Linux lacks.
+    fn add_server_files(&self, tree: &mut Tree, top: &str, second: &str) {
+        match (top, second) {
+            ("etc", _) => tree.link("etc/mtab", "/proc/mounts"),
+            ("proc", "" | "net") => network::add_tables(tree, &self.net.interfaces()),
+            ("proc", "sys") => {
+                tree.line("proc/sys/fs/inotify/max_queued_events", watches::QUEUED_MAX);
+                tree.line("proc/sys/fs/inotify/max_user_instances", watches::INSTANCES_MAX);
+                tree.line("proc/sys/fs/inotify/max_user_watches", watches::WATCHES_MAX);
+                tree.line("proc/sys/kernel/random/uuid", uuid(Random(self.files.uuid_seed)));
+            }
+            ("sys", _) => network::add_devices(tree, &self.net.interfaces()),
+            _ => {}
+        }
+    }
+
+    pub(super) fn root_mount(&self) -> String {
         format!("/dev/sda / {} rw,relatime 0 0", self.linux_fs().name())
     }
 
@@ -148,80 +141,12 @@ impl Os {
             tree.line("proc/meminfo", format!("{:<16}{:>8} kB", format!("{name}:"), bytes >> 10));
         }
     }
+}
 
-    /// The contents of `/proc/self`: at least the entry `wanted`, or all if that is empty.
-    fn process_files(&self, wanted: &str) -> Tree {
-        let mut tree = Tree::default();
-        let &Process { id: process, parent, group, session, ref command, ref limits, .. } = self.process();
-        let niceness = self.threads.of(process).next().map_or(0, |main| self.threads[main].niceness);
-        let name: String = command.path.rsplit('/').next().unwrap_or_default().chars().take(15).collect();
-        let threads = self.threads.of(process).count();
-        let resident = RESIDENT_BYTES / PAGE;
-        let started = (self.monotonic() - self.outside.now.since(self.files.first_read.unwrap_or(self.outside.now)))
-            .as_millis()
-            / 10;
-        tree.link("exe", &command.path);
-        // glibc finds the main thread's stack here.
-        if let Some(stack) = &self.setup.capabilities.main_stack {
-            tree.line("maps", format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]", stack.start, stack.end));
-        }
-        tree.link("cwd", format!("/{}", self.process().working.path));
-        for (file, texts) in [("cmdline", &command.args), ("environ", &command.env)] {
-            let bytes = texts.iter().flat_map(|text| text.as_bytes_with_nul()).copied().collect();
-            tree.0.insert(file.to_owned(), Provided::File(bytes));
-        }
-        tree.line("comm", &name);
-        tree.line("mounts", self.root_mount());
-        let identity = format!("{process} ({name}) R {parent} {group} {session} 0 -1");
-        let sizes =
-            format!("{} {niceness} {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", 20 + niceness, u64::MAX);
-        tree.line("stat", format!("{identity}{} {sizes}{}", " 0".repeat(9), " 0".repeat(27)));
-        tree.line("statm", format!("{} {resident} 0 0 0 {resident} 0", VIRTUAL_BYTES / PAGE));
-        if tree.0.contains_key(wanted) {
-            return tree;
-        }
-        tree.line("status", format!("Name:\t{name}\nState:\tR (running)\nTgid:\t{process}\nPid:\t{process}"));
-        tree.line("status", format!("PPid:\t{parent}"));
-        tree.line("status", format!("TracerPid:\t0\nUid:{0}\nGid:{0}\nFDSize:\t64\nGroups:\t1000", "\t1000".repeat(4)));
-        tree.line("status", format!("VmPeak:\t{0:>8} kB\nVmSize:\t{0:>8} kB", VIRTUAL_BYTES >> 10));
-        tree.line("status", format!("VmHWM:\t{0:>8} kB\nVmRSS:\t{0:>8} kB", RESIDENT_BYTES >> 10));
-        tree.line("status", format!("Threads:\t{threads}\nSigQ:\t0/0"));
-        for set in ["SigPnd", "ShdPnd", "SigBlk", "SigIgn", "SigCgt", "CapInh", "CapPrm", "CapEff"] {
-            tree.line("status", format!("{set}:\t0000000000000000"));
-        }
-        tree.line("limits", format!("{:<26}{:<21}{:<21}{:<10}", "Limit", "Soft Limit", "Hard Limit", "Units"));
-        for (resource, (name, unit)) in LIMITS.split(',').filter_map(|row| row.split_once(':')).enumerate() {
-            let limit = limits[resource];
-            let shown = |value: u64| if value == libc::RLIM_INFINITY { "unlimited".into() } else { value.to_string() };
-            let [soft, hard] = [limit.rlim_cur, limit.rlim_max].map(shown);
-            tree.line("limits", format!("Max {name:<22}{soft:<21}{hard:<21}{unit:<10}"));
-        }
-        for (descriptor, handle) in self.process().descriptors.all() {
-            tree.link(&format!("fd/{descriptor}"), self.describe_object(&self.descriptors[handle].object));
-        }
-        tree
-    }
-
-    fn describe_object(&self, object: &Object) -> String {
-        match object {
-            Object::File(id) => {
-                let location = &self.files[*id].location;
-                format!("/{}{}", location.path, if location.is_removed { " (deleted)" } else { "" })
-            }
-            Object::Socket(id) => format!("{}:[{}]", if self.net.is_pipe(*id) { "pipe" } else { "socket" }, id.0 + 1),
-            Object::Fifo { inode } => format!("/{}", self.fifos[inode].path),
-            Object::Output => "/dev/stdout".to_owned(),
-            Object::Facts(_) => "/dev/facts".to_owned(),
-            Object::Steps(_) => "/dev/steps".to_owned(),
-            Object::Null => "/dev/null".to_owned(),
-            Object::Zero => "/dev/zero".to_owned(),
-            Object::Random => "/dev/urandom".to_owned(),
-            Object::Epoll(_) => "anon_inode:[eventpoll]".to_owned(),
-            Object::Signals { .. } => "anon_inode:[signalfd]".to_owned(),
-            Object::Timer(_) => "anon_inode:[timerfd]".to_owned(),
-            Object::Counter { .. } => "anon_inode:[eventfd]".to_owned(),
-        }
-    }
+/// A UUID of version 4.
+fn uuid(mut random: Random) -> String {
+    let [a, b, c, d, e] = [32, 16, 12, 12, 48].map(|bits| random.bits() >> (64 - bits));
+    format!("{a:08x}-{b:04x}-4{c:03x}-8{d:03x}-{e:012x}")
 }
 
 /// A zone in the format TZif 2, with no transitions and one type of local time.

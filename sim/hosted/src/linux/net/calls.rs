@@ -6,10 +6,11 @@ use super::options::{Key, Options};
 use super::pair::{End, Style};
 use super::udp::Udp;
 use crate::abi::memory::{In, Out, ValueResult};
+use crate::abi::names;
 use crate::abi::syscall::{NewSocket, SocketCall};
 use crate::addresses;
 use crate::linux::Os;
-use crate::linux::call::{Call, Reply, Stop, errno, refuse};
+use crate::linux::call::{Call, Reply, Stop, decline, errno, lack};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::{Handle, SocketId};
 use std::net::SocketAddr;
@@ -33,7 +34,13 @@ impl Os {
         descriptor: i32,
         operation: SocketCall<'_>,
     ) -> Reply {
-        let target @ Target { handle, id } = self.socket_of(call, descriptor)?;
+        let handle = self.handle_for(call, descriptor)?;
+        let id = match self.descriptors[handle].object {
+            Object::Socket(id) if !self.net.is_pipe(id) => id,
+            Object::Netlink => return self.netlink_call(handle, operation),
+            _ => return errno(libc::ENOTSOCK),
+        };
+        let target = Target { handle, id };
         let is_unix = self.net[id].family == libc::AF_UNIX;
         match operation {
             SocketCall::Send(message) => return self.send_message(call, target, message),
@@ -61,12 +68,14 @@ impl Os {
                 into.store(&self.encoded(id, address.ok_or(Stop::Errno(libc::ENOTCONN))?))?;
             }
             SocketCall::GetOption { level, name, into } => {
-                let value = self.net.option(id, Key { level, name })?;
+                let value =
+                    self.net.option(id, Key { level, name }).map_err(|stop| self.name_option(stop, level, name))?;
                 into.store(&value[..value.len().min(into.room()?)])?;
             }
             SocketCall::SetOption { level, name, value } => {
                 let before = self.net.readiness(id);
-                self.net.set_option(id, Key { level, name }, &value?.to_vec()?)?;
+                let result = self.net.set_option(id, Key { level, name }, &value?.to_vec()?);
+                result.map_err(|stop| self.name_option(stop, level, name))?;
                 // A larger send buffer may make the socket writable. Any other edge would hide a missed wake-up.
                 self.changed.extend((self.net.readiness(id) & !before != 0).then_some(handle));
             }
@@ -74,20 +83,20 @@ impl Os {
         Ok(0)
     }
 
+    /// Gives a missing option its name. The minimal Linux keeps the wording that stored failures have in their signatures.
+    #[cold]
+    fn name_option(&self, mut stop: Stop, level: i32, name: i32) -> Stop {
+        if let (Stop::Gap(gap), false) = (&mut stop, self.is_minimal) {
+            gap.what = format!("the socket option {}", names::socket_option(level, name));
+        }
+        stop
+    }
+
     pub(in crate::linux) fn new_socket(&mut self, operation: NewSocket<'_>) -> Reply {
         match operation {
             NewSocket::Single { family, type_and_flags, protocol } => self.socket(family, type_and_flags, protocol),
             NewSocket::Pair { family, type_and_flags, into } => self.socket_pair(family, type_and_flags, into),
             NewSocket::Pipe { into, flags } => self.pipe(into, flags),
-        }
-    }
-
-    #[inline]
-    fn socket_of(&self, call: &Call, descriptor: i32) -> Result<Target, Stop> {
-        let handle = self.handle_for(call, descriptor)?;
-        match self.descriptors[handle].object {
-            Object::Socket(id) if !self.net.is_pipe(id) => Ok(Target { handle, id }),
-            _ => errno(libc::ENOTSOCK),
         }
     }
 
@@ -103,17 +112,24 @@ impl Os {
             (libc::AF_INET | libc::AF_INET6, style, protocol) => match (style, protocol) {
                 (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Kind::Unconnected,
                 (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Udp(Udp::default()),
-                (libc::SOCK_RAW, _) => return refuse("a raw socket", "use TCP or UDP"),
+                (libc::SOCK_RAW, _) => return self.deny("a raw socket", "use TCP or UDP"),
                 // Programs that try Multipath TCP fall back on this answer.
-                (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return errno(libc::EPROTONOSUPPORT),
-                _ => return refuse(format!("a socket of type {style} and protocol {protocol}"), "use TCP or UDP"),
+                (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return decline(libc::EPROTONOSUPPORT, "Multipath TCP"),
+                _ => {
+                    let what = format!("a socket of type {style} and protocol {protocol}");
+                    let error = if protocol == 0 { libc::ESOCKTNOSUPPORT } else { libc::EPROTONOSUPPORT };
+                    return lack(error, what, "use TCP or UDP");
+                }
             },
             (libc::AF_UNIX, style, 0 | libc::PF_UNIX) => Kind::Pair(Box::new(End::new(unix_style(style)?))),
             (libc::AF_UNIX, ..) => return errno(libc::EPROTONOSUPPORT),
-            (libc::AF_PACKET, ..) => return refuse("a raw socket", "use TCP or UDP"),
-            // As for a service whose address families are restricted. `getifaddrs` works all the same.
-            (libc::AF_NETLINK, ..) => return errno(libc::EAFNOSUPPORT),
-            (family, ..) => return refuse(format!("a socket of the address family {family}"), "use TCP or UDP"),
+            (libc::AF_PACKET, ..) => return self.deny("a raw socket", "use TCP or UDP"),
+            (libc::AF_NETLINK, style, protocol) => {
+                return self.open_netlink(style, protocol, type_and_flags & TYPE_FLAGS);
+            }
+            (family, ..) => {
+                return lack(libc::EAFNOSUPPORT, format!("a socket of the address family {family}"), "use TCP or UDP");
+            }
         };
         self.check_room(1)?;
         let id = self.net.insert(family, Options::default(), kind)?;
@@ -130,7 +146,7 @@ impl Os {
 
     fn pipe(&mut self, into: Out<'_, i32>, flags: i32) -> Reply {
         if flags & !(libc::O_NONBLOCK | libc::O_CLOEXEC) != 0 {
-            return refuse(format!("a pipe with the flags {flags:#x}"), "use `UnixDatagram::pair`");
+            return lack(libc::EINVAL, format!("a pipe with the flags {flags:#x}"), "use `UnixDatagram::pair`");
         }
         self.open_pair(into, [Style::PipeReader, Style::PipeWriter], flags)
     }
@@ -267,6 +283,10 @@ fn unix_style(socket_type: i32) -> Result<Style, Stop> {
     match socket_type {
         libc::SOCK_STREAM => Ok(Style::Stream),
         libc::SOCK_DGRAM => Ok(Style::Datagram),
-        _ => refuse(format!("a Unix socket of type {socket_type}"), "use `SOCK_STREAM` or `SOCK_DGRAM`"),
+        _ => lack(
+            libc::ESOCKTNOSUPPORT,
+            format!("a Unix socket of type {socket_type}"),
+            "use `SOCK_STREAM` or `SOCK_DGRAM`",
+        ),
     }
 }

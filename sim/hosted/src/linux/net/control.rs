@@ -4,7 +4,7 @@ use super::queue::Envelope;
 use crate::abi::memory::In;
 use crate::addresses::{self, ETHERNET_INDEX, LOOPBACK_INDEX};
 use crate::linux::Os;
-use crate::linux::call::{Stop, errno, refuse};
+use crate::linux::call::{Stop, errno, lack};
 use crate::linux::ids::SocketId;
 use libc::{IPPROTO_IP, IPPROTO_IPV6, SOL_SOCKET, SOL_UDP};
 use std::net::IpAddr;
@@ -24,6 +24,7 @@ pub(crate) struct Control {
     pub class: Option<u8>,
     pub source: Option<IpAddr>,
     pub segment_bytes: Option<u16>,
+    pub has_hop_limit: bool,
     /// Only a Unix socket passes them on.
     pub descriptors: Vec<i32>,
 }
@@ -72,14 +73,18 @@ impl Control {
             (IPPROTO_IP, libc::IP_PKTINFO, 12) => self.source = specified(exactly::<4>(&data[4..8])?.into()),
             (IPPROTO_IPV6, libc::IPV6_PKTINFO, 20) => self.source = specified(exactly::<16>(&data[..16])?.into()),
             (SOL_UDP, libc::UDP_SEGMENT, _) => self.segment_bytes = Some(u16::from_ne_bytes(exactly(data)?)),
-            (IPPROTO_IP, libc::IP_TTL, 4) | (IPPROTO_IPV6, libc::IPV6_HOPLIMIT | libc::IPV6_DONTFRAG, 4) => {}
+            (IPPROTO_IP, libc::IP_TTL, 4) | (IPPROTO_IPV6, libc::IPV6_HOPLIMIT, 4) => self.has_hop_limit = true,
+            // No datagram is ever fragmented.
+            (IPPROTO_IPV6, libc::IPV6_DONTFRAG, 4) => {}
             (SOL_SOCKET, libc::SCM_RIGHTS, _) => {
                 self.descriptors.extend(data.as_chunks().0.iter().copied().map(i32::from_ne_bytes));
                 if self.descriptors.len() > PASSED_MAX {
                     return errno(libc::EINVAL);
                 }
             }
-            (SOL_SOCKET, libc::SCM_CREDENTIALS, _) => return refuse("passing credentials", "use `SO_PEERCRED`"),
+            (SOL_SOCKET, libc::SCM_CREDENTIALS, _) => {
+                return lack(libc::EINVAL, "passing credentials", "use `SO_PEERCRED`");
+            }
             _ => return errno(libc::EINVAL),
         }
         Ok(())

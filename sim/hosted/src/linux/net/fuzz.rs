@@ -3,7 +3,7 @@
 use super::connection::State;
 use super::options::Options;
 use super::udp::Udp;
-use super::{Kind, Net, Socket};
+use super::{Kind, Net, Socket, rtnetlink};
 use crate::linux::ids::SocketId;
 use crate::outside::{Outside, Tape};
 use crate::packet::{Body, HEADER_BYTES, Names, Packet, Segment};
@@ -23,6 +23,7 @@ const MESSAGE_BYTES: usize = HEADER_BYTES + 4;
 pub fn fuzz_packets(mut bytes: &[u8]) -> usize {
     let mut outside = Outside::new(bytes.len() as u64, MESSAGE_BYTES, Tape::default());
     let mut net = sockets(&mut outside);
+    answer_netlink(bytes, &net);
     let mut read = 0;
     while let Ok((mut packet, used)) = codec::decode_front::<Packet>(bytes) {
         bytes = &bytes[used..];
@@ -41,6 +42,13 @@ pub fn fuzz_packets(mut bytes: &[u8]) -> usize {
         assert!(net.due().is_none_or(|due| due > outside.now), "every timer that was due has been served");
     }
     read
+}
+
+/// Takes the bytes for a datagram of netlink requests. Returns the number of replies.
+fn answer_netlink(bytes: &[u8], net: &Net) -> usize {
+    let replies = Vec::from_iter(rtnetlink::requests(bytes).filter_map(|it| it.answer(&net.interfaces(), 1)).flatten());
+    assert!(replies.iter().all(|reply| !reply.is_empty() && reply.len().is_multiple_of(4)), "replies are aligned");
+    replies.len()
 }
 
 /// A listener, a UDP socket, and two sockets that connect.
@@ -155,6 +163,22 @@ mod tests {
         assert!(len(Body::Segment(segment)) <= 65_535 + HEADER_BYTES);
         assert!(len(Body::Classed { hosts, data, class: u8::MAX }) <= 65_535 + HEADER_BYTES);
         assert!(len(Body::Syn { hosts, name: most, limit: most }) <= HEADER_BYTES);
+    }
+
+    #[test]
+    fn damaged_netlink_requests_are_answered_or_dropped() {
+        let mut outside = Outside::new(0, MESSAGE_BYTES, Tape::default());
+        let net = sockets(&mut outside);
+        let link_by_name = [&[40, 0, 0, 0, 18, 0, 1, 0][..], &[0; 24], b"\x07\0\x03\0lo\0\0"].concat();
+        let mut answered = 0;
+        for _ in 0..5_000 {
+            let mut bytes = link_by_name.clone();
+            for _ in 0..3 {
+                bytes[outside.random.below(40)] = outside.random.below(48) as u8;
+            }
+            answered += answer_netlink(&bytes, &net).min(1);
+        }
+        assert!((1_000..5_000).contains(&answered), "{answered}");
     }
 
     #[test]

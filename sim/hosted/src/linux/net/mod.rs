@@ -4,19 +4,22 @@
 //! and `ports` gives the first two their addresses. TCP makes a reliable stream of the simulator's messages in
 //! `connection`, with a `sender` and a `receiver`.
 //! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages.
-//! `rights` passes descriptors.
+//! `rights` passes descriptors, and `netlink` lists the `interfaces`.
 
 mod calls;
 mod connection;
 mod control;
 pub mod fuzz;
 mod groups;
+pub mod interfaces;
+mod netlink;
 mod options;
 mod pair;
 mod ports;
 mod queue;
 mod receiver;
 mod rights;
+mod rtnetlink;
 mod sender;
 mod tcp;
 mod time_wait;
@@ -36,7 +39,7 @@ use connection::{Connection, State};
 use contract::cell::Farewell;
 use contract::{ProcessId, Time};
 use options::Options;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use tuning::Profile;
@@ -92,6 +95,7 @@ pub struct Net {
     time_wait: time_wait::TimeWait,
     /// The descriptions that were on their way to sockets that have been closed, until they are released.
     pub(super) undelivered: Vec<Handle>,
+    pub(super) netlinks: BTreeMap<Handle, netlink::Netlink>,
 }
 
 #[derive(Clone)]
@@ -118,6 +122,7 @@ impl Net {
             resets: vec![],
             time_wait: time_wait::TimeWait::default(),
             undelivered: vec![],
+            netlinks: BTreeMap::new(),
         }
     }
 
@@ -146,6 +151,23 @@ impl Net {
             Kind::Unconnected | Kind::Listener(_) => 0,
             Kind::Udp(udp) => udp.input.next_len(),
             Kind::Pair(end) => end.unread(),
+        }
+    }
+
+    /// The bytes that a socket has written and its peer has yet to take.
+    pub fn unsent(&self, id: SocketId) -> usize {
+        match &self[id].kind {
+            Kind::Connection(connection) => connection.sender.queued(),
+            _ => self.other_end(id).map_or(0, |other| self.unread(other)),
+        }
+    }
+
+    /// How many more bytes a stream takes without waiting.
+    pub fn room(&mut self, id: SocketId) -> Option<usize> {
+        match &self[id].kind {
+            Kind::Connection(connection) => Some(connection.sender.room(&connection.tuning)),
+            _ if self[id].is_datagram() => None,
+            _ => self.other_end(id).map(|other| self.end(other).room()),
         }
     }
 

@@ -3,8 +3,9 @@
 use super::pair::Style;
 use super::tuning::{Keepalive, LARGE, Tuning};
 use super::{Kind, Net, Socket};
+use crate::abi::names;
 use crate::addresses::{self, ETHERNET_INDEX, LOOPBACK_INDEX};
-use crate::linux::call::{Stop, errno, refuse};
+use crate::linux::call::{Stop, decline, errno, lack};
 use crate::linux::ids::SocketId;
 use contract::{Duration, ProcessId};
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET, SOL_UDP};
@@ -94,23 +95,24 @@ fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
         // What an older Linux answers. Programs try these, and can do without.
         (SOL_SOCKET, libc::SO_ZEROCOPY | libc::SO_TXTIME | libc::SO_TIMESTAMPING | libc::SO_PEERSEC)
         | (IPPROTO_TCP, libc::TCP_ULP)
-        | (IPPROTO_IP, libc::SO_ORIGINAL_DST) => return errno(libc::ENOPROTOOPT),
-        (SOL_SOCKET, libc::SO_BINDTODEVICE) => return refuse("binding to a device", "bind to its address"),
-        (SOL_SOCKET, libc::SO_PASSCRED) => return refuse("passing credentials", "use `SO_PEERCRED`"),
+        | (IPPROTO_IP, libc::SO_ORIGINAL_DST) => {
+            return decline(libc::ENOPROTOOPT, format!("the socket option {}", names::socket_option(level, name)));
+        }
+        (SOL_SOCKET, libc::SO_BINDTODEVICE) => {
+            return lack(libc::ENOPROTOOPT, "binding to a device", "bind to its address");
+        }
+        (SOL_SOCKET, libc::SO_PASSCRED) => return lack(libc::ENOPROTOOPT, "passing credentials", "use `SO_PEERCRED`"),
         (IPPROTO_IP, libc::IP_UNBLOCK_SOURCE..=libc::MCAST_MSFILTER) => {
-            return refuse("multicast with source filters", "use `join_multicast_v4`, and check each sender");
+            return lack(
+                libc::ENOPROTOOPT,
+                "multicast with source filters",
+                "use `join_multicast_v4`, and check each sender",
+            );
         }
         _ => {
-            let level = match level {
-                SOL_SOCKET => "SOL_SOCKET".to_owned(),
-                IPPROTO_IP => "IPPROTO_IP".to_owned(),
-                IPPROTO_IPV6 => "IPPROTO_IPV6".to_owned(),
-                IPPROTO_TCP => "IPPROTO_TCP".to_owned(),
-                libc::IPPROTO_UDP => "IPPROTO_UDP".to_owned(),
-                level => format!("level {level}"),
-            };
-            return refuse(
-                format!("the socket option {name} of {level}"),
+            return lack(
+                libc::ENOPROTOOPT,
+                format!("the socket option {}", names::numbered_socket_option(level, name)),
                 "use it only if `hosted::node()` is empty, as it is outside the simulator",
             );
         }

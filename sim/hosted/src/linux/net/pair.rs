@@ -29,6 +29,8 @@ pub(crate) struct End {
     /// The other end, until it is closed.
     pub other: Option<SocketId>,
     pub bytes: Queue,
+    /// The most unread bytes. Both ends of a pipe have the same number.
+    pub capacity: usize,
     pub datagrams: Datagrams,
     pub rights: Rights,
     /// The pending error, which is reported once.
@@ -55,6 +57,7 @@ impl End {
             style,
             other: None,
             bytes: Queue::default(),
+            capacity: if matches!(style, Style::PipeReader | Style::PipeWriter) { PIPE_BYTES } else { BUFFER_BYTES },
             datagrams: Datagrams::default(),
             rights: Rights::default(),
             error: None,
@@ -107,9 +110,8 @@ impl End {
         self.bytes.len() + self.datagrams.next_len()
     }
 
-    fn room(&self) -> usize {
-        let capacity = if self.is_pipe() { PIPE_BYTES } else { BUFFER_BYTES };
-        capacity.saturating_sub(self.bytes.len() + self.datagrams.charged())
+    pub fn room(&self) -> usize {
+        self.capacity.saturating_sub(self.bytes.len() + self.datagrams.charged())
     }
 
     pub fn describe(&self) -> String {
@@ -147,6 +149,26 @@ impl Net {
     #[inline]
     pub fn is_pipe(&self, id: SocketId) -> bool {
         matches!(&self[id].kind, Kind::Pair(end) if end.is_pipe())
+    }
+
+    pub fn other_end(&self, id: SocketId) -> Option<SocketId> {
+        if let Kind::Pair(end) = &self[id].kind { end.other } else { None }
+    }
+
+    pub fn pipe_capacity(&mut self, id: SocketId) -> usize {
+        self.end(id).capacity
+    }
+
+    pub fn resize_pipe(&mut self, id: SocketId, capacity: usize, changed: &mut Changed) -> Reply {
+        let ends = [id].into_iter().chain(self.other_end(id));
+        if ends.clone().any(|end| self.unread(end) > capacity) {
+            return errno(libc::EBUSY);
+        }
+        for end in ends {
+            self.end(end).capacity = capacity;
+            changed.extend(self[end].handle);
+        }
+        Ok(capacity)
     }
 
     pub(super) fn other_handle(&mut self, id: SocketId) -> Option<Handle> {

@@ -47,7 +47,13 @@ impl Sender {
     /// How many more bytes the send buffer takes.
     #[inline]
     pub fn room(&self, tuning: &Tuning) -> usize {
-        tuning.send_bytes.saturating_sub(self.unsent.len() + (self.next - self.acked) as usize)
+        tuning.send_bytes.saturating_sub(self.queued())
+    }
+
+    /// The bytes that the peer has not acknowledged.
+    #[inline]
+    pub fn queued(&self) -> usize {
+        self.unsent.len() + (self.next - self.acked) as usize
     }
 
     #[inline]

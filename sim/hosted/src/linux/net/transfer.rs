@@ -11,7 +11,7 @@ use crate::abi::memory::{In, Sink, Source};
 use crate::abi::messages::Batch;
 use crate::abi::syscall::{Incoming, Outgoing};
 use crate::linux::Os;
-use crate::linux::call::{Call, Reply, Stop, Wait, duration, errno, refuse};
+use crate::linux::call::{Call, Reply, Stop, Wait, duration, errno, lack};
 use crate::linux::ids::{Handle, SocketId};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
@@ -41,11 +41,33 @@ impl Os {
         if into.len() == 0 {
             return Ok(0);
         }
-        let Received { count, passed, .. } = self.read_socket(call, Target { handle, id }, into, 0)?;
+        self.read_data(call, Target { handle, id }, into, 0)
+    }
+
+    /// Reads without room for control messages, and so closes any descriptors that were passed.
+    #[inline]
+    fn read_data(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Reply {
+        let Received { count, passed, .. } = self.read_socket(call, target, into, flags)?;
         for handle in passed {
             self.release(handle);
         }
         Ok(count)
+    }
+
+    /// Looks at the input of a stream, or takes exactly as much of it as an earlier look has found.
+    pub(in crate::linux) fn read_for_splice(
+        &mut self,
+        call: &Call,
+        handle: Handle,
+        id: SocketId,
+        into: Sink<'_>,
+        is_peek: bool,
+    ) -> Reply {
+        if self.net[id].is_datagram() {
+            return errno(libc::EINVAL);
+        }
+        let flags = if is_peek { MSG_PEEK } else { MSG_WAITALL };
+        self.read_data(&mut Call { progress: 0, ..*call }, Target { handle, id }, into, flags)
     }
 
     pub(in crate::linux) fn socket_write(
@@ -87,6 +109,9 @@ impl Os {
     pub(super) fn send_message(&mut self, call: &mut Call, target: Target, message: Outgoing<'_>) -> Reply {
         let Outgoing { from, flags, to, control } = message;
         let control = if control.len() == 0 { Control::default() } else { Control::decode(control)? };
+        if control.has_hop_limit {
+            self.note_ignored("the hop limit of a packet");
+        }
         // A stream ignores the address.
         let to = to.filter(|_| self.net[target.id].is_datagram());
         self.write_socket(call, target, from?, flags, to, &control)
@@ -135,7 +160,7 @@ impl Os {
         if self.net[target.id].is_datagram() {
             return Ok(());
         }
-        refuse("`sendmmsg` or `recvmmsg` on a stream", "use `writev` or `readv`")
+        lack(libc::ENOSYS, "`sendmmsg` or `recvmmsg` on a stream", "use `writev` or `readv`")
     }
 
     #[inline]
@@ -161,7 +186,11 @@ impl Os {
             // As behind a firewall that drops ICMP, the queue of errors stays empty.
             return errno(libc::EAGAIN);
         } else if unknown != 0 {
-            return refuse(format!("receiving with the flags {unknown:#x}"), "use ordinary reads and writes");
+            return lack(
+                libc::EOPNOTSUPP,
+                format!("receiving with the flags {unknown:#x}"),
+                "use ordinary reads and writes",
+            );
         } else if is_datagram {
             return self.read_datagram(call, target, into, flags);
         }
@@ -270,7 +299,8 @@ impl Os {
     ) -> Reply {
         let Target { handle, id } = target;
         if flags & !WRITE_FLAGS != 0 {
-            return refuse(
+            return lack(
+                libc::EOPNOTSUPP,
                 format!("sending with the flags {:#x}", flags & !WRITE_FLAGS),
                 "use ordinary reads and writes",
             );

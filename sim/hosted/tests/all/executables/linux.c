@@ -289,7 +289,6 @@ static void overwrite(void) {
 }
 
 static void crash(void) { *(volatile int *)counter = 1; }
-static void unknown(void) { syscall(SYS_msgget, 0, 0); }
 static void bad_line(void) { fputs("{\"kind\": \"test.ok\"}\n{'kind': 1}\n", fopen("/dev/facts", "w")); }
 static void printing(void) { for (;;) fwrite(other_stack, 1, sizeof other_stack, stdout); }
 static void leaking(void) { for (;;) memset(malloc(1 << 24), 1, 1 << 24); }
@@ -305,7 +304,7 @@ int main(int count, char **given) {
     arguments = given;
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
     TEST(processes) TEST(inherited) TEST(programs) TEST(signals) TEST(sharing) TEST(threads) TEST(race) TEST(inputs)
-    TEST(overwrite) TEST(crash) TEST(unknown) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
+    TEST(overwrite) TEST(crash) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
     TEST(segments) TEST(ownership) TEST(kept) TEST(senders)
     return 2;
 }

@@ -64,7 +64,6 @@ fn no_real_file_changes_and_only_mounted_ones_show() {
 fn each_misbehaviour_fails_the_run_with_its_cause() {
     for (test, expected) in [
         ("crash", "a segmentation fault at a null pointer"),
-        ("unknown", "the system call `msgget` is not simulated"),
         ("bad_line", "line 2 for /dev/facts is no fact: it is not JSON"),
         ("printing", "printed more than 128 MiB"),
         ("leaking", "more than 2 GiB of memory"),

@@ -1,5 +1,6 @@
 //! Executables as nodes. The programs are in C, and are built here.
 
+mod gaps;
 mod ipc;
 pub mod linux;
 mod slips;

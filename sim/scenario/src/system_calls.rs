@@ -1,0 +1,127 @@
+//! What a run records about the system calls of its programs: the answers that differ from Linux, and a trace.
+
+use crate::file::Model;
+use crate::units::counted;
+use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
+use std::fmt::{Display, Formatter};
+use std::io::Write;
+
+/// The most distinct answers that a run lists by name. One more entry counts all the others.
+const NAMED_MAX: usize = 64;
+
+/// A program has asked for something that is not simulated, so Linux may have answered differently.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Unsimulated {
+    /// The name of the executable that asked, or the role of a Rust function.
+    program: String,
+    /// The call, option, request, flag or file.
+    name: String,
+    /// The name of the error that the program got, or what happened instead of an error.
+    answer: String,
+    calls: u64,
+}
+
+impl Unsimulated {
+    /// Describes a single call.
+    pub fn new(program: &str, name: &str, answer: &str) -> Unsimulated {
+        Unsimulated { program: program.to_owned(), name: name.to_owned(), answer: answer.to_owned(), calls: 1 }
+    }
+
+    /// Describes the answer without its count, which differs between the runs of a sweep.
+    pub fn summary(&self) -> String {
+        format!("{} in {}: {}", self.name, self.program, self.answer)
+    }
+
+    fn is_like(&self, other: &Unsimulated) -> bool {
+        (&self.program, &self.name, &self.answer) == (&other.program, &other.name, &other.answer)
+    }
+}
+
+impl Display for Unsimulated {
+    fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} ({})", self.summary(), counted(self.calls, "call"))
+    }
+}
+
+/// The record of one run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CallLog {
+    /// The roles that have the key `strict`.
+    strict_roles: Vec<&'static str>,
+    /// The answers are in the order of their first occurrence.
+    pub unsimulated: Vec<Unsimulated>,
+    pub traced_node: Option<String>,
+}
+
+thread_local! {
+/// The log of the run whose handlers are running. It bypasses the world, so it changes no fingerprint.
+static CURRENT: RefCell<Option<CallLog>> = const { RefCell::new(None) };
+}
+
+/// Adds an answer to the result of the run on this thread.
+pub fn report_unsimulated(answer: Unsimulated) {
+    CURRENT.with_borrow_mut(|log| {
+        if let Some(log) = log {
+            *log.calls_like(answer) += 1;
+        }
+    });
+}
+
+/// Whether the run on this thread gives a role the key `strict`.
+pub fn is_strict(role: &str) -> bool {
+    CURRENT.with_borrow(|log| log.as_ref().is_some_and(|log| log.strict_roles.contains(&role)))
+}
+
+/// Whether the run on this thread prints the system calls of a node.
+#[inline]
+pub fn is_traced(node: &str) -> bool {
+    CURRENT.with_borrow(|log| log.as_ref().is_some_and(|log| log.traced_node.as_deref() == Some(node)))
+}
+
+/// Prints a line of the trace at once, since a trace has no limit and its run may never end.
+pub fn trace(line: std::fmt::Arguments<'_>) {
+    // A reader such as `head` may have gone, which must not fail the run.
+    let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
+}
+
+impl CallLog {
+    pub fn new(scenario: &Model) -> CallLog {
+        let strict = scenario
+            .groups
+            .iter()
+            .filter(|group| group.program.as_ref().is_some_and(|it| it.options.strict == Some(true)));
+        CallLog { strict_roles: strict.map(|group| group.role.name).collect(), ..CallLog::default() }
+    }
+
+    /// Makes this the log of the programs that `body` runs, which must not unwind.
+    pub fn collect<T>(&mut self, body: impl FnOnce() -> T) -> T {
+        let outer = CURRENT.replace(Some(std::mem::take(self)));
+        let result = body();
+        *self = CURRENT.replace(outer).unwrap_or_default();
+        result
+    }
+
+    /// Adds what only a liveness check has met. Its copy of the run began with the run's own counts.
+    pub fn add_copy(&mut self, copy: &CallLog) {
+        for answer in &copy.unsimulated {
+            let calls = self.calls_like(answer.clone());
+            if *calls == 0 {
+                *calls = answer.calls;
+            }
+        }
+    }
+
+    fn calls_like(&mut self, mut answer: Unsimulated) -> &mut u64 {
+        let all = &mut self.unsimulated;
+        if all.len() >= NAMED_MAX && !all.iter().any(|known| known.is_like(&answer)) {
+            answer = Unsimulated::new("any program", "further requests", "see --strace");
+        }
+        let at = all.iter().position(|known| known.is_like(&answer)).unwrap_or_else(|| {
+            all.push(Unsimulated { calls: 0, ..answer });
+            all.len() - 1
+        });
+        &mut all[at].calls
+    }
+}
