@@ -46,7 +46,7 @@ impl Os {
     }
 
     /// The part of `execve` that does not concern memory.
-    pub fn replace_program(&mut self, command: Command) {
+    pub fn replace_program(&mut self, command: Command, started_as: &str) {
         let id = self.process().id;
         for thread in Vec::from_iter(self.threads.of(id)) {
             if thread != self.threads.current {
@@ -56,7 +56,9 @@ impl Os {
         self.threads.running_mut().number = id;
         self.threads.running_mut().signals.stack = None;
         self.close_on_exec();
+        let started_as = if self.is_minimal { &command.path } else { started_as };
         let process = self.process_mut();
+        process.started_as = started_as.into();
         process.signals.forget_handlers();
         (process.command, process.has_executed) = (Arc::new(command), true);
         self.threads.wake(|on, _| on == Wait::Vfork(id));

@@ -357,6 +357,19 @@ impl Os {
         if call.mask.is_some() && !self.has_signal() {
             self.restore_mask();
         }
+        self.check_limits();
+        if self.end.is_some() || self.threads.has_ended(self.threads.current) {
+            Next::Retry
+        } else if !self.is_quiet(call) && self.yields(call, result, self.outside.now != before) {
+            Next::Yield(result)
+        } else {
+            Next::Return(result)
+        }
+    }
+
+    /// Ends the run if the process has recorded too much, or never pauses.
+    #[inline]
+    fn check_limits(&mut self) {
         if self.outside.is_overfull() {
             self.exceed_history();
         } else if self.full_turns >= FULL_TURNS_MAX {
@@ -365,13 +378,6 @@ impl Os {
                 Blame::Limit,
                 format!("a process has made {millions} million system calls with hardly a pause: end the loop"),
             );
-        }
-        if self.end.is_some() || self.threads.has_ended(self.threads.current) {
-            Next::Retry
-        } else if !self.is_quiet(call) && self.yields(call, result, self.outside.now != before) {
-            Next::Yield(result)
-        } else {
-            Next::Return(result)
         }
     }
 

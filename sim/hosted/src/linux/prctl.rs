@@ -5,6 +5,9 @@ use super::call::{Reply, decline, errno};
 use crate::abi::names;
 use crate::abi::process::ProcessOption;
 
+/// The bounding set has every capability up to this one, which `/proc/sys/kernel/cap_last_cap` names too.
+const LAST_CAPABILITY: usize = 40;
+
 impl Os {
     /// A node has no core dumps, capabilities or huge pages, so the switches for those only have to read back.
     pub(super) fn process_option(&mut self, option: ProcessOption<'_>) -> Reply {
@@ -21,6 +24,9 @@ impl Os {
             }
             ProcessOption::OrphanSignal { into } => into.write(self.process().orphan_signal)?,
             ProcessOption::Plain { option, value } => match (option, value) {
+                (libc::PR_CAPBSET_READ, capability) => {
+                    return if capability <= LAST_CAPABILITY { Ok(1) } else { errno(libc::EINVAL) };
+                }
                 (libc::PR_GET_DUMPABLE, _) => return Ok((!switches.hides_memory).into()),
                 (libc::PR_GET_KEEPCAPS, _) => return Ok(switches.keeps_capabilities.into()),
                 (libc::PR_GET_NO_NEW_PRIVS, _) => return Ok(switches.gains_no_privileges.into()),

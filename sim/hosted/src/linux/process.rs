@@ -27,6 +27,8 @@ pub(crate) struct Process {
     pub session: u32,
     pub state: State,
     pub command: Arc<Command>,
+    /// The path by which its executable was named. That may be a link, as `redis-server` is on Debian.
+    pub started_as: Arc<str>,
     /// Whether the process has called `execve`, after which its parent cannot move it to another group.
     pub has_executed: bool,
     pub credentials: Credentials,
@@ -92,7 +94,7 @@ impl Credentials {
 impl Process {
     /// The name of its executable, without the folder.
     pub fn program(&self) -> &str {
-        self.command.path.rsplit('/').next().unwrap_or_default()
+        self.started_as.rsplit('/').next().unwrap_or_default()
     }
 
     /// Every descriptor that the process opens is below this limit.
@@ -136,13 +138,15 @@ impl Processes {
         if let Some(stack) = &setup.capabilities.main_stack {
             limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
         }
+        let command = Arc::new(setup.command());
         let first = Process {
             id,
             parent: INIT,
             group: id,
             session: id,
             state: State::Living,
-            command: Arc::new(setup.command()),
+            started_as: command.path.as_str().into(),
+            command,
             has_executed: true,
             credentials: Credentials { user: USER, group: USER },
             limits,
@@ -170,6 +174,7 @@ impl Processes {
             orphan_signal: 0,
             signals: own.signals.for_child(),
             command: Arc::clone(&own.command),
+            started_as: Arc::clone(&own.started_as),
             descriptors: own.descriptors.clone(),
             working: own.working.clone(),
             ..*own

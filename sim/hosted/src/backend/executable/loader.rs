@@ -28,6 +28,8 @@ pub(super) struct Loaded {
     pub space: Space,
     pub context: Context,
     pub command: Command,
+    /// The path of the executable before its links were followed.
+    pub name: String,
 }
 
 struct Image {
@@ -112,7 +114,7 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
     let mut context = Context::default();
     space.link.save(&mut context);
     context.begin(entry, STACK.end - bytes.len());
-    Ok(Loaded { space, context, command: command.clone() })
+    Ok(Loaded { space, context, command: command.clone(), name })
 }
 
 /// Returns what is added to the file's addresses.

@@ -55,6 +55,7 @@ pub const FILES: &[(&str, &str)] = &[
     ("proc/sys/vm/overcommit_ratio", "50"),
     ("proc/sys/vm/swappiness", "60"),
     ("proc/sys/vm/zone_reclaim_mode", "0"),
+    ("sys/devices/system/clocksource/clocksource0/current_clocksource", "kvm-clock"),
 ];
 
 const SERVICES: &str = "echo 7/tcp\necho 7/udp\ndiscard 9/tcp\ndiscard 9/udp\ndaytime 13/tcp\ndaytime 13/udp\n\
