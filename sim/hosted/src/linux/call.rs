@@ -117,7 +117,7 @@ pub struct Refusal {
 
 /// Something that Linux may have, and the simulator does not.
 #[derive(Debug)]
-pub struct Gap {
+pub(crate) struct Gap {
     /// Completes "… is not simulated".
     pub what: String,
     /// The error of a Linux that lacks it.

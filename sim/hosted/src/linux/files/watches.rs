@@ -15,7 +15,7 @@ const HEADER_BYTES: usize = size_of::<libc::inotify_event>();
 
 /// The inotify instances of a node.
 #[derive(Default)]
-pub struct Watchers {
+pub(crate) struct Watchers {
     pub all: BTreeMap<Handle, Watcher>,
     /// The number of renames so far, which connects the two events of each.
     pub cookie: u32,
@@ -38,7 +38,7 @@ pub struct Watch {
 
 /// Something that has happened to an inode, or to the named entry of that directory.
 #[derive(Clone, Copy, Default)]
-pub struct Event<'n> {
+pub(crate) struct Event<'n> {
     pub mask: u32,
     pub cookie: u32,
     pub name: &'n str,

@@ -13,7 +13,7 @@ pub const V4_MASK: Ipv4Addr = Ipv4Addr::from_bits(!(u32::MAX >> V4_PREFIX));
 pub const QUEUE_PACKETS: u32 = 1_000;
 const REQUEST_BYTES: usize = size_of::<libc::ifreq>();
 
-pub struct Interface {
+pub(crate) struct Interface {
     pub index: u32,
     pub name: &'static str,
     pub flags: u32,
