@@ -47,6 +47,7 @@ fn examples(mut files: Files) -> std::io::Result<String> {
     }
     // A symbolic link, which `cargo package` replaces with the files. The container is built from a checkout.
     files.extend(read("src/deploy", "deploy")?.into_iter().filter(|(path, _)| !path.contains("Containerfile")));
+    files.extend(read("src/programs", "programs")?);
     Ok(format!("&{:?}", Vec::from_iter(files)))
 }
 

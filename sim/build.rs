@@ -1,4 +1,4 @@
-//! Prepares what the program of the feature `cli` embeds: its commit, and the framework for `stormproof new`.
+//! Prepares what the program of the feature `cli` embeds: its commit, its examples, and the framework for `stormproof new`.
 
 // Build scripts run on the build machine.
 #![allow(clippy::disallowed_methods)]
@@ -10,6 +10,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         use std::env::var;
         sources::internal::embed_commit(sources::FACADE_FOLDER);
         sources::internal::embed_framework(var("CARGO_MANIFEST_DIR")?.as_ref(), var("OUT_DIR")?.as_ref())?;
+        // The folder has symbolic links, which `cargo package` replaces with the files.
+        let mut examples = std::collections::BTreeMap::new();
+        sources::read_tree("src/cli/programs".as_ref(), "programs".to_owned(), &mut examples)?;
+        std::fs::write(var("OUT_DIR")? + "/examples.rs", format!("&{:?}", Vec::from_iter(examples)))?;
     }
     Ok(())
 }

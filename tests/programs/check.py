@@ -4,6 +4,7 @@ Usage: check.py STORMPROOF SEEDS [CASE]...
 """
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,23 @@ OUT = Path("target/programs-check")
 STORMPROOF = sys.argv[1]
 # These scenarios run our own program.
 OURS = ["stormproof", "starts", "restores", "commands", "workspace"]
+# These cases run Debian's packages, which expect to be installed in their usual places.
+PACKAGES = {
+    "postgres": "postgresql",
+    "mariadb": "mariadb-server-core mariadb-client-core",
+    "apache": "apache2-bin",
+    "beanstalkd": "beanstalkd",
+    "erlang": "erlang-base",
+    "haproxy": "haproxy",
+    "influxdb": "influxdb",
+    "java": "default-jdk-headless",
+    "memcached": "memcached",
+    "nginx": "nginx",
+    "node": "nodejs",
+    "webrick": "ruby ruby-webrick",
+}
+# A program of the folder `tried` only has to serve and to repeat, which few seeds show.
+TRIED_SEEDS = "0..2"
 
 
 @dataclass(frozen=True)
@@ -60,6 +78,11 @@ def changed(source: Path, changes: dict[str, str]) -> str:
 def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
     """Copies a scenario with these texts replaced, and installs its programs."""
     text = changed(source, changes)
+    if source.parent.name == "tried":
+        text = (HERE / "tried.template").read_text() + text
+    if source.stem in PACKAGES:
+        paths = [program["path"] for program in tomllib.loads(text)["program"].values()]
+        demand(all(map(shutil.which, paths)), f"{name} needs a program: apt-get install {PACKAGES[source.stem]}")
     if source.stem in OURS:
         install_ours()
     subprocess.run([HERE / "install.sh", *findall(r"target/programs/(\w+-[\w.]+)", text)], check=True)
@@ -111,8 +134,8 @@ def failures(scenario: Path, seeds: str) -> dict[str, int]:
     return {failure["signature"]: failure["first_seed"] for failure in summary["failures"]}
 
 
-def repeats(name: str, seeds: str) -> None:
-    scenario = variant(name, HERE / f"{name}.toml", {})
+def repeats(name: str, seeds: str, folder: Path = HERE) -> None:
+    scenario = variant(name, folder / f"{name}.toml", {})
     runs = sweep(scenario, seeds, 1)
     different = set(runs) ^ set(sweep(scenario, seeds, 4))
     demand(not different, f"{name} does not repeat these runs: {different}")
@@ -155,11 +178,15 @@ class Loss:
 def main() -> None:
     shutil.copytree(HERE, OUT, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.toml"))
     losses = tomllib.loads((HERE / "losses.toml").read_text())
-    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses]
+    tried = sorted(path.stem for path in HERE.glob("tried/*.toml"))
+    os.environ["PATH"] += "".join(f":{folder}" for folder in Path("/usr/lib/postgresql").glob("*/bin"))
+    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses, "postgres", "mariadb", *tried]
     for name in sys.argv[3:] or known:
         demand(name in known, f"there is no case {name}: name one of {', '.join(known)}")
         if name in losses:
             Loss(**losses[name]).find(name)
+        elif name in tried:
+            repeats(name, TRIED_SEEDS, HERE / "tried")
         else:
             repeats(name, sys.argv[2])
 

@@ -56,7 +56,8 @@ install_from_git() {
 use_the_simulator() (
     local seed whole='cargo install --locked --force'
     PATH=$work/root/bin:$PATH
-    cp -R "$top/book/examples/redis" "$work/redis" && cd "$work/redis"
+    expect 0 '0 existed already' stormproof examples "$work"
+    cd "$work/programs/redis"
     expect 0 'simulator only' stormproof --version
     expect 1 durability/ stormproof sweep redis.toml --seeds 0..10 --shrink-time 0 --out results
     seed=$(grep -m 1 '"verdict":"violated"' results/results.jsonl | grep -o '"seed":[0-9]*' | cut -d : -f 2)

@@ -109,6 +109,7 @@ fn a_missing_scenario_points_to_the_examples_which_equal_the_repository_and_over
             assert!(written == fs::read(entry.path()).ok(), "{entry:?} differs");
         }
     }
+    assert!(here.join("programs/postgres/postgres.toml").is_file());
     let (edited, deleted) = (here.join("deploy/cluster.toml"), here.join("deploy/secure.toml"));
     fs::write(&edited, "mine").unwrap();
     fs::remove_file(&deleted).unwrap();

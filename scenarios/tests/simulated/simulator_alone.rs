@@ -38,7 +38,7 @@ fn it_lists_exactly_the_shipped_roles() {
 #[test]
 fn each_shipped_command_says_how_to_install_the_whole_program() {
     let shipped = scenarios::registry().extras.into_iter().map(|extra| extra.name);
-    for name in shipped.filter(|name| *name != parts::JUDGE.name).chain(["examples", "cover"]) {
+    for name in shipped.filter(|name| *name != parts::JUDGE.name).chain(["cover"]) {
         needs_the_whole_program(&[name, "--help"]);
         needs_the_whole_program(&["help", name]);
     }

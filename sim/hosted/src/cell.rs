@@ -12,7 +12,7 @@ use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
-use scenario::internal::{Blame, Interruption, Unwound};
+use scenario::internal::{Blame, Interruption, NodeLog, Unwound};
 use scenario::panics::Caught;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -25,6 +25,7 @@ pub struct Program(pub Arc<Setup>);
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
         self.0.install_files(host)?;
+        NodeLog::update(self.0.me, NodeLog::end_line);
         let boot = Boot {
             setup: Arc::clone(&self.0),
             seed: host.random(),
@@ -185,6 +186,9 @@ impl Hosted {
             state.rewind(&self.boot, host);
         }
         let os = state.process(&self.boot).os();
+        if os.busy.has_unproved_loop {
+            NodeLog::update(self.boot.setup.me, NodeLog::note_unproved_loop);
+        }
         let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;

@@ -10,8 +10,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// `/etc/ld.so.cache` is not among them, because every installation of a library would change all runs.
 const SYSTEM: [&str; 7] = ["bin", "etc/alternatives", "etc/ssl/certs", "lib", "lib64", "sbin", "usr"];
-/// What belongs to an executable in a folder `bin` or `sbin`, beside that folder.
-const INSTALLATION: [&str; 7] = ["bin", "lib", "lib64", "libexec", "pyvenv.cfg", "sbin", "share"];
 /// Directories that every Linux has, and that start empty.
 const EMPTY: [&str; 8] = ["dev", "dev/shm", "home", "run", "var/lib", "var/log", "var/run", "var/tmp"];
 
@@ -34,15 +32,6 @@ pub(crate) struct HostFile {
     pub metadata: Metadata,
 }
 
-fn on_node(path: &Path) -> String {
-    path.to_string_lossy().trim_start_matches('/').to_owned()
-}
-
-/// The folder above `bin` or `sbin`, if the executable is in one.
-fn installation(executable: &Path) -> Option<&Path> {
-    executable.parent().filter(|folder| folder.ends_with("bin") || folder.ends_with("sbin"))?.parent()
-}
-
 impl Mounts {
     pub fn new() -> Mounts {
         let sources = SYSTEM.iter().map(|path| ((*path).to_owned(), Path::new("/").join(path))).collect();
@@ -52,28 +41,6 @@ impl Mounts {
     pub fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
         self.sources.insert(target.to_owned(), std::path::absolute(source)?);
         Ok(())
-    }
-
-    /// Adds an executable with its installation, and returns its path on the node.
-    ///
-    /// One with a relative path goes to `/opt/ROLE`, so that a run does not depend on where the project is.
-    pub fn add_executable(&mut self, path: &Path, role: &str) -> io::Result<String> {
-        let source = std::path::absolute(path)?;
-        let root = installation(&source).or(source.parent()).unwrap_or(&source);
-        let home = if path.is_absolute() { root.to_owned() } else { Path::new("/opt").join(role) };
-        let target = home.join(source.strip_prefix(root).unwrap_or(&source));
-        self.add(&on_node(&target), &source)?;
-        if installation(&source).is_some() {
-            for name in INSTALLATION {
-                self.add(&on_node(&home.join(name)), &root.join(name))?;
-            }
-        }
-        // A link may lead to another installation, as in a virtual environment of Python.
-        let real = source.canonicalize()?;
-        if !real.starts_with(root.canonicalize()?) && installation(&real).is_some() {
-            self.add_executable(&real, role)?;
-        }
-        Ok(target.to_string_lossy().into_owned())
     }
 
     fn source(&self, path: &str) -> Option<PathBuf> {

@@ -8,6 +8,7 @@ use component::Settings;
 use component::config::Place;
 use contract::cell::Blueprint;
 use contract::plan::{Core, Directory, PlanError, Role, RoleKind, Site};
+use scenario::internal::Installation;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -50,8 +51,9 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());
     executable::check(source).map_err(|why| refusal(&why))?;
     let mut mounts = Mounts::new();
-    let path = mounts.add_executable(source, role).map_err(|error| refusal(&error))?;
-    for (target, source) in &spec.mounts {
+    let Installation { path, mounts: installed, .. } =
+        Installation::of(source, role).map_err(|error| refusal(&error))?;
+    for (target, source) in installed.iter().chain(&spec.mounts) {
         mounts.add(target, source).map_err(|error| refusal(&error))?;
     }
     let code = Code::Executable(Executable { path, mounts, draws: spec.draws.clone() });

@@ -109,8 +109,7 @@ impl Setup {
     /// The variables that a service manager would set.
     fn usual_env(&self) -> BTreeMap<String, String> {
         let Some(Executable { path, .. }) = self.executable() else { return BTreeMap::new() };
-        let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-        let search = format!("{folder}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+        let search = scenario::internal::search_path(path);
         let usual = [("HOME", "/"), ("HOSTNAME", &self.name), ("PATH", &search)];
         usual.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }

@@ -27,6 +27,9 @@ impl World {
         self.run_all_pending_crashes();
         self.faults.heal(&in_core);
         self.net.heal(&in_core, self.now);
+        if let Some(servers) = &mut self.servers {
+            servers.heal(self.now);
+        }
         self.make_faults_permanent(&in_core);
         for node in core {
             self.repair(*node);

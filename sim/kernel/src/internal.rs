@@ -9,6 +9,9 @@ pub use crate::disk::profile::DiskProfile;
 pub use crate::disk::weakness::{Weakness, Weaknesses};
 pub use crate::narration::{Narrated, describe_notice};
 pub use crate::narrator::{keep_narration, take_narration};
+pub use crate::servers::{
+    DiskTemplates, back_off_restarts, backdate, disk_template, restart_loops, set_disk_templates, shut_down,
+};
 pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 
@@ -34,6 +37,11 @@ pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
         }
     }
     Some(all)
+}
+
+/// After [`World::protect_bootstrap`]: lets all faults wait for the end of the bootstrap.
+pub fn hold_faults(world: &mut World) {
+    world.work.held_faults = Some(Vec::new());
 }
 
 /// Drops the crashes that still wait for an effect, which healing would carry out.

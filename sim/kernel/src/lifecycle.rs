@@ -106,7 +106,10 @@ impl World {
             let mark = Mark::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
             self.mark_exit(process, local, event, mark);
         }
-        let wait = self.downtime(process);
+        let mut wait = self.downtime(process);
+        if self.lifecycles[process].stop.is_none() {
+            wait = self.back_off(process, wait);
+        }
         self.release(process);
         self.queue.push(local + wait, Event::Boot { process, after: incarnation });
     }
@@ -118,6 +121,8 @@ impl World {
         lifecycle.exit = Some(Exit { at, boot });
         lifecycle.halt = mark.text("why").map(Arc::from);
         lifecycle.notices = 0;
+        let has_failed = lifecycle.halt.is_some();
+        self.follow_exit(process, at, has_failed);
         self.add_mark(process, at, event, mark);
     }
 

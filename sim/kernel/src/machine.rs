@@ -52,7 +52,14 @@ impl ProcessHost<'_> {
     /// Gives a program its initial files, if it has not yet started on this disk.
     pub(crate) fn prepare_disk(&mut self, blueprint: &dyn Blueprint) -> Result<(), Halt> {
         let Some(files) = blueprint.initial_files() else { return Ok(()) };
-        self.disk().install(files).map_err(|error| Halt::new(format!("cannot put its files on the disk: {error}")))
+        let World { servers, nodes, .. } = &mut *self.world;
+        let disk = &mut nodes[self.node].disk;
+        if disk.is_new()
+            && let Some(template) = servers.as_ref().and_then(|it| it.templates.get(&self.node))
+        {
+            disk.fill_from(template);
+        }
+        disk.install(files).map_err(|error| Halt::new(format!("cannot put its files on the disk: {error}")))
     }
 
     fn file_system_of(&mut self, inode: InodeId) -> Option<&mut FileSystem> {

@@ -265,6 +265,9 @@ impl Host for ProcessHost<'_> {
         if self.world.work.counts_messages {
             self.world.follow_message(self.node, self.local);
         }
+        if self.world.servers.is_some() {
+            self.world.follow_packet(self.process, to, &*payload);
+        }
         let from = self.process;
         let sent = self.local;
         let cause = self.event;

@@ -1,6 +1,7 @@
 //! The state of the clients' work. `inject/pace.rs` drives it.
 
-use contract::NodeId;
+use contract::history::{COMPLETE, Outcome};
+use contract::{Mark, NodeId};
 use std::collections::BTreeSet;
 
 /// What the clients have done so far.
@@ -13,8 +14,16 @@ pub(crate) struct Work {
     pub is_bootstrapping: bool,
     /// The clients whose success ends the bootstrap; all if empty.
     pub bootstrap_clients: Vec<NodeId>,
+    /// The slots that became due during the bootstrap, if all faults wait for its end.
+    pub held_faults: Option<Vec<usize>>,
     /// Whether the clients' messages stand in for their operations.
     pub counts_messages: bool,
+}
+
+/// Whether a mark shows that the system has served a request.
+pub(crate) fn is_success(mark: &Mark) -> bool {
+    matches!(&*mark.kind, "log.acked" | "delivery.acked")
+        || mark.kind == COMPLETE && mark.text("outcome") == Some(Outcome::Ok.word())
 }
 
 impl Work {

@@ -19,6 +19,7 @@ use crate::note::Note;
 use crate::operator::Operator;
 use crate::process::{Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
+use crate::servers::Servers;
 use crate::settings::Settings;
 use crate::slot::Slot;
 use crate::steps::StepState;
@@ -72,6 +73,7 @@ pub struct World {
     pub(crate) conditions: Conditions,
     pub(crate) lifecycles: Table<Lifecycle>,
     pub(crate) work: Work,
+    pub(crate) servers: Option<Box<Servers>>,
     pub(crate) steps: StepState,
     pub(crate) marks: Marks,
     pub(crate) trace: Trace,
@@ -113,6 +115,7 @@ impl World {
             conditions: Conditions::default(),
             lifecycles: Table(vec![Lifecycle::default(); plan.processes.len()]),
             work: Work::default(),
+            servers: None,
             steps: StepState::default(),
             marks: Marks::default(),
             trace: Trace::new(settings),

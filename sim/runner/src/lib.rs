@@ -7,6 +7,7 @@
 
 pub mod cli;
 mod console;
+mod examples;
 #[doc(hidden)]
 pub mod internal;
 mod judge;

@@ -36,7 +36,7 @@ use std::sync::Arc;
 const FAULT_OCTAVES: u64 = 2;
 
 impl Model {
-    /// Makes all decisions of one seed. Fails only if no plan can be built from the file's own knobs.
+    /// Makes all decisions of one seed. Fails only if the file's own knobs give no plan, or a set-up command fails.
     pub fn draw(&self, seed: u64, trace_capacity: usize, narrate: bool) -> Result<RunSetup, PlanError> {
         let scenario = &*self.sized(seed);
         let draws = Draws { seed };
@@ -68,6 +68,7 @@ impl Model {
                 (scenario.build(&knobs)?, Some(error))
             }
         };
+        scenario.prepare(&knobs)?;
         let safety = draw_safety(scenario, draws, tempo);
         Ok(RunSetup { seed, plan: Arc::new(plan), slots, settings, safety, knobs, present, refused })
     }

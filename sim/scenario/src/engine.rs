@@ -9,6 +9,7 @@
 mod copies;
 mod excuses;
 mod overtime;
+mod servers;
 mod steps;
 
 use crate::draw;
@@ -197,6 +198,7 @@ impl Engine {
             alarm: None,
             around_steps: |_| {},
         };
+        engine.prepare_servers(drawn);
         engine.suspect = far_knob.map(|knob| Suspect::new(knob, &engine, drawn.seed));
         engine
     }
@@ -279,7 +281,7 @@ impl Engine {
     /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
     fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
         let run = || running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
-        let ran = self.judge.calls.collect(run);
+        let ran = self.judge.logs.collect(|| self.judge.calls.collect(run));
         ran.map_err(|unwound| {
             self.judge.interruption = Some(unwound.reason);
             if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }

@@ -34,6 +34,10 @@ impl HostFiles {
         }
     }
 
+    pub(crate) fn extend(&mut self, other: &HostFiles) {
+        self.0.extend(other.0.iter().cloned());
+    }
+
     /// For a token.
     pub(crate) fn digests(&self) -> String {
         self.0.iter().map(|file| &*file.digest).collect()

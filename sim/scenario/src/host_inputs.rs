@@ -42,6 +42,26 @@ thread_local! {
     static RECORDED: RefCell<Option<BTreeMap<(PathBuf, Aspect), u64>>> = const { RefCell::new(None) };
 }
 
+/// What some work has learned on behalf of many runs.
+#[derive(Default)]
+pub(crate) struct SharedInputs(BTreeMap<(PathBuf, Aspect), u64>);
+
+impl SharedInputs {
+    /// Calls `work` apart from any run that this thread records.
+    pub fn record<T>(work: impl FnOnce() -> T) -> (T, SharedInputs) {
+        let outer = RECORDED.replace(Some(BTreeMap::new()));
+        let result = work();
+        (result, SharedInputs(RECORDED.replace(outer).unwrap_or_default()))
+    }
+
+    /// Notes that the run on this thread depends on all of them.
+    pub fn note(&self) {
+        for ((path, aspect), digest) in &self.0 {
+            aspect.note_as(path, || *digest);
+        }
+    }
+}
+
 impl HostInput {
     /// Calls `runs`, and also returns what they have learned. That includes their copies for liveness checks.
     pub fn record<T>(runs: impl FnOnce() -> T) -> (T, Vec<HostInput>) {

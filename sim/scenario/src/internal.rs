@@ -6,6 +6,8 @@ pub use crate::disk_needs::DiskNeeds;
 pub use crate::draw::setup::RunSetup;
 pub use crate::file::model::{FaultEntry, Model, NodeGroup};
 pub use crate::host_inputs::{Aspect, HostInput, hash_file};
+pub use crate::installation::{Installation, search_path};
+pub use crate::node_logs::NodeLog;
 pub use crate::panics::{Interruption, Unwound};
 pub use crate::replay_token::ReplayToken;
 pub use crate::result::{FinishedRun, RunResult};

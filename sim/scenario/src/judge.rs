@@ -5,6 +5,7 @@
 use crate::causes::Causes;
 use crate::file::Model;
 use crate::host_files::{self, HostFiles};
+use crate::node_logs::NodeLogs;
 use crate::operator;
 use crate::panics::Interruption;
 use crate::registry::Registry;
@@ -26,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The mark that a workload's process emits when it is done.
-const DONE: &str = "workload.done";
+pub(crate) const DONE: &str = "workload.done";
 /// The mark that a host emits when a process starts.
 const BOOT: &str = "system.boot";
 
@@ -56,8 +57,12 @@ pub struct Judge {
     pub(crate) interruption: Option<Interruption>,
     /// See [`RunResult::unexplained_stall`](crate::result::RunResult::unexplained_stall).
     pub(crate) unexplained_stall: Option<String>,
+    /// The last output of its programs.
+    pub(crate) logs: NodeLogs,
     /// Whether the scenario names its oracles. If so, each of them must have judged something.
     named: bool,
+    /// The processes that stay broken for good.
+    pub(crate) excused: BTreeSet<ProcessId>,
     clients: BTreeSet<ProcessId>,
     done: BTreeSet<ProcessId>,
     /// The clients that have begun work and are not done. Others only watch, and may never say that they are done.
@@ -121,7 +126,9 @@ impl Judge {
             error_exits: Vec::new(),
             interruption: None,
             unexplained_stall: None,
+            logs: NodeLogs::default(),
             named,
+            excused: BTreeSet::new(),
             clients,
             done: BTreeSet::new(),
             working: BTreeSet::new(),
@@ -210,6 +217,7 @@ impl Judge {
 
     /// Excuses a process that stays broken for good: nothing waits for it any more.
     pub fn excuse(&mut self, process: ProcessId) {
+        self.excused.insert(process);
         self.clients.remove(&process);
         self.working.remove(&process);
         self.panel.excuse(process);

@@ -28,6 +28,7 @@ pub mod foreign;
 #[doc(hidden)]
 pub mod host_files;
 mod host_inputs;
+mod installation;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
@@ -35,12 +36,14 @@ pub mod judge;
 #[doc(hidden)]
 pub mod legible;
 pub mod liveness;
+mod node_logs;
 mod operator;
 #[doc(hidden)]
 pub mod panics;
 #[doc(hidden)]
 pub mod parallel;
 pub mod places;
+mod preparation;
 #[doc(hidden)]
 pub mod program;
 #[doc(hidden)]

@@ -49,6 +49,9 @@ pub struct RunResult {
     /// Describes a stall that may be a bug, or the effect of an extreme knob. Such a run is inconclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unexplained_stall: Option<String>,
+    /// Why a faster machine might have another run with this seed. Such a run does not pass.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unrepeatable: Option<String>,
     /// The distinct ways in which its servers exited with an error.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_exits: Vec<ErrorExit>,
@@ -197,6 +200,7 @@ impl RunResult {
             "excuses",
             "unexplained_stall",
             "inputs",
+            "unrepeatable",
         ];
         if let Some(object) = object.as_object_mut() {
             object.retain(|key, _| !details.contains(&&**key));

@@ -6,14 +6,17 @@ use crate::draw::setup::RunSetup;
 use crate::engine::{End, Ended, Engine};
 use crate::exit::Exit;
 use crate::file::Model;
+use crate::judge::Judge;
+use crate::node_logs::node_of;
 use crate::registry::Registry;
 use crate::result::{FinishedRun, RunResult};
 use crate::units::{show_nanos, show_span};
 use crate::verdict::Verdict;
 use contract::Time;
 use contract::history::INVOKE;
-use contract::plan::PlanError;
+use contract::plan::{NodePlan, PlanError};
 use contract::time::nanos;
+use kernel::internal::restart_loops;
 use kernel::{FaultKind, World};
 #[doc(hidden)]
 pub use oracles::memoizing;
@@ -21,6 +24,9 @@ pub use oracles::memoizing;
 /// The entry of [`Verdict::coverage`] that counts the operations that were open while a fault was active.
 #[doc(hidden)]
 pub const UNDER_FAULTS: &str = "system.operations_under_faults";
+
+const NEVER_SERVED: &str = "no fault occurred, because `budget.after_first_success` waited in vain: \
+    let a client report `history.complete` with the outcome `ok`, `log.acked` or `delivery.acked`";
 
 /// How much a run keeps for its report. Never changes the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,8 +104,18 @@ impl Model {
                 .extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
         }
         verdict.facts.extend(setting.into_iter().chain(waits));
-        if end == End::NotConverged {
+        if end == End::NotConverged && !blame_restart_loops(&mut verdict, &world, &judge) {
             verdict.facts.extend(time_limit(self, &world));
+        }
+        if matches!(end, End::NotConverged | End::Exhausted | End::Late) {
+            verdict.facts.extend(judge.logs.last_lines(world.plan()));
+        }
+        if let Some(why) = why_unrepeatable(self, &world, &judge) {
+            if !verdict.failed() {
+                verdict.exit = Exit::Vacuous;
+            }
+            verdict.facts.push(why.clone());
+            verdict.unrepeatable = Some(why);
         }
         // An excused loss ends a run early, and a fix may end that of a saved failure before its last fault.
         if !verdict.failed() && !verdict.excused && !self.is_saved_run(seed) {
@@ -114,8 +130,42 @@ impl Model {
     }
 }
 
+fn why_unrepeatable(scenario: &Model, world: &World, judge: &Judge) -> Option<String> {
+    let is_declared = |role| {
+        let program = scenario.groups.iter().find(|it| it.role.name == role).and_then(|it| it.program.as_ref());
+        program.is_some_and(|it| it.options.busy_waits == Some(true))
+    };
+    let mut nodes = judge.logs.unproved_loops().map(|process| node_of(world.plan(), process));
+    let NodePlan { name, role, .. } = nodes.find(|node| !is_declared(node.role))?;
+    Some(format!(
+        "this run may not repeat: a long loop of {name} was interrupted, and a faster machine might finish it; \
+         call `sched_yield` in it, or set `program.{role}.busy_waits = true` if only another thread can end it"
+    ))
+}
+
+/// Names a stall after a server that cannot start, and returns whether there is one.
+fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> bool {
+    let mut facts = Vec::new();
+    // A liveness check leaves some nodes broken on purpose.
+    for (process, count) in restart_loops(world).into_iter().filter(|(process, _)| !judge.excused.contains(process)) {
+        let Some(failure) = judge.logs.failure(process) else { continue };
+        let NodePlan { name, role, .. } = node_of(world.plan(), process);
+        if let (Some(oracle), Some(invariant), []) = (&verdict.oracle, &verdict.invariant, &facts[..]) {
+            verdict.signature = Some(format!("{oracle}/{invariant}: {role} cannot start: {}", failure.shape()));
+        }
+        facts.push(format!("{name} cannot start: it has failed {count} times in a row, with {}", failure.status));
+        facts.extend(failure.reasons.iter().map(|line| format!("  {line}")));
+    }
+    let has_loop = !facts.is_empty();
+    verdict.facts.splice(0..0, facts);
+    has_loop
+}
+
 /// Names the scripted faults that missed, unless the counts of their kind show that already.
 fn missed_faults(scenario: &Model, world: &World) -> Vec<String> {
+    if scenario.holds_faults() && world.is_bootstrapping() && !scenario.faults.is_empty() {
+        return vec![NEVER_SERVED.to_owned()];
+    }
     let missed = |(slot, kind): (usize, FaultKind)| {
         let count = world.slot_counts().get(slot).filter(|count| count.fired == 0)?;
         let fault = format!("fault {} at {}", kind.name(), show_span(scenario.faults[slot].every?));

@@ -103,7 +103,7 @@ impl CallLog {
         result
     }
 
-    /// Adds what only a liveness check has met. Its copy of the run began with the run's own counts.
+    /// Adds what only a set-up or a liveness check has met. A check's copy of the run began with the run's own counts.
     pub fn add_copy(&mut self, copy: &CallLog) {
         for answer in &copy.unsimulated {
             let calls = self.calls_like(answer.clone());

@@ -1,5 +1,6 @@
 //! The simulator alone: `stormproof` without the shipped systems, which take most of the time to build.
 
+mod examples;
 mod parts;
 
 use sources::{Framework, Git};
@@ -12,13 +13,13 @@ fn main() -> ExitCode {
     runner::cli::set_version(concat!(env!("CARGO_PKG_VERSION"), " (", env!("STORMPROOF_COMMIT"), "), simulator only"));
     runner::cli::carry_framework(FRAMEWORK);
     let args: Vec<_> = std::env::args_os().collect();
-    if args.get(1).is_some_and(|name| name == parts::JUDGE.name) {
-        return (parts::JUDGE.main)(&args);
+    let mut registry = parts::registry();
+    registry.extras.push(examples::COMMAND);
+    if let Some(extra) = registry.extras.iter().find(|extra| args.get(1).is_some_and(|name| name == extra.name)) {
+        return (extra.main)(&args);
     }
     let omitted = parts::omitted(install_command);
-    runner::internal::on_standard_streams(|console| {
-        runner::internal::execute(&parts::registry(), omitted, args, console)
-    })
+    runner::internal::on_standard_streams(|console| runner::internal::execute(&registry, omitted, args, console))
 }
 
 /// The command that installs the whole program from where this one came. `--force` lets it take over the name.

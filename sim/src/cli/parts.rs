@@ -27,7 +27,7 @@ const COMMANDS: &[&str] = &[
     // These tools need real processes, Rust code to examine, or a terminal library.
     "compare", "completions", "cover", "defects", "exhaust", "mutants", "worker",
     // These belong to the shipped systems.
-    "archive", "atproto", "certs", "cluster", "edge", "examples", "log", "node", "outbound", "rcs",
+    "archive", "atproto", "certs", "cluster", "edge", "log", "node", "outbound", "rcs",
     "snapshot", "territory", "top", "workspace",
 ];
 

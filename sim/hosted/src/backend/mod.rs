@@ -2,9 +2,11 @@
 //!
 //! Neither [`function`] nor [`executable`] imports the other. The remaining modules hold what they share.
 
+mod endless;
 pub mod executable;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks, handles signals and implements a C library")]
 pub mod function;
+mod integer;
 mod layout;
 mod mapping;
 #[allow(unsafe_code, reason = "it maps memory")]

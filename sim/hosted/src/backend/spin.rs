@@ -16,7 +16,8 @@ use std::hash::Hasher;
 const COMPUTED_FLAGS: usize = 0xcd5;
 /// A cycle counts after this many rounds, because even the parity of a counter never repeats three times.
 const ROUNDS: usize = 3;
-const STEPS_MAX: usize = 1 << 16;
+/// The detector watches at most this many steps, so the cycles that it finds are shorter.
+pub(super) const STEPS_MAX: usize = 1 << 16;
 /// A step takes some microseconds, so a long computation loses about a tenth of its time.
 const STEPS_PER_TICK: usize = 32;
 

@@ -93,7 +93,7 @@ pub fn length(code: &[u8], start: usize) -> usize {
 }
 
 #[inline(always)]
-fn modrm_bytes(code: &[u8], at: usize) -> usize {
+pub(super) fn modrm_bytes(code: &[u8], at: usize) -> usize {
     match (code[at] >> 6, code[at] & 7) {
         (0, 4) if code[at + 1] & 7 == 5 => 6,
         (2, 4) => 6,
@@ -241,7 +241,7 @@ pub(crate) fn update(code: &[u8; WINDOW]) -> Option<Update> {
 }
 
 /// Decodes a memory operand. `rest` has exactly its SIB byte and its displacement.
-fn access(rex: u8, bytes: usize, modrm: u8, rest: &[u8]) -> Option<Access> {
+pub(super) fn access(rex: u8, bytes: usize, modrm: u8, rest: &[u8]) -> Option<Access> {
     const NO_INDEX: u8 = 4;
     let register = Register { number: modrm >> 3 & 7 | rex << 1 & 8, bytes };
     let (sib, rest) =
@@ -367,6 +367,7 @@ pub fn fuzz_instructions(code: &[u8]) {
     for start in 0..code.len() {
         let len = length(code, start);
         code[start..].first_chunk().and_then(update);
+        code[start..].first_chunk().and_then(super::integer::decode);
         let is_ordinary = matches!(classify(&code[start..start + len]), None | Some(Instruction::Store(_)));
         match lengths.skip(code, start, start + 1) - start {
             0 if len > 0 => lengths.learn(code, start, len),

@@ -6,9 +6,9 @@
 //! From then on, a thread that starts from the same place is stepped, and sleeps whenever it has passed a head a few times.
 //!
 //! So the run depends only on which slices overrun, and a loop that nothing else interrupts does that on every machine.
-//! A computation could overrun on one machine and finish on another, and once it is cancelled nothing tells it from a
-//! waiting loop. So a slice first gets a *margin* beyond the limit, and fails the run if it ends there. A computation
-//! that outlasts the margin is later tried again at full speed, and fails the run whether or not it then finishes.
+//! A computation could overrun on one machine and finish on another. So a slice first gets a *margin* beyond the limit,
+//! and fails the run if it ends there. If it outlasts the margin, the back end must prove that its loop is endless, or the
+//! run is inconclusive. The proof begins at the first sleep, which real time has not chosen.
 
 use super::call::Wait;
 use super::{Next, Os};
@@ -29,7 +29,7 @@ const SEARCHES_MAX: usize = 3;
 /// A loop may check its condition only rarely, so it runs at full speed again after this many sleeps, which take about a
 /// second. Each such attempt that overruns makes the next wait four times as long.
 const SLEEPS_BEFORE_RETRY: u32 = 64;
-/// After this many sleeps, a loop is taken for a long computation, unless some thread has ever left such a loop.
+/// After this many sleeps, a loop is taken for a long computation, unless it is proved endless or a thread has left one.
 const SLEEPS_OF_COMPUTATION: u32 = 4 * SLEEPS_BEFORE_RETRY;
 const SHORTEST_SLEEP: Duration = Duration::from_micros(10);
 const LONGEST_SLEEP: Duration = Duration::from_millis(50);
@@ -63,6 +63,20 @@ pub struct BusyWaits {
     pub(super) is_borderline: bool,
     /// Whether the incarnation has ended only to be rewound.
     pub wants_rewind: bool,
+    /// Whether this slice has overrun before the rewind, and where its thread has now stopped.
+    has_overrun: bool,
+    suspect: Option<Snapshot>,
+    /// Whether a loop has overrun that might have ended by itself on a faster machine.
+    pub has_unproved_loop: bool,
+}
+
+/// The registers of a stopped thread.
+pub struct Snapshot {
+    /// The general ones, by their numbers in instructions.
+    pub registers: [usize; 16],
+    pub flags: usize,
+    pub instruction: usize,
+    pub thread_pointer: usize,
 }
 
 /// The least position of a round is in the loop's own function, and so never in the middle of `malloc`.
@@ -103,6 +117,9 @@ impl Default for BusyWaits {
             may_be_waiting: false,
             is_borderline: false,
             wants_rewind: false,
+            has_overrun: false,
+            suspect: None,
+            has_unproved_loop: false,
         }
     }
 }
@@ -141,6 +158,17 @@ impl BusyWaits {
         must_sleep
     }
 
+    /// Records where the thread sleeps. A signal handler cannot judge the loop itself, because that allocates.
+    pub fn stop_at(&mut self, thread: Snapshot) {
+        self.suspect = self.has_overrun.then_some(thread);
+    }
+
+    /// Asks for the proof that the loop of a sleeping thread is endless, if it has just overrun.
+    #[cold]
+    pub fn judge_loop(&mut self, is_waiting: impl FnOnce(&Snapshot) -> bool) {
+        self.has_unproved_loop |= self.suspect.take().is_some_and(|thread| !is_waiting(&thread));
+    }
+
     /// Counts a tick of processor time. Returns whether the slice has overrun.
     pub fn tick(&mut self) -> bool {
         self.ticks += 1;
@@ -169,6 +197,7 @@ impl Os {
         let thread = &mut self.threads.running_mut().busy;
         let origin = *thread.origin.get_or_insert(stack_pointer % PAGE);
         busy.was_interrupted = thread.sleeps > 0;
+        busy.has_overrun = self.outside.tape.overruns_of(busy.slice) > 0;
         let is_retry = thread.sleeps >= busy.sleeps_before_retry;
         let Some(repeats) = self.outside.tape.overruns_of(busy.slice).checked_sub(1) else {
             return if busy.origins.contains(&origin) && !is_retry { FIRST_ROUND } else { Mode::Free };
@@ -185,8 +214,9 @@ impl Os {
     /// Asks for a rewind if the slice that has overrun may be waiting for something. The caller ends the incarnation.
     #[cold]
     pub fn note_overrun(&mut self) {
-        let is_computing =
-            self.threads.running_mut().busy.sleeps >= SLEEPS_OF_COMPUTATION && !self.busy.has_left_a_loop;
+        let is_computing = self.threads.running_mut().busy.sleeps >= SLEEPS_OF_COMPUTATION
+            && self.busy.has_unproved_loop
+            && !self.busy.has_left_a_loop;
         let tape = &self.outside.tape;
         let is_exhausted = tape.overruns.len() >= REWINDS_MAX || tape.overruns_of(self.busy.slice) >= SEARCHES_MAX;
         let can_rewind = self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) && !self.outside.is_replay();

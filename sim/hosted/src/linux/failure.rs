@@ -13,7 +13,7 @@ use crate::outside::HISTORY_MAX;
 use contract::internal::{self, ProcessEvent, Waiter};
 use contract::plan::RoleKind;
 use kernel::Origin;
-use scenario::internal::{Blame, ErrorExit, Interruption};
+use scenario::internal::{Blame, ErrorExit, Interruption, NodeLog};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
 use std::any::Any;
@@ -235,9 +235,13 @@ impl Os {
         self.end = Some(End::Failed(if let Exit::Code(_) = exit { self.with_last_output(&status) } else { status }));
     }
 
-    /// Reports a server's error exit, unless it was asked to stop. That of a client fails the run instead.
+    /// Reports an error exit, unless the program was asked to stop. That of a client fails the run, and is not listed.
     fn report_exit(&self, status: &str, output: &str) {
-        if self.setup.kind == RoleKind::System && !self.is_terminating {
+        if self.is_terminating {
+            return;
+        }
+        NodeLog::update(self.setup.me, |log| log.fail(status, error_lines(output)));
+        if self.setup.kind == RoleKind::System {
             ErrorExit::report(self.setup.role, status, error_lines(output));
         }
     }
@@ -266,12 +270,17 @@ impl Os {
         let Evidence { output, is_in_line, .. } = &mut self.failure;
         output.extend(&bytes[bytes.len().saturating_sub(OUTPUT_KEPT)..]);
         output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
-        if !*IS_SHOWN || self.outside.is_replay() {
+        if self.outside.is_replay() {
+            return;
+        }
+        let now = self.outside.true_time();
+        NodeLog::update(self.setup.me, |log| log.print(now, bytes));
+        if !*IS_SHOWN {
             return;
         }
         for part in String::from_utf8_lossy(bytes).split_inclusive('\n') {
             if !std::mem::replace(is_in_line, !part.ends_with('\n')) {
-                eprint!("{} {} | ", self.outside.true_time(), self.setup.name);
+                eprint!("{now} {} | ", self.setup.name);
             }
             eprint!("{part}");
         }

@@ -1,8 +1,9 @@
 //! A loop that counts while it waits lets other threads run, at a point that real time does not decide.
 
-use crate::harness::{alone, failure, said, say};
+use crate::harness::{alone, ended, failure, said, say};
 use hosted::Sim;
 use hosted::internal::limit_slices;
+use runner::{Exit, Scenario};
 use std::hint::black_box;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
@@ -55,4 +56,24 @@ fn a_long_computation_beside_another_thread_still_reaches_the_limit() {
     }
     limit_slices(15);
     assert!(failure(&alone(program)).contains("without a system call"));
+}
+
+#[test]
+fn only_an_endless_loop_of_a_function_is_sure_to_repeat() {
+    static STOP: AtomicU8 = AtomicU8::new(0);
+    fn program<const IS_BOUNDED: bool>() {
+        std::thread::spawn(|| {
+            std::thread::sleep(Duration::from_millis(2));
+            STOP.store(1, Relaxed);
+        });
+        let mut count = 0_u64;
+        while STOP.load(Relaxed) == 0 && !(IS_BOUNDED && count == 1 << 36) {
+            count = black_box(count.wrapping_add(1));
+        }
+    }
+    limit_slices(15);
+    for (sim, exit) in [(alone(program::<false>), Exit::Passed), (alone(program::<true>), Exit::Vacuous)] {
+        let scenario = Scenario::parse("test.toml", &sim.scenario(), &sim.registry()).unwrap();
+        assert_eq!(scenario::run::finished(&scenario, 1, ended(&sim, 1)).verdict.exit, exit);
+    }
 }

@@ -20,7 +20,7 @@ pub(super) struct AttributeLog {
     changes: Vec<AttributeChange>,
     syncs: Commits,
     /// The time of all files that have no attributes.
-    first_use: Option<Duration>,
+    pub first_use: Option<Duration>,
 }
 
 #[derive(Clone, Debug)]

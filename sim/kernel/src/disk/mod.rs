@@ -24,6 +24,7 @@ pub mod loss;
 pub(crate) mod profile;
 pub(crate) mod quota;
 pub mod states;
+mod template;
 mod tree;
 #[doc(hidden)]
 pub(crate) mod weakness;

@@ -97,7 +97,7 @@ impl World {
     }
 
     pub(crate) fn begin_if_due(&mut self, slot: usize) {
-        if self.faults.due(slot) == self.now {
+        if self.faults.due(slot) == self.now && !self.hold_fault(slot) {
             self.begin_occurrence(slot);
         }
     }

@@ -5,6 +5,8 @@
 //! message of a client counts as one, so that programs that record none get the same. Without clients, each mark does.
 
 use crate::draw::{Topic, within};
+use crate::fault::FaultKind;
+use crate::work::is_success;
 use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
@@ -33,6 +35,12 @@ impl World {
 
     /// Looks at a mark that `process` makes at the time `at`.
     pub(crate) fn follow_work(&mut self, process: ProcessId, mark: &Mark, at: u64) {
+        if let Some(servers) = &mut self.servers {
+            servers.follow_mark(process, mark);
+        }
+        if self.work.held_faults.is_some() && is_success(mark) {
+            self.release_faults(process, at.max(self.now));
+        }
         if mark.kind == INVOKE {
             self.work.counts_messages = false;
             if self.faults.active().any(|victims| !victims.is_empty()) {
@@ -53,6 +61,24 @@ impl World {
         }
     }
 
+    /// Holds a fault back if the system has yet to serve, and returns whether it did.
+    pub(super) fn hold_fault(&mut self, slot: usize) -> bool {
+        // The system may need an action of the operator, or a node that joins, before it can serve.
+        let can_wait = self.slots[slot].fault().is_some_and(|fault| fault.kind != FaultKind::NodeJoin);
+        let Some(held) = self.work.held_faults.as_mut().filter(|_| can_wait) else { return false };
+        held.push(slot);
+        true
+    }
+
+    /// The held faults count their times anew, because they would otherwise all begin together in every seed.
+    #[cold]
+    fn release_faults(&mut self, client: ProcessId, at: u64) {
+        self.work.succeed(self.topology.node_of(client));
+        for slot in self.work.held_faults.take_if(|_| !self.work.is_bootstrapping).unwrap_or_default() {
+            self.schedule_occurrence(slot, at.saturating_add(self.first_due(slot)));
+        }
+    }
+
     fn has_clients(&self) -> bool {
         self.plan.nodes.iter().any(|node| node.kind == RoleKind::Workload)
     }
@@ -67,7 +93,7 @@ impl World {
 
     /// Counts an operation for every slot, and hastens the occurrences that have waited for enough of them.
     fn keep_pace(&mut self, at: u64) {
-        if !self.faults.is_active() {
+        if !self.faults.is_active() || self.work.held_faults.is_some() {
             return;
         }
         for slot in 0..self.slots.len() {

@@ -274,7 +274,7 @@ impl Session<'_, '_> {
     fn unreadable(&self, path: &str, mut why: String) -> Error {
         let path = Path::new(path.trim_start_matches("./"));
         let is_missing = path.starts_with("scenarios") && !path.exists();
-        if is_missing && self.registry.extras.iter().any(|extra| extra.name == "examples") {
+        if is_missing && self.omitted.is_none() && self.registry.extras.iter().any(|extra| extra.name == "examples") {
             why += &format!("\nhelp: `{}` writes the shipped scenarios into this folder", program::command("examples"));
         }
         Error::Usage(why)

@@ -110,6 +110,9 @@ pub fn prepare<'a>(session: &mut Session<'a, '_>, args: RealArgs) -> Result<Read
         let file = &args.file;
         return Err(Error::usage(format!("--engine: no role `{role}` in {file}; it has {}", listed(roles()))));
     }
+    if let Some(key) = scenario.key_only_for_simulation() {
+        return Err(Error::usage(format!("`{key}` works only in the simulator: remove it from {}", args.file)));
+    }
     let seed = args.seed.or(scenario.seed).unwrap_or(0);
     let scenario = scenario.sized(seed).into_owned();
     let drawn = scenario.draw(seed, 0, false).map_err(Error::usage)?;

@@ -44,6 +44,7 @@ impl Engine {
             for exit in &copy.judge.error_exits {
                 exit.clone().add_to(&mut self.judge.error_exits);
             }
+            self.judge.logs.inherit(&copy.judge.logs);
             match copy.phase {
                 Phase::Over(End::Converged) => {}
                 Phase::Over(End::Hopeless) => {

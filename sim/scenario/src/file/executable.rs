@@ -111,7 +111,7 @@ pub(super) fn bases(scenario: &Path, is_shrunk: bool) -> Vec<PathBuf> {
 /// `None` if the table has no `path`, or one that is wrong.
 pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Option<Executable> {
     if section.get("path").is_none() {
-        for key in ["other_path", "mounts", "draws", "core"] {
+        for key in ["other_path", "mounts", "draws", "core", "setup"] {
             if let Some(place) = section.key_place(key) {
                 reject(section, format!("`{key}` is only for an executable"), place, "add `path`, or remove this key");
             }

@@ -23,6 +23,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
     let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new() };
+    let mut needs = Vec::new();
     for (role, place, value) in tables.entries() {
         let Some(group) = roles.iter().position(|known| *known == role) else {
             top.sink.push(unknown("role of this scenario", role, place, &roles));
@@ -42,7 +43,14 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
         program.executable = executable.map(Into::into);
         let missing = std::mem::take(&mut reader.missing);
         let options = ProgramOptions::read(&section, &[]);
+        if let Some(command) = section.get("setup").filter(|_| options.setup.is_some()) {
+            reader.text("`setup`", command);
+        }
+        needs.extend(section.get("setup_needs").map(|value| (group, value.span())));
         reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing, options });
+    }
+    for (group, place) in needs {
+        reader.check_needs(group, place);
     }
 }
 
@@ -64,6 +72,19 @@ impl<'a> Reader<'_, 'a> {
             return self.reject("`args` must be a list of texts", value.span(), r#"write args = ["--port", "80"]"#);
         };
         program.args.extend(list.iter().filter_map(|item| self.text("an argument", item)));
+    }
+
+    fn check_needs(&self, index: usize, place: Place) {
+        let groups = &self.scenario.groups;
+        let servers = Vec::from_iter(groups.iter().filter(|it| it.is_executable_server()).map(|it| it.role.name));
+        if groups[index].setup().is_none() {
+            self.reject("`setup_needs` is only for a set-up command", place, "add `setup`, or remove this key");
+        } else if let Some(role) = groups[index].setup_needs().iter().find(|it| !servers.contains(&it.as_str())) {
+            self.top.sink.push(unknown("server with a `path`", role, place, &servers));
+        } else if !self.scenario.setup_order().contains(&index) {
+            let help = "a server runs only after its own set-up, so let `setup` start it in the background instead";
+            self.reject("the set-up commands wait for each other", place, help);
+        }
     }
 
     fn read_env(&self, section: &Section<'a>, program: &mut ProgramSpec) {

@@ -120,6 +120,8 @@ settings! {
         "The most events in a run; a run that needs more is reported as a livelock.";
     restart: Form::Span => limits.restart,
         "Time from the end of a process to its next start by its supervisor.";
+    backoff as bool: Form::Switch,
+        "An executable that keeps failing at its start waits ever longer for the next one. True if left out.";
 
     [machines: MachinesOptions, MACHINES]
     zones: Form::Integer(1, NODES_MAX) => hardware.zones,
@@ -197,6 +199,8 @@ settings! {
     after_bootstrap as bool: Form::Switch,
         "Delays permanent failures until a client operation has succeeded. Set it if your cluster needs all of its \
          nodes for its first start.";
+    after_first_success as bool: Form::Switch,
+        "Delays all faults until a client has reported a successful operation, so that none hits the first start.";
 
     [expect: ExpectOptions, EXPECT]
     oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; the default ones if left out.";
@@ -331,4 +335,11 @@ repeated! {
     args: Form::Settings, "The list of arguments after the program's name.";
     env: Form::Settings, "Environment variables, as name = text. Nothing is inherited from your shell.";
     files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
+    busy_waits as bool: Form::Switch,
+        "States that a loop that runs for 10 s without a system call waits for another thread, where the simulator \
+         cannot prove it.";
+    setup as String: Form::Text,
+        "A shell command that prepares each node's disk, such as `initdb`. It runs once for all seeds, without faults.";
+    setup_needs as Vec<String>: Form::Names(Vocabulary::Target),
+        "The roles whose servers run during `setup`. Their disks keep what it changes.";
 }

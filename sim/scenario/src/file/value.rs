@@ -177,6 +177,20 @@ impl Value for bool {
     }
 }
 
+/// One name, or a list of names.
+impl Value for Vec<String> {
+    fn read(_: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        let name = |value: &DeValue<'_>| value.as_str().map(str::to_owned).ok_or(Bad::Type);
+        match value.as_array() {
+            Some(list) => list.iter().map(|item| name(item.get_ref())).collect(),
+            None => Ok(vec![name(value)?]),
+        }
+    }
+    fn write(&self, _: &Key) -> String {
+        names(self)
+    }
+}
+
 /// Types that are written as text, each with its parser and its formatter.
 macro_rules! texts {
     ($($type:ty: $read:expr, $write:expr;)*) => {

@@ -21,6 +21,7 @@ pub(super) struct Notices {
     pub doubts: Distinct,
     pub unexplained_stalls: Distinct,
     pub error_exits: Distinct,
+    pub unrepeatable: Distinct,
     pub unsimulated: Distinct,
 }
 
@@ -51,6 +52,7 @@ impl Notices {
         self.warnings.add_all(run.warnings.iter().filter(|warning| !run.excuses.contains(warning)), run.seed);
         self.excuses.add_all(run.excuses.iter(), run.seed);
         self.unexplained_stalls.add_all(run.unexplained_stall.iter(), run.seed);
+        self.unrepeatable.add_all(run.unrepeatable.iter(), run.seed);
         if run.exit == Exit::Vacuous {
             self.doubts.add_all(run.facts.iter(), run.seed);
         }

@@ -495,6 +495,7 @@ impl Tally {
             return (Exit::Vacuous, vec![self.interruption()]);
         }
         let mut why = self.gaps();
+        why.extend(self.notices.unrepeatable.lines(self.counts.runs, "depended on this machine", 1));
         for (oracle, Undecided { runs, first_seed }) in &self.undecided {
             let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
             why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));

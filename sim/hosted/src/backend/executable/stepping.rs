@@ -4,8 +4,10 @@
 
 use super::context::{Cause, Context, SINGLE_STEP};
 use super::link::Link;
+use crate::abi::remote::Remote;
+use crate::backend::endless::{self, Memory};
 use crate::backend::spin::{Detector, Finding, State};
-use crate::linux::busy_wait::BusyWaits;
+use crate::linux::busy_wait::{BusyWaits, Snapshot};
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,6 +15,10 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Single steps are slow, so a thread is watched only if its stack hardly moves, or after `SUSPECT_TICKS`.
 const LOOP_STACK_BYTES: usize = 256;
 const SUSPECT_TICKS: u32 = 64;
+/// At these ticks the simulator tries to prove that a slice never ends. The detector of cycles uses the powers of two.
+const PROOF_TICKS: [u32; 3] = [12, 160, 640];
+/// A proof may interpret this many instructions for each tick so far, which takes less time than the tick did.
+const PROOF_STEPS_PER_TICK: usize = 50_000;
 
 thread_local! {
     /// It remembers the last loop, which only makes it faster.
@@ -28,7 +34,7 @@ pub(super) enum Event {
     Cycle(Cycle),
     /// It has gone round a loop that is known to wait.
     BusyWait,
-    /// It has computed for too long.
+    /// It has computed for too long, or is sure to.
     Silent,
     /// Real time has passed. Run it on with the same [`TimeSlice`].
     Tick,
@@ -96,7 +102,11 @@ impl TimeSlice {
             match (cause.signal, cause.code, self.mode) {
                 (libc::SIGPROF, ..) => {
                     link.count_time();
-                    return if busy.tick() { Event::Silent } else { self.tick(context) };
+                    return if busy.tick() || self.will_overrun(link, context) {
+                        Event::Silent
+                    } else {
+                        self.tick(context)
+                    };
                 }
                 // Someone on the real machine has sent it.
                 (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}
@@ -113,6 +123,8 @@ impl TimeSlice {
                 }
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Stepped) => {
                     if busy.step(context[REG_RIP], context[REG_RSP]) {
+                        busy.stop_at(snapshot(context));
+                        busy.judge_loop(|thread| endless::is_waiting(thread, link.memory));
                         return Event::BusyWait;
                     } else if !busy.is_stepping() {
                         self.mode = Mode::Free;
@@ -128,6 +140,12 @@ impl TimeSlice {
                 }
             }
         }
+    }
+
+    fn will_overrun(&self, link: &Link, context: &Context) -> bool {
+        self.mode == Mode::Free
+            && PROOF_TICKS.contains(&self.ticks)
+            && endless::will_overrun(&snapshot(context), link.memory, self.ticks as usize * PROOF_STEPS_PER_TICK)
     }
 
     fn watch(&mut self, state: State) -> Option<Cycle> {
@@ -160,4 +178,19 @@ impl TimeSlice {
 fn state(link: &Link, context: &Context) -> State {
     let read = |at, into: &mut [u8]| _ = link.memory.read(at, into);
     State::new(|register| context[register], &context.vectors()[4..], context.thread_pointer, read)
+}
+
+fn snapshot(context: &Context) -> Snapshot {
+    endless::snapshot(|register| context[register], context.thread_pointer)
+}
+
+impl Memory for Remote {
+    fn load<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        self.read(address as usize, &mut bytes).ok().and(Some(bytes))
+    }
+
+    fn is_writable(&self, word: u64) -> bool {
+        self.load::<8>(word).is_some_and(|same| self.write(word as usize, &same).is_ok())
+    }
 }

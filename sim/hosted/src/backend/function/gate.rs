@@ -9,6 +9,7 @@ use crate::abi::signal::SignalInfo;
 use crate::abi::syscall::Syscall;
 use crate::abi::table::{self, Level};
 use crate::abi::{Registers, copy, decode, private};
+use crate::backend::endless::{self, Memory};
 use crate::linux::call::Call;
 use crate::linux::{End, Next, Os};
 use std::arch::{asm, naked_asm};
@@ -208,6 +209,8 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
             return Next::Retry;
         } else if matches!(syscall, Syscall::Other) && table::level(call.number) == Level::Mapping {
             *syscall = Syscall::Answered(os.check_flags(registers).and_then(|()| pages().answer(os, registers)));
+        } else if call.number == private::BUSY_WAIT {
+            os.busy.judge_loop(|thread| endless::is_waiting(thread, GuestMemory));
         }
         let next = os.attempt(call, syscall);
         os.trace_call(registers, syscall, next);
@@ -217,6 +220,23 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
         os.end = Some(End::Unwound(payload));
         Next::Retry
     })
+}
+
+/// The memory of the process whose call is being answered.
+#[derive(Clone, Copy)]
+struct GuestMemory;
+
+impl Memory for GuestMemory {
+    fn load<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        // SAFETY: it reads what the program's loop reads, and during a turn a copy survives a fault.
+        unsafe { crate::abi::copy::copy(address as usize, bytes.as_mut_ptr() as usize, N) }.ok().and(Some(bytes))
+    }
+
+    /// A trial could make a mapped page dirty, and a store that faults ends a function's run anyway.
+    fn is_writable(&self, _: u64) -> bool {
+        true
+    }
 }
 
 /// Calls the program's handlers of the signals that are due.

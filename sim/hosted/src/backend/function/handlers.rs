@@ -4,6 +4,7 @@ use super::divert::{Context, Outcome, SINGLE_STEP};
 use super::port::Watch;
 use super::{emulate, fiber, gate};
 use crate::abi::{PAGE, copy, private};
+use crate::backend::endless;
 use crate::backend::spin::{Finding, State};
 use libc::{REG_EFL, REG_RIP, REG_RSP, SIGSEGV, SIGSYS, SIGTRAP, c_void, siginfo_t, ucontext_t};
 use std::sync::OnceLock;
@@ -105,6 +106,7 @@ unsafe fn on_step(watch: &Watch, context: &mut Context<'_>) {
         let os = (*watch.port.get()).os;
         if (*os).busy.is_stepping() {
             if !context.is_in_gate() && (*os).busy.step(instruction, context.get(REG_RSP)) {
+                (*os).busy.stop_at(endless::snapshot(|register| context.get(register), fiber::thread_pointer()));
                 context.interrupt(private::BUSY_WAIT);
             }
             return context.set_flag(SINGLE_STEP, (*os).busy.is_stepping());

@@ -3,6 +3,8 @@
 mod gaps;
 mod ipc;
 pub mod linux;
+mod loops;
+mod servers;
 mod slips;
 mod tools;
 mod verdicts;

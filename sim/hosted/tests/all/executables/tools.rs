@@ -35,6 +35,13 @@ impl Project {
         project
     }
 
+    /// A folder that has only this scenario.
+    pub fn of(scenario: &str) -> Project {
+        let project = Project(tempfile::tempdir().unwrap());
+        fs::write(project.0.path().join("test.toml"), scenario).unwrap();
+        project
+    }
+
     /// Returns all output. `@` stands for the folder.
     #[track_caller]
     pub fn expect(&self, exit: Exit, line: &str) -> String {

@@ -1,8 +1,7 @@
 //! Which `disk.profile` a scenario states, and which one it has otherwise.
 
-use crate::file::Model;
+use crate::file::{Model, NodeGroup};
 use contract::internal::LinuxFs;
-use contract::plan::RoleKind;
 use kernel::Profile;
 use kernel::internal::{Behaviour, DiskProfile};
 
@@ -27,7 +26,7 @@ impl Model {
     /// Whether the profile is left open and a server is an executable. Its user can rarely change what it syncs, so
     /// a failure must be possible on a file system that people have.
     pub(crate) fn defaults_to_linux(&self) -> bool {
-        self.groups.iter().any(|group| group.role.kind == RoleKind::System && group.executable().is_some())
+        self.groups.iter().any(NodeGroup::is_executable_server)
             && !self.hardware.said.contains("profile")
             && self.hardware.disk.profile == Profile::default()
             && self.behaviour() >= Behaviour::FAITHFUL_RUNS

@@ -5,7 +5,7 @@ use crate::file::knob;
 use crate::file::settings::{ProgramOptions, WorkloadOptions};
 use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs};
-use contract::plan::Role;
+use contract::plan::{Role, RoleKind};
 use contract::program::ProgramSpec;
 use std::sync::Arc;
 
@@ -58,6 +58,20 @@ impl NodeGroup {
     /// The executable that its nodes run, if they run one.
     pub fn executable(&self) -> Option<&Executable> {
         self.program.as_ref()?.spec.executable.as_deref()
+    }
+
+    pub(crate) fn is_executable_server(&self) -> bool {
+        self.role.kind == RoleKind::System && self.executable().is_some()
+    }
+
+    /// The shell command that prepares the disks of its nodes.
+    pub(crate) fn setup(&self) -> Option<&str> {
+        self.program.as_ref()?.options.setup.as_deref()
+    }
+
+    /// The roles whose servers run during its set-up.
+    pub(crate) fn setup_needs(&self) -> &[String] {
+        self.program.as_ref().and_then(|it| it.options.setup_needs.as_deref()).unwrap_or_default()
     }
 
     /// The numbers of nodes that a seed may draw.

@@ -14,6 +14,7 @@ pub use {entry::FaultEntry, group::NodeGroup};
 use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
+use crate::preparation;
 use crate::units::Bounds;
 use contract::internal::LinuxFs;
 use contract::knobs::Knobs;
@@ -71,6 +72,8 @@ pub struct Model {
     pub(crate) steps: Option<Vec<ListedStep>>,
     /// Whether a program names an executable, or copies a file of this machine.
     pub(crate) names_files: bool,
+    /// The results of its set-up commands, which its clones share.
+    pub(crate) prepared: preparation::Cache,
 }
 
 impl Model {
@@ -200,9 +203,21 @@ impl Model {
         self.groups.iter().filter_map(NodeGroup::executable)
     }
 
-    /// `budget.after_bootstrap`, which `ends_bootstrap` implies.
+    /// `budget.after_first_success`.
+    pub(crate) fn holds_faults(&self) -> bool {
+        self.options.budget.after_first_success == Some(true)
+    }
+
+    /// A key that it uses and that real processes cannot follow.
+    pub fn key_only_for_simulation(&self) -> Option<&'static str> {
+        let setup = self.groups.iter().find_map(NodeGroup::setup).and(Some("setup"));
+        setup.or(self.holds_faults().then_some("budget.after_first_success"))
+    }
+
+    /// `budget.after_bootstrap`, which `after_first_success` and `ends_bootstrap` imply.
     pub(crate) fn protects_bootstrap(&self) -> bool {
         self.options.budget.after_bootstrap == Some(true)
+            || self.holds_faults()
             || self.groups.iter().any(|group| group.options.ends_bootstrap == Some(true))
     }
 

@@ -1,0 +1,28 @@
+/* A worker runs the loop NAME until the main thread stops it. Usage: loops NAME SECONDS. */
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static atomic_int stop;
+static volatile unsigned long count, hash;
+
+static void *work(void *name) {
+    if (!strcmp(name, "counts"))
+        while (!stop) count++;
+    if (!strcmp(name, "hashes"))
+        while (!stop)
+            if (++count % 3 == 0) hash = hash * 1000003 ^ count >> 2;
+    if (!strcmp(name, "computes"))
+        while (!stop && count < 1UL << 36) count++;
+    return 0;
+}
+
+int main(int unused, char **arguments) {
+    pthread_t worker;
+    pthread_create(&worker, 0, work, arguments[1]);
+    usleep(atof(arguments[2]) * 1e6);
+    stop = 1;
+    return pthread_join(worker, 0);
+}

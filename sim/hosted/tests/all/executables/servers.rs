@@ -1,0 +1,107 @@
+//! Set-up commands, faults that wait for the first success, and the reports of servers that do not serve.
+
+use super::tools::Project;
+use runner::Exit;
+use serde_json::json;
+
+const RUN: &str = "run @/test.toml";
+const FOREVER: &str = "exec sleep 999";
+const SUCCEED: &str = r#"echo '{"kind": "log.acked", "log": "a", "index": 0, "digest": 1}' >/dev/facts"#;
+
+/// A server and a client in the shell.
+fn project(server: &str, client: &str, more: &str) -> Project {
+    Project::of(&format!(
+        "title = 'two scripts'
+        nodes.server = 1
+        workload = [{{ name = 'client' }}]
+        swarm = {{ safety = false, liveness = false }}
+        expect.oracles = ['convergence']
+        program.server.path = '/bin/sh'
+        program.server.args = ['-c', {}]
+        program.client.path = '/bin/sh'
+        program.client.args = ['-c', {}]
+        {more}",
+        json!(server),
+        json!(client)
+    ))
+}
+
+#[track_caller]
+fn assert_says(said: &str, expected: &str) {
+    assert!(said.contains(expected), "{said}");
+}
+
+#[test]
+fn every_seed_starts_from_the_same_durable_result_of_the_set_up() {
+    let more = "program.server.files.gone = ''
+        program.server.setup = 'echo {{node.name}} $(od -An -N8 -tx8 /dev/urandom) >id; chmod 600 id; rm gone'
+        fault = [{ kind = 'power_loss', at = '1s', lasts = '10ms' }]";
+    let project = project("sleep 5; test -e gone || echo $(stat -c %a id; cat id); exec sleep 999", FOREVER, more);
+    let [first, second] = [1, 2].map(|seed| {
+        let said = project.expect(Exit::NotConverged, &format!("{RUN} --seed {seed}"));
+        said.split_once("| 600 server-0 ").unwrap_or_else(|| panic!("{said}")).1[..16].to_owned()
+    });
+    assert_eq!(first, second);
+}
+
+#[test]
+fn a_seed_does_not_see_what_an_earlier_one_wrote() {
+    let project =
+        project("", "test $(cat state) = new && echo used >state", "program.client.setup = 'echo new >state'");
+    project.expect(Exit::Passed, "sweep @/test.toml --seeds 0..3 --jobs 2");
+}
+
+#[test]
+fn a_shrunk_file_repeats_the_set_up() {
+    let project =
+        project("", "test ! -e made", "program.client.setup = ': >made'\nprogram.client.setup_needs = 'server'");
+    project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --effort 0 --out @/small.toml");
+    assert_says(&project.expect(Exit::Panicked, "replay @/small.toml"), "it still fails the same way");
+}
+
+#[test]
+fn a_server_that_a_set_up_needs_is_stopped_and_keeps_its_changes() {
+    let server = "cat note; trap 'echo stopped >note; exit' TERM; sleep 999 & wait";
+    let more = "program.client.setup = 'sleep 1'\nprogram.client.setup_needs = 'server'";
+    assert_says(&project(server, FOREVER, more).expect(Exit::NotConverged, RUN), "server-0 | stopped");
+}
+
+#[test]
+fn a_wrong_set_up_is_an_error_of_the_scenario() {
+    for (more, expected) in [
+        ("program.server.setup = 'echo no space; false; true'", "server-0 | no space"),
+        ("program.server.setup = 'sleep 999'", "has not finished its command"),
+        ("program.server.setup = '{{node.nam}}'", "node.name"),
+        ("program.client.setup_needs = 'server'", "only for a set-up command"),
+        ("program.client.setup = ':'\nprogram.client.setup_needs = 'sever'", "did you mean `server`"),
+        ("program.server.setup = ':'\nprogram.server.setup_needs = 'server'", "wait for each other"),
+        ("program.client.setup = 'sleep 99'\nprogram.client.setup_needs = 'server'", "server-0 cannot start"),
+    ] {
+        assert_says(&project("exit 1", "", more).expect(Exit::Usage, RUN), expected);
+    }
+}
+
+#[test]
+fn faults_can_wait_for_the_first_success() {
+    let server = "test -e starting && kill -ABRT $$; : >starting; sleep 3; rm starting; exec sleep 999";
+    let client = format!("sleep 4; {SUCCEED}; sleep 4");
+    let fault = "fault = [{ kind = 'process_crash', at = '1s', lasts = '10ms' }]";
+    project(server, &client, fault).expect(Exit::Panicked, RUN);
+    let held = format!("{fault}\nbudget.after_first_success = true");
+    project(server, &client, &held).expect(Exit::Passed, RUN);
+    assert_says(&project(server, "sleep 8", &held).expect(Exit::Vacuous, RUN), "waited in vain");
+}
+
+#[test]
+fn a_server_that_cannot_start_is_named_after_few_starts() {
+    let said = project("echo bad option; exit 1", FOREVER, "").expect(Exit::NotConverged, RUN);
+    assert_says(&said, "server-0 | bad option");
+    assert!((5..=20).any(|starts| said.contains(&format!("cannot start: it has failed {starts} times"))), "{said}");
+}
+
+#[test]
+fn a_server_that_fails_for_a_minute_still_gets_to_start() {
+    let server = "test $(date +%M) = 00 && exit 1; echo serving; exec sleep 999";
+    let said = project(server, FOREVER, "").expect(Exit::NotConverged, RUN);
+    assert!(said.contains("server-0 | serving") && !said.contains("cannot start"), "{said}");
+}

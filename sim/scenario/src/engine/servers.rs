@@ -1,0 +1,34 @@
+//! Gives a new run what its servers need: prepared disks, a first start without faults, and restarts that back off.
+
+use super::{End, Engine, Phase};
+use crate::draw::setup::RunSetup;
+use crate::panics::Caught;
+use contract::plan::PlanError;
+use kernel::internal::{Behaviour, back_off_restarts, hold_faults, set_disk_templates};
+
+impl Engine {
+    pub(super) fn prepare_servers(&mut self, drawn: &RunSetup) {
+        let Engine { scenario, world, .. } = self;
+        if scenario.holds_faults() {
+            hold_faults(world);
+        }
+        if scenario.options.limits.backoff.unwrap_or(scenario.behaviour() >= Behaviour::SERVERS) {
+            let servers = scenario.nodes_where(|group, _| group.is_executable_server());
+            back_off_restarts(world, &servers, scenario.limits.liveness);
+        }
+        match scenario.prepare(&drawn.knobs) {
+            Ok(None) => {}
+            Ok(Some(prepared)) => {
+                set_disk_templates(world, prepared.disks.clone());
+                self.judge.host_files.extend(&prepared.host_files);
+                self.judge.logs.inherit(&prepared.logs);
+                self.judge.calls.add_copy(&prepared.calls);
+                prepared.inputs.note();
+            }
+            // Drawing a seed reports this error, so the caller must have changed the scenario since.
+            Err(PlanError(message)) => {
+                self.phase = Phase::Over(End::Panicked(Caught { message, place: scenario.path.clone(), caller: None }));
+            }
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Keeps the last output and the last failure of each hosted program, across its restarts.
+//!
+//! Programs report them to the run on their thread, past the world. So they change no event and no fingerprint.
+
+use contract::plan::{NodePlan, Plan};
+use contract::{ProcessId, Time};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+
+/// A log keeps this many distinct lines, and this many bytes of each.
+const LINES_MAX: usize = 6;
+const LINE_BYTES: usize = 300;
+/// A report shows the logs of this many nodes.
+const NODES_MAX: usize = 12;
+
+/// The logs of all programs of a run.
+#[derive(Clone, Default)]
+pub(crate) struct NodeLogs(BTreeMap<ProcessId, NodeLog>);
+
+/// The log of one program.
+#[derive(Clone, Default)]
+pub struct NodeLog {
+    lines: VecDeque<Line>,
+    unfinished: Line,
+    pub(crate) failure: Option<Failure>,
+    has_unproved_loop: bool,
+}
+
+#[derive(Clone, Default)]
+struct Line {
+    at: Time,
+    bytes: Vec<u8>,
+    repeats: u64,
+}
+
+/// An exit with an error.
+#[derive(Clone)]
+pub(crate) struct Failure {
+    /// How the program ended, as in `exit code 1`.
+    pub status: String,
+    /// The lines of its output that say why.
+    pub reasons: Vec<String>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<NodeLogs>> = const { RefCell::new(None) };
+}
+
+pub(crate) fn node_of(plan: &Plan, process: ProcessId) -> &NodePlan {
+    &plan.nodes[plan.processes[process.0 as usize].node.0 as usize]
+}
+
+impl NodeLogs {
+    /// Adds what programs report while `body` runs, which must not unwind.
+    pub fn collect<T>(&mut self, body: impl FnOnce() -> T) -> T {
+        let outer = CURRENT.replace(Some(std::mem::take(self)));
+        let result = body();
+        *self = CURRENT.replace(outer).unwrap_or_default();
+        result
+    }
+
+    pub fn failure(&self, process: ProcessId) -> Option<&Failure> {
+        self.0.get(&process)?.failure.as_ref()
+    }
+
+    /// Each node's last lines, in the form that `STORMPROOF_OUTPUT=1` gives them.
+    pub fn last_lines(&self, plan: &Plan) -> Vec<String> {
+        let mut shown = Vec::new();
+        let mut logs = self.0.iter().filter(|(_, log)| log.lines().next().is_some());
+        for (process, log) in logs.by_ref().take(NODES_MAX) {
+            let name = &node_of(plan, *process).name;
+            for Line { at, bytes, repeats } in log.lines() {
+                let text = String::from_utf8_lossy(bytes).replace(char::is_control, " ");
+                let count = if *repeats == 0 { String::new() } else { format!(" ({} times)", repeats + 1) };
+                shown.push(format!("  {at} {name} | {}{count}", text.trim_end()));
+            }
+        }
+        if !shown.is_empty() {
+            let which = if logs.next().is_some() { format!("the first {NODES_MAX} nodes") } else { "each node".into() };
+            shown.insert(0, format!("the last output of {which}; STORMPROOF_OUTPUT=1 shows all of it:"));
+        }
+        shown
+    }
+
+    /// The programs with an interrupted loop that might have ended by itself on a faster machine.
+    pub fn unproved_loops(&self) -> impl Iterator<Item = ProcessId> {
+        self.0.iter().filter(|(_, log)| log.has_unproved_loop).map(|(process, _)| *process)
+    }
+
+    /// Takes over the unproved loops of a set-up or of a liveness check, on which this run's result depends.
+    pub fn inherit(&mut self, other: &NodeLogs) {
+        for process in other.unproved_loops() {
+            self.0.entry(process).or_default().note_unproved_loop();
+        }
+    }
+}
+
+impl NodeLog {
+    /// Changes the log of a program in the run on this thread, if there is such a run.
+    pub fn update(process: ProcessId, change: impl FnOnce(&mut NodeLog)) {
+        CURRENT.with_borrow_mut(|logs| {
+            if let Some(logs) = logs {
+                change(logs.0.entry(process).or_default());
+            }
+        });
+    }
+
+    /// Adds output, at the true time of the run.
+    pub fn print(&mut self, at: Time, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let line = &mut self.unfinished;
+            line.at = at;
+            line.bytes.extend_from_slice(&part[..part.len().min(LINE_BYTES - line.bytes.len())]);
+            if part.ends_with(b"\n") {
+                self.end_line();
+            }
+        }
+    }
+
+    /// Ends the current line. A repeated line is kept once, so that it does not push its cause out.
+    pub fn end_line(&mut self) {
+        let mut line = std::mem::take(&mut self.unfinished);
+        if line.bytes.trim_ascii().is_empty() {
+            return;
+        }
+        let earlier = self.lines.iter().position(|it| it.bytes == line.bytes).and_then(|at| self.lines.remove(at));
+        line.repeats = earlier.map_or(0, |it| it.repeats + 1);
+        if self.lines.len() == LINES_MAX {
+            self.lines.pop_front();
+        }
+        self.lines.push_back(line);
+    }
+
+    /// Records an exit with an error, and the lines that say why.
+    pub fn fail(&mut self, status: &str, reasons: Vec<String>) {
+        self.failure = Some(Failure { status: status.to_owned(), reasons });
+    }
+
+    /// Records that a loop was taken for a busy wait without proof.
+    pub fn note_unproved_loop(&mut self) {
+        self.has_unproved_loop = true;
+    }
+
+    fn lines(&self) -> impl Iterator<Item = &Line> {
+        self.lines.iter().chain([&self.unfinished]).filter(|line| !line.bytes.is_empty())
+    }
+}
+
+impl Failure {
+    /// The status and the first reason, without the words that may be times, addresses or ids.
+    pub fn shape(&self) -> String {
+        let words = self.reasons.iter().take(1).flat_map(|line| line.split_whitespace());
+        let words = Vec::from_iter(words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())));
+        if words.is_empty() { self.status.clone() } else { format!("{}: {}", self.status, words.join(" ")) }
+    }
+}

@@ -1,0 +1,121 @@
+//! Runs the set-up commands of a scenario, and keeps their disks for all of its seeds. See decision 0098.
+//!
+//! The commands run in the simulator, and see nothing that a seed draws except the numbers of nodes. So the disks need
+//! not be stored: every process makes the same ones.
+
+mod stage;
+
+use crate::file::{Model, NodeGroup};
+use crate::host_files::HostFiles;
+use crate::host_inputs::SharedInputs;
+use crate::node_logs::NodeLogs;
+use crate::system_calls::CallLog;
+use crate::template::{self, Node};
+use contract::Wall;
+use contract::knobs::Knobs;
+use contract::plan::{PlanError, RoleKind};
+use contract::program::{Contents, ProgramSpec};
+use kernel::internal::{Behaviour, DiskTemplates};
+use std::collections::VecDeque;
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+/// A scenario keeps the disks of this many sizes of its cluster.
+const CACHED_MAX: usize = 16;
+
+/// What the set-up commands have written, and what they have read of this machine.
+#[derive(Default)]
+pub(crate) struct Prepared {
+    pub disks: DiskTemplates,
+    pub host_files: HostFiles,
+    pub logs: NodeLogs,
+    pub calls: CallLog,
+    pub inputs: SharedInputs,
+}
+
+/// The first thread that needs a result computes it, and the others wait for that.
+type Entry = Arc<OnceLock<Result<Arc<Prepared>, PlanError>>>;
+
+#[derive(Clone, Default)]
+pub(crate) struct Cache(Arc<Mutex<VecDeque<(Key, Entry)>>>);
+
+/// All that the set-up commands can learn about a scenario.
+#[derive(PartialEq)]
+struct Key {
+    groups: Vec<GroupKey>,
+    date: Option<Wall>,
+    behaviour: Behaviour,
+}
+
+#[derive(PartialEq)]
+struct GroupKey {
+    role: &'static str,
+    nodes: usize,
+    /// The processes on each node, which decide the addresses of later nodes.
+    processes: Vec<String>,
+    program: Option<Arc<ProgramSpec>>,
+}
+
+impl Cache {
+    fn entry(&self, key: Key) -> Entry {
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = entries.iter().position(|(known, _)| *known == key).and_then(|at| entries.remove(at));
+        let entry = known.map(|(_, entry)| entry).unwrap_or_default();
+        entries.push_front((key, Arc::clone(&entry)));
+        entries.truncate(CACHED_MAX);
+        entry
+    }
+}
+
+impl Model {
+    /// The result of the set-up commands, if there are any. The scenario must be [sized](Model::sized).
+    pub(crate) fn prepare(&self, knobs: &[Knobs]) -> Result<Option<Arc<Prepared>>, PlanError> {
+        if self.groups.iter().all(|group| group.setup().is_none()) {
+            return Ok(None);
+        }
+        let groups = self.groups_in_setup();
+        let keys = groups.iter().zip(knobs).map(|(group, knobs)| GroupKey {
+            role: group.role.name,
+            nodes: group.count,
+            processes: (group.role.processes)(knobs),
+            program: group.program.as_ref().map(|program| Arc::clone(&program.spec)),
+        });
+        let entry = self.prepared.entry(Key { groups: keys.collect(), date: self.date(), behaviour: self.behaviour() });
+        let result = entry.get_or_init(|| {
+            let cluster = Model { groups: groups.to_vec(), ..self.clone() };
+            let (prepared, inputs) = SharedInputs::record(|| stage::run_all(&cluster, &knobs[..groups.len()]));
+            Ok(Arc::new(Prepared { inputs, ..prepared? }))
+        });
+        result.clone().map(Some)
+    }
+
+    /// The indices of the groups with a set-up command, each after those that it needs. Those in a cycle are missing.
+    pub(crate) fn setup_order(&self) -> Vec<usize> {
+        let mut waiting = Vec::from_iter(self.groups.iter().enumerate().filter(|(_, group)| group.setup().is_some()));
+        let mut order = Vec::new();
+        while let Some(next) = waiting.iter().position(|(_, group)| waiting.iter().all(|(_, it)| !needs(group, it))) {
+            order.push(waiting.remove(next).0);
+        }
+        order
+    }
+
+    /// Leaves out the clients unless a placeholder names them, so that `shrink` can remove some without a new set-up.
+    fn groups_in_setup(&self) -> &[NodeGroup] {
+        let last = self.groups.iter().rposition(|it| it.role.kind == RoleKind::System || it.setup().is_some());
+        let groups = &self.groups[..last.map_or(0, |last| last + 1)];
+        let nodes = Vec::from_iter(groups.iter().map(|group| Node::new(group.role.name, 0, Ipv4Addr::UNSPECIFIED)));
+        let is_closed = |group: &NodeGroup| {
+            let Some(program) = &group.program else { return false };
+            let ProgramSpec { args, env, files, .. } = &*program.spec;
+            let files =
+                files.values().filter_map(|it| if let Contents::Template(text) = it { Some(text) } else { None });
+            let mut texts = args.iter().chain(env.values()).chain(files).chain(&program.options.setup);
+            texts.all(|text| template::fill(text, &nodes[0], &nodes).is_ok())
+        };
+        if groups.iter().all(is_closed) { groups } else { &self.groups }
+    }
+}
+
+fn needs(group: &NodeGroup, server: &NodeGroup) -> bool {
+    group.setup_needs().iter().any(|role| role == server.role.name)
+}
