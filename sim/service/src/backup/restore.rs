@@ -93,7 +93,7 @@ pub(crate) fn restore(
 
 /// Whether the node in `folder` already belongs to the restore at that time.
 fn has_joined(folder: &Path, at: Wall) -> bool {
-    last_restore(folder) == Some(at) && !folder.join(RESTORING).exists()
+    last_restore(folder).is_ok_and(|last| last == Some(at)) && !folder.join(RESTORING).exists()
 }
 
 /// `None` for a plain copy of the data directory.
@@ -190,7 +190,7 @@ impl Restore<'_> {
     fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
         let present = self.cluster.folder(node);
         let staged = self.copy_verified(node)?;
-        let last = last_restore(&staged).max(last_restore(&present));
+        let last = last_restore(&staged).at(&staged)?.max(last_restore(&present).at(&present)?);
         if let Some(last) = last.filter(|&last| last > self.at || (last == self.at && !self.resumed)) {
             let remedy = "correct the clock or --at; if the recorded time is wrong, set --at a day after it, with --ignore-clock";
             let [last, at] = [last, self.at].map(|time| time.0 / 1_000_000_000);
@@ -221,9 +221,13 @@ impl Restore<'_> {
 }
 
 /// When the node in `folder` was last restored, if its disk still says so.
-pub(crate) fn last_restore(folder: &Path) -> Option<Wall> {
-    let disk = Some(folder.join("disk")).filter(|disk| disk.exists())?;
-    restored_at(&mut Disk::new(&mut DirStorage::open_dir(&disk, 1).ok()?)).ok()?
+pub(crate) fn last_restore(folder: &Path) -> std::io::Result<Option<Wall>> {
+    let disk = folder.join("disk");
+    if !disk.join(RESTORED).exists() {
+        return Ok(None);
+    }
+    // A damaged record must not prevent the restore that replaces it.
+    Ok(restored_at(&mut Disk::new(&mut DirStorage::open_dir(&disk, 1)?)).unwrap_or(None))
 }
 
 /// Puts the staged data in place, and returns where the previous data is kept.

@@ -85,7 +85,7 @@ fn a_restore_keeps_the_present_data_and_records_a_rising_time() {
     assert!([4, 5].iter().all(|at| error_of(site.restore(*at)).contains("is not later")));
     assert_eq!(site.restore(6).unwrap().kept.unwrap(), "replaced-2");
     assert_eq!([site.contents("disk"), site.contents("replaced-1/disk")], [["old", "old"], ["new", "new"]]);
-    assert!(site.cluster.nodes.iter().all(|node| last_restore(&site.cluster.folder(node)) == Some(Wall(6))));
+    assert!(site.cluster.nodes.iter().all(|node| last_restore(&site.cluster.folder(node)).unwrap() == Some(Wall(6))));
 }
 
 #[test]

@@ -125,7 +125,9 @@ impl<'a> Keeper<'a> {
             return Err(explain::rejection(self.cluster, node, mismatch, std::slice::from_ref(&node.name)));
         }
         let restored = self.gate.state().cookie.roster.restored_at();
-        if let Some(at) = restored.filter(|_| backup::last_restore(&self.gate.folder) < restored) {
+        if let Some(at) = restored
+            && backup::last_restore(&self.gate.folder).map_err(failed)? < restored
+        {
             std::fs::create_dir_all(&disk).map_err(failed)?;
             folder::replace(&disk.join(RESTORED), &restore_record(at), true).map_err(failed)?;
         }
