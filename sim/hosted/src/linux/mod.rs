@@ -342,7 +342,11 @@ impl Os {
                     self.hold(call, descriptor);
                 }
                 self.settle(before);
-                (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
+                // Any change of a descriptor wakes every `poll`, so waiting again is no sign of progress.
+                if self.is_minimal || !call.has_waited {
+                    (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
+                }
+                self.threads.running_mut().misses = 0;
                 match self.wait_in(call, on, until) {
                     Some(Next::Return(result)) => result,
                     next => return next.unwrap_or(Next::Retry),
@@ -428,7 +432,8 @@ impl Os {
         let is_clock =
             matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time | private::COUNTER);
         let is_empty_poll = result == 0 && self.setup.capabilities.polling_calls.contains(&call.number);
-        let is_idle = is_clock || is_empty_poll || result == -(libc::EAGAIN as isize);
+        let is_miss = is_empty_poll || result == -(libc::EAGAIN as isize);
+        let is_idle = is_clock || is_miss;
         self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
         self.turn_calls += 1;
         if !is_clock && self.threads.count() > 1 {
@@ -442,6 +447,8 @@ impl Os {
         } else if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
             (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
             self.backoff
+        } else if is_miss && let Some(pause) = self.count_miss() {
+            pause
         } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
             // Lets the other threads see what has arrived during the disk call, before its result.
             Duration::from_nanos(1)
@@ -459,6 +466,16 @@ impl Os {
         };
         self.stall(pause);
         true
+    }
+
+    /// Returns a growing pause if the running thread keeps finding nothing, and never blocks.
+    ///
+    /// Calls that succeed in between do not count as progress: Erlang's poller waits by waking itself through a pipe.
+    fn count_miss(&mut self) -> Option<Duration> {
+        let misses = &mut self.threads.running_mut().misses;
+        *misses = misses.wrapping_add(1);
+        (!self.is_minimal && misses.is_multiple_of(IDLE_CALLS))
+            .then(|| LONGEST_BACKOFF.min(FIRST_BACKOFF * 4_u32.saturating_pow(*misses / IDLE_CALLS)))
     }
 
     #[inline(always)]

@@ -61,6 +61,8 @@ pub struct Thread {
     pub was_stopped: bool,
     /// How often it has waited in a loop since its last call.
     pub spins: u32,
+    /// The calls that have found nothing to do since it last blocked.
+    pub(super) misses: u32,
     pub(crate) busy: BusyThread,
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
@@ -118,6 +120,7 @@ impl Threads {
             priority: PRIORITIES as i64 / 2,
             was_stopped: false,
             spins: 0,
+            misses: 0,
             busy: BusyThread::default(),
             atomics: 0,
             repeats_atomic: false,

@@ -1,4 +1,6 @@
 /* A worker runs the loop NAME until the main thread stops it. Usage: loops NAME SECONDS. */
+#define _GNU_SOURCE
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -16,6 +18,15 @@ static void *work(void *name) {
             if (++count % 3 == 0) hash = hash * 1000003 ^ count >> 2;
     if (!strcmp(name, "computes"))
         while (!stop && count < 1UL << 36) count++;
+    if (!strcmp(name, "wakes_itself")) {
+        int ends[2];
+        char byte;
+        if (pipe2(ends, O_NONBLOCK)) exit(1);
+        while (!stop) {
+            if (++count > 5000 || write(ends[1], "!", 1) != 1) exit(1);
+            while (read(ends[0], &byte, 1) == 1) {}
+        }
+    }
     return 0;
 }
 

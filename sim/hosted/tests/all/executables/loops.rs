@@ -42,3 +42,8 @@ fn a_counting_loop_is_interrupted_before_the_limit() {
     limit_slices(1_000_000);
     project("counts", 0.001, "").expect(Exit::Passed, "run @/test.toml");
 }
+
+#[test]
+fn a_thread_that_keeps_waking_itself_lets_time_pass_after_few_rounds() {
+    project("wakes_itself", 0.02, "").expect(Exit::Passed, "run @/test.toml");
+}
