@@ -262,6 +262,7 @@ impl Judge {
     pub(crate) fn tested(&self) -> (Tested, Vec<String>) {
         let (mut tested, mut warnings) = Tested::of(&self.panel, self.named, &self.exposure);
         warnings.extend(self.setup.as_ref().and_then(|setup| setup.sameness.warning()));
+        warnings.extend(self.logs.warning());
         let has_executables = self.setup.is_some();
         let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
         if !self.named {

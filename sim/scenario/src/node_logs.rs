@@ -24,6 +24,7 @@ pub struct NodeLog {
     unfinished: Line,
     pub(crate) failure: Option<Failure>,
     has_unproved_loop: bool,
+    has_unfinished_child: bool,
 }
 
 #[derive(Clone, Default)]
@@ -87,6 +88,12 @@ impl NodeLogs {
         self.0.iter().filter(|(_, log)| log.has_unproved_loop).map(|(process, _)| *process)
     }
 
+    /// Warns of a client that may have been cut short.
+    pub fn warning(&self) -> Option<String> {
+        let text = "a client exited before its child process, whose remaining facts are lost: wait for it, or kill it";
+        self.0.values().any(|log| log.has_unfinished_child).then(|| text.to_owned())
+    }
+
     /// Takes over the unproved loops of a set-up or of a liveness check, on which this run's result depends.
     pub fn inherit(&mut self, other: &NodeLogs) {
         for process in other.unproved_loops() {
@@ -139,6 +146,11 @@ impl NodeLog {
     /// Records that a loop was taken for a busy wait without proof.
     pub fn note_unproved_loop(&mut self) {
         self.has_unproved_loop = true;
+    }
+
+    /// Records that a client has exited, and so ended a child process that was still at work.
+    pub fn note_unfinished_child(&mut self) {
+        self.has_unfinished_child = true;
     }
 
     fn lines(&self) -> impl Iterator<Item = &Line> {

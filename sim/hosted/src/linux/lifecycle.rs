@@ -9,6 +9,7 @@ use crate::abi::plain::zeroed;
 use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
 use crate::setup::Command;
 use contract::plan::RoleKind;
+use scenario::internal::NodeLog;
 use std::sync::Arc;
 
 /// The most processes of a node at a time, and since it started.
@@ -96,7 +97,12 @@ impl Os {
 
     fn end_node(&mut self, exit: Exit) {
         match exit {
-            Exit::Code(0) => self.end = Some(End::Succeeded),
+            Exit::Code(0) => {
+                if self.setup.kind == RoleKind::Workload && self.has_unfinished_child() {
+                    NodeLog::update(self.setup.me, NodeLog::note_unfinished_child);
+                }
+                self.end = Some(End::Succeeded);
+            }
             Exit::Code(NOT_FOUND) if self.setup.capabilities.has_loader && self.misses_file() => {
                 let what = "the program misses a library or a command: \
                     add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`";
@@ -104,6 +110,11 @@ impl Os {
             }
             _ => self.end_with_status(exit),
         }
+    }
+
+    /// A child with a pending signal has probably just been killed on purpose.
+    fn has_unfinished_child(&self) -> bool {
+        self.processes.living().any(|it| it.parent == self.process().id && self.pending_signals(it.id) == 0)
     }
 
     /// A fault of the disk leads to the same exit code, so only the output shows that a file is missing.
