@@ -72,12 +72,14 @@ pub struct Descriptors {
     /// Whether the descriptors of the running call stay open after `execve`.
     pub opens_inheritable: bool,
     descriptions: Vec<Option<Description>>,
+    vacancies: Vacancies,
 }
 
 /// The descriptors of a process.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     numbers: Vec<Option<Handle>>,
+    vacancies: Vacancies,
     inheritable: BTreeSet<usize>,
 }
 
@@ -103,16 +105,34 @@ pub struct Opened {
     pub handle: Handle,
 }
 
-fn vacancy<T>(slots: &mut Vec<Option<T>>, least: usize) -> usize {
-    let free = (least..).find(|at| slots.get(*at).is_none_or(Option::is_none)).unwrap_or(least);
-    slots.resize_with(slots.len().max(free + 1), || None);
-    free
+/// Finds the lowest free slot, without scanning the thousands that a server has filled before it.
+#[derive(Clone, Debug, Default)]
+struct Vacancies {
+    none_below: usize,
+}
+
+impl Vacancies {
+    fn lowest<T>(&mut self, slots: &mut Vec<Option<T>>, least: usize) -> usize {
+        let mut free = least.max(self.none_below);
+        while slots.get(free).is_some_and(Option::is_some) {
+            free += 1;
+        }
+        if least <= self.none_below {
+            self.none_below = free;
+        }
+        slots.resize_with(slots.len().max(free + 1), || None);
+        free
+    }
+
+    fn add(&mut self, slot: usize) {
+        self.none_below = self.none_below.min(slot);
+    }
 }
 
 impl Descriptors {
     /// Makes a description without a descriptor. The caller has its only reference.
     pub(super) fn describe(&mut self, object: Object, flags: i32) -> Handle {
-        let handle = Handle(vacancy(&mut self.descriptions, 0));
+        let handle = Handle(self.vacancies.lowest(&mut self.descriptions, 0));
         let flags = flags & (libc::O_ACCMODE | libc::O_NONBLOCK | libc::O_APPEND | libc::O_SYNC | libc::O_DIRECT);
         self.descriptions[handle.0] = Some(Description { object, flags, references: 1, interests: Vec::new() });
         handle
@@ -168,9 +188,10 @@ impl Os {
 
     pub(super) fn duplicate(&mut self, handle: Handle, least: usize) -> Reply {
         let limit = self.process().descriptor_limit();
+        let start = least.max(self.process().descriptors.vacancies.none_below);
         if least >= limit.max(1) {
             return errno(libc::EINVAL);
-        } else if (least..limit).all(|descriptor| self.handle(descriptor as i32).is_ok()) {
+        } else if (start..limit).all(|descriptor| self.handle(descriptor as i32).is_ok()) {
             return errno(libc::EMFILE);
         }
         self.descriptors[handle].references += 1;
@@ -181,7 +202,7 @@ impl Os {
     fn install(&mut self, handle: Handle, least: usize) -> usize {
         let is_inheritable = self.descriptors.opens_inheritable;
         let table = &mut self.process_mut().descriptors;
-        let descriptor = vacancy(&mut table.numbers, least);
+        let descriptor = table.vacancies.lowest(&mut table.numbers, least);
         table.numbers[descriptor] = Some(handle);
         table.set_inheritable(descriptor, is_inheritable);
         descriptor
@@ -331,7 +352,9 @@ impl Os {
 
     pub(super) fn close(&mut self, descriptor: i32) -> Reply {
         let handle = self.handle(descriptor)?;
-        self.process_mut().descriptors.numbers[descriptor as usize] = None;
+        let table = &mut self.process_mut().descriptors;
+        table.numbers[descriptor as usize] = None;
+        table.vacancies.add(descriptor as usize);
         if let Object::File(file) = self.descriptors[handle].object {
             self.release_process_locks(file);
         }
@@ -396,6 +419,7 @@ impl Os {
         self.descriptors[handle].references -= 1;
         if self.descriptors[handle].references == 0 {
             self.owners.remove(&handle);
+            self.descriptors.vacancies.add(handle.0);
         }
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
             Some(Object::Socket(socket)) => self.socket_close(socket),
