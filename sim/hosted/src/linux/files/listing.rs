@@ -9,6 +9,7 @@ use crate::abi::memory::Out;
 use crate::linux::Os;
 use crate::linux::call::{Reply, Stop, errno};
 use contract::disk::Storage;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The size of a `dirent64` before the name.
 const HEADER_BYTES: usize = std::mem::offset_of!(libc::dirent64, d_name);
@@ -66,8 +67,14 @@ impl Os {
         if is_unmade && self.setup.capabilities.has_mounts {
             return Ok(entries);
         }
-        for last in 1..entries.len() {
-            entries.swap(last, self.outside.random.below(last + 1));
+        if self.is_minimal {
+            for last in 1..entries.len() {
+                entries.swap(last, self.outside.random.below(last + 1));
+            }
+        } else {
+            // As on ext4, a hash orders the names, so two listings of a directory agree.
+            let seed = *self.files.listing_seed.get_or_insert_with(|| self.outside.random.bits());
+            entries.sort_by_cached_key(|entry| xxh3_64_with_seed(entry.name.as_bytes(), seed));
         }
         Ok(entries)
     }

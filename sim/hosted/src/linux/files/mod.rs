@@ -59,6 +59,7 @@ pub struct Files {
     boot_id: Option<u64>,
     /// Each read draws this anew, for `/proc/sys/kernel/random/uuid`.
     uuid_seed: u64,
+    listing_seed: Option<u64>,
 }
 
 /// An open file description.

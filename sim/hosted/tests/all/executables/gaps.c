@@ -151,6 +151,14 @@ static void names(void) {
     assert(scandir(".", &found, NULL, alphasort) == 3 && strcmp(found[2]->d_name, "\xe9") == 0);
 }
 
+static void listings(void) {
+    struct dirent **first, **second;
+    for (char name[] = "a"; *name <= 'z'; ++*name) create(name);
+    int count = scandir(".", &first, NULL, NULL);
+    assert(count > 26 && scandir(".", &second, NULL, NULL) == count);
+    while (count--) assert(strcmp(first[count]->d_name, second[count]->d_name) == 0);
+}
+
 static void unknown(void) {
     int stream = socket(AF_INET, SOCK_STREAM, 0), len = 8;
     for (int nth = 0; nth < 2; nth++) FAILS(syscall(SYS_msgget, 0, 0), ENOSYS);
@@ -169,6 +177,6 @@ int main(int count, char **given) {
     assert(count > 1);
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
     TEST(flags) TEST(copies) TEST(interfaces) TEST(sigio) TEST(watches) TEST(stops) TEST(sparse) TEST(names)
-    TEST(unknown) TEST(identity)
+    TEST(listings) TEST(unknown) TEST(identity)
     return 2;
 }

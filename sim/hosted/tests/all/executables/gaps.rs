@@ -27,7 +27,7 @@ fn project(text: &str) -> Project {
 
 #[test]
 fn calls_of_servers_work_as_on_linux_but_not_under_behaviour_4() {
-    for test in ["flags", "copies", "interfaces", "sigio", "watches", "stops", "sparse", "names"] {
+    for test in ["flags", "copies", "interfaces", "sigio", "watches", "stops", "sparse", "names", "listings"] {
         let folder = tempfile::tempdir().unwrap();
         assert!(Command::new(&*PROGRAM).arg(test).current_dir(&folder).status().unwrap().success(), "{test}");
         let sim = client(&PROGRAM, &[test]);
