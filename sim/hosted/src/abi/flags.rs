@@ -12,21 +12,22 @@ use libc::*;
 const MAP_ORDINARY: i32 = MAP_SHARED_VALIDATE
     | MAP_FIXED
     | MAP_32BIT
-    | MAP_GROWSDOWN
     | MAP_DENYWRITE
     | MAP_EXECUTABLE
     | MAP_LOCKED
     | MAP_NORESERVE
     | MAP_POPULATE
     | MAP_NONBLOCK
-    | MAP_STACK
-    | MAP_HUGETLB;
+    | MAP_STACK;
 const AT_LOOKUP: i32 = AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH;
 const AT_STAT: i32 = AT_LOOKUP | AT_NO_AUTOMOUNT | AT_STATX_SYNC_TYPE;
 const WAIT: i32 = WNOHANG | WUNTRACED | WCONTINUED | __WNOTHREAD | __WCLONE | __WALL;
 /// `SOCK_CLOEXEC`, `EFD_NONBLOCK` and their relatives have the values of these two flags.
 const NEW_DESCRIPTOR: i32 = O_CLOEXEC | O_NONBLOCK;
 const SOCKET_TYPE: i32 = 0xf;
+const SIGNAL_SET_BYTES: i32 = 8;
+/// These select a process, a process group or a user.
+const IOPRIO_WHO: [i32; 3] = [1, 2, 3];
 // The crate `libc` lacks these codes of asm/prctl.h.
 const ARCH_SET_GS: i32 = 0x1001;
 const ARCH_GET_GS: i32 = 0x1004;
@@ -65,23 +66,31 @@ pub fn rejection(registers: &Registers) -> Option<i32> {
         SYS_sync_file_range => {
             only(d, (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) as i32)
         }
+        SYS_open => b & O_TMPFILE != O_TMPFILE & !O_DIRECTORY,
+        SYS_openat => c & O_TMPFILE != O_TMPFILE & !O_DIRECTORY,
         SYS_linkat => only(e, AT_SYMLINK_FOLLOW | AT_EMPTY_PATH),
         SYS_newfstatat => only(d, AT_STAT),
         SYS_statx => only(c, AT_STAT) && !all(c, AT_STATX_SYNC_TYPE) && d & STATX__RESERVED == 0,
         SYS_faccessat2 => only(d, AT_LOOKUP | AT_EACCESS),
         SYS_fchownat => only(e, AT_LOOKUP),
         SYS_utimensat => only(d, if registers[2] == 0 { 0 } else { AT_LOOKUP }),
-        SYS_clock_getres => a <= CLOCK_TAI,
+        SYS_clock_gettime | SYS_clock_getres => is_clock(a),
         SYS_clock_nanosleep if (CLOCK_THREAD_CPUTIME_ID..=CLOCK_MONOTONIC_COARSE).contains(&a) => {
             return Some(EOPNOTSUPP);
         }
-        SYS_clock_nanosleep => a <= CLOCK_TAI,
+        SYS_clock_nanosleep => is_clock(a),
         SYS_timerfd_create if matches!(a, CLOCK_REALTIME_ALARM | CLOCK_BOOTTIME_ALARM) => return Some(EPERM),
         SYS_timerfd_create => matches!(a, CLOCK_REALTIME | CLOCK_MONOTONIC | CLOCK_BOOTTIME) && only(b, NEW_DESCRIPTOR),
         SYS_timerfd_settime => only(b, TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET),
         SYS_getitimer | SYS_setitimer => (ITIMER_REAL..=ITIMER_PROF).contains(&a),
+        SYS_rt_sigaction | SYS_rt_sigprocmask | SYS_rt_sigtimedwait => d == SIGNAL_SET_BYTES,
+        SYS_rt_sigsuspend => b == SIGNAL_SET_BYTES,
+        SYS_ioprio_get | SYS_ioprio_set => IOPRIO_WHO.contains(&a),
         SYS_wait4 => only(c, WAIT),
         SYS_waitid => only(d, WAIT | WEXITED | WNOWAIT) && d & (WEXITED | WSTOPPED | WCONTINUED) != 0,
+        SYS_futex if all(b, FUTEX_CLOCK_REALTIME) && matches!(b & FUTEX_CMD_MASK, FUTEX_WAKE | FUTEX_WAKE_BITSET) => {
+            return Some(ENOSYS);
+        }
         SYS_futex => f != 0 || !matches!(b & FUTEX_CMD_MASK, FUTEX_WAIT_BITSET | FUTEX_WAKE_BITSET),
         SYS_sched_get_priority_min | SYS_sched_get_priority_max => is_policy(a),
         SYS_sched_setscheduler => is_policy(b & !SCHED_RESET_ON_FORK),
@@ -90,6 +99,9 @@ pub fn rejection(registers: &Registers) -> Option<i32> {
             only(c, (GRND_NONBLOCK | GRND_RANDOM) as i32) || only(c, (GRND_NONBLOCK | GRND_INSECURE) as i32)
         }
         SYS_mlockall => only(a, MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) && !only(a, MCL_ONFAULT),
+        // The file systems check this flag themselves, so it fails without `MAP_SHARED_VALIDATE` too.
+        SYS_mmap if d & (MAP_SYNC | MAP_ANONYMOUS) == MAP_SYNC => return Some(EOPNOTSUPP),
+        SYS_mmap if d & MAP_ANONYMOUS == 0 && d & (MAP_GROWSDOWN | MAP_HUGETLB) != 0 => false,
         SYS_mmap if d & (MAP_TYPE | MAP_ANONYMOUS) == MAP_SHARED_VALIDATE => {
             return (!only(d, MAP_ORDINARY)).then_some(EOPNOTSUPP);
         }
@@ -99,6 +111,10 @@ pub fn rejection(registers: &Registers) -> Option<i32> {
         _ => true,
     };
     (!is_valid).then_some(EINVAL)
+}
+
+fn is_clock(clock: i32) -> bool {
+    clock <= CLOCK_BOOTTIME_ALARM || clock == CLOCK_TAI
 }
 
 fn is_policy(policy: i32) -> bool {
@@ -124,8 +140,10 @@ pub(crate) fn missing(registers: &Registers) -> Option<Missing> {
         SYS_arch_prctl if matches!(a, ARCH_SET_GS | ARCH_GET_GS) => ("the register GS", Some(EINVAL)),
         SYS_sched_setscheduler if b & SCHED_RESET_ON_FORK != 0 => ("the flag SCHED_RESET_ON_FORK", Some(EINVAL)),
         SYS_sched_setaffinity => ("the system call `sched_setaffinity`", None),
+        SYS_sched_setparam => ("the system call `sched_setparam`", None),
         SYS_ioprio_set => ("the system call `ioprio_set`", None),
         SYS_mmap if d & MAP_GROWSDOWN != 0 => ("the flag MAP_GROWSDOWN", None),
+        SYS_mprotect if c & PROT_GROWSDOWN != 0 => ("the flag PROT_GROWSDOWN", None),
         SYS_mremap if d & MREMAP_DONTUNMAP != 0 => ("the flag MREMAP_DONTUNMAP", Some(EINVAL)),
         SYS_madvise if c == MADV_REMOVE => ("the advice MADV_REMOVE", Some(EOPNOTSUPP)),
         SYS_madvise if c == MADV_DONTFORK => ("the advice MADV_DONTFORK", None),

@@ -181,7 +181,8 @@ impl Os {
     #[inline]
     fn read_socket(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let is_datagram = self.net[target.id].is_datagram();
-        let unknown = flags & !READ_FLAGS | if is_datagram { 0 } else { flags & MSG_TRUNC };
+        let lacking = if self.is_minimal { !READ_FLAGS } else { libc::MSG_OOB };
+        let unknown = flags & lacking | if is_datagram { 0 } else { flags & MSG_TRUNC };
         if flags & libc::MSG_ERRQUEUE != 0 {
             // As behind a firewall that drops ICMP, the queue of errors stays empty.
             return errno(libc::EAGAIN);
@@ -298,10 +299,12 @@ impl Os {
         control: &Control,
     ) -> Reply {
         let Target { handle, id } = target;
-        if flags & !WRITE_FLAGS != 0 {
+        // Linux ignores the flags that mean nothing here, and programs do pass `MSG_WAITALL`.
+        let unknown = flags & if self.is_minimal { !WRITE_FLAGS } else { libc::MSG_OOB | libc::MSG_FASTOPEN };
+        if unknown != 0 {
             return lack(
                 libc::EOPNOTSUPP,
-                format!("sending with the flags {:#x}", flags & !WRITE_FLAGS),
+                format!("sending with the flags {unknown:#x}"),
                 "use ordinary reads and writes",
             );
         }

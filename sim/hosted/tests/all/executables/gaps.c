@@ -34,6 +34,10 @@ static void flags(void) {
     struct stat status;
     FAILS(mmap(NULL, 1, PROT_READ, MAP_SHARED_VALIDATE | MAP_SYNC, file, 0), EOPNOTSUPP);
     assert(mmap(NULL, 1, PROT_READ, MAP_SHARED_VALIDATE, file, 0) != MAP_FAILED);
+    FAILS(mmap(NULL, 1, PROT_READ, MAP_SHARED | MAP_GROWSDOWN, file, 0), EINVAL);
+    FAILS(syscall(SYS_rt_sigprocmask, SIG_BLOCK, NULL, text, 4), EINVAL);
+    int pair[2];
+    assert(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0 && send(pair[0], "a", 1, MSG_WAITALL) == 1);
     FAILS(dup3(file, 99, unknown), EINVAL);
     FAILS(eventfd(0, unknown), EINVAL);
     FAILS(getrandom(text, 1, unknown), EINVAL);
