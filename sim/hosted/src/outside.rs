@@ -70,6 +70,8 @@ pub struct Tape {
     watches_disk: bool,
     /// The numbers of the slices that have reached the time limit: see `linux::busy_wait`.
     pub overruns: Vec<u64>,
+    /// Those of them that were proved endless while they ran.
+    pub proved_overruns: Vec<u64>,
 }
 
 /// A replay that goes on as the live incarnation from the last overrun of its tape.

@@ -8,7 +8,7 @@
 //! So the run depends only on which slices overrun, and a loop that nothing else interrupts does that on every machine.
 //! A computation could overrun on one machine and finish on another. So a slice first gets a *margin* beyond the limit,
 //! and fails the run if it ends there. If it outlasts the margin, the back end must prove that its loop is endless, or the
-//! run is inconclusive. The proof begins at the first sleep, which real time has not chosen.
+//! run is inconclusive.
 
 use super::call::Wait;
 use super::{Next, Os};
@@ -63,8 +63,10 @@ pub struct BusyWaits {
     pub(super) is_borderline: bool,
     /// Whether the incarnation has ended only to be rewound.
     pub wants_rewind: bool,
-    /// Whether this slice has overrun before the rewind, and where its thread has now stopped.
-    has_overrun: bool,
+    /// Whether the slice that has just overrun was in a provably endless loop.
+    pub is_endless: bool,
+    /// Whether this slice has overrun without such a proof before the rewind, and where its thread has now stopped.
+    needs_proof: bool,
     suspect: Option<Snapshot>,
     /// Whether a loop has overrun that might have ended by itself on a faster machine.
     pub has_unproved_loop: bool,
@@ -117,7 +119,8 @@ impl Default for BusyWaits {
             may_be_waiting: false,
             is_borderline: false,
             wants_rewind: false,
-            has_overrun: false,
+            is_endless: false,
+            needs_proof: false,
             suspect: None,
             has_unproved_loop: false,
         }
@@ -160,7 +163,7 @@ impl BusyWaits {
 
     /// Records where the thread sleeps. A signal handler cannot judge the loop itself, because that allocates.
     pub fn stop_at(&mut self, thread: Snapshot) {
-        self.suspect = self.has_overrun.then_some(thread);
+        self.suspect = self.needs_proof.then_some(thread);
     }
 
     /// Asks for the proof that the loop of a sleeping thread is endless, if it has just overrun.
@@ -197,7 +200,8 @@ impl Os {
         let thread = &mut self.threads.running_mut().busy;
         let origin = *thread.origin.get_or_insert(stack_pointer % PAGE);
         busy.was_interrupted = thread.sleeps > 0;
-        busy.has_overrun = self.outside.tape.overruns_of(busy.slice) > 0;
+        let tape = &self.outside.tape;
+        busy.needs_proof = tape.overruns_of(busy.slice) > 0 && !tape.proved_overruns.contains(&busy.slice);
         let is_retry = thread.sleeps >= busy.sleeps_before_retry;
         let Some(repeats) = self.outside.tape.overruns_of(busy.slice).checked_sub(1) else {
             return if busy.origins.contains(&origin) && !is_retry { FIRST_ROUND } else { Mode::Free };
@@ -222,6 +226,7 @@ impl Os {
         let can_rewind = self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) && !self.outside.is_replay();
         if can_rewind && !self.is_alone() && !is_computing && !is_exhausted {
             self.outside.tape.overruns.push(self.busy.slice);
+            self.outside.tape.proved_overruns.extend(self.busy.is_endless.then_some(self.busy.slice));
             self.busy.wants_rewind = true;
         }
     }

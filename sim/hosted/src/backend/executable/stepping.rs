@@ -102,11 +102,14 @@ impl TimeSlice {
             match (cause.signal, cause.code, self.mode) {
                 (libc::SIGPROF, ..) => {
                     link.count_time();
-                    return if busy.tick() || self.will_overrun(link, context) {
-                        Event::Silent
+                    let has_overrun = busy.tick();
+                    // After the rewind, the loop's first calls may still lead through the dynamic linker.
+                    busy.is_endless = if has_overrun {
+                        endless::is_waiting(&snapshot(context), link.memory)
                     } else {
-                        self.tick(context)
+                        self.will_overrun(link, context)
                     };
+                    return if has_overrun || busy.is_endless { Event::Silent } else { self.tick(context) };
                 }
                 // Someone on the real machine has sent it.
                 (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}

@@ -16,6 +16,13 @@ static void *work(void *name) {
     if (!strcmp(name, "hashes"))
         while (!stop)
             if (++count % 3 == 0) hash = hash * 1000003 ^ count >> 2;
+    if (!strcmp(name, "locks"))
+        while (!stop) {
+            static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
+            for (int left = 50000; left > 0 && !stop; left--) {}
+            pthread_mutex_lock(&gate);
+            pthread_mutex_unlock(&gate);
+        }
     if (!strcmp(name, "computes"))
         while (!stop && count < 1UL << 36) count++;
     if (!strcmp(name, "wakes_itself")) {
