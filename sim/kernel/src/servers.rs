@@ -64,13 +64,12 @@ impl Servers {
 
     fn backoff(&self, it: RestartLoop, now: u64) -> u64 {
         let is_isolated = it.isolated_failures >= ISOLATED_FAILURES;
+        let grown = if is_isolated { it.waited.saturating_mul(3) } else { it.waited / 4 };
         match self.deadline {
             _ if !is_isolated && it.failures < FAILURES => 0,
-            None if is_isolated => it.waited.saturating_mul(3),
-            None => it.waited / 4,
+            None => grown,
             // The waits shrink towards the deadline, so that a server that recovers late has time to serve.
             Some(deadline) => {
-                let grown = if is_isolated { it.waited } else { it.waited / 4 };
                 grown.clamp(self.liveness / 64, (deadline.saturating_sub(now) / 2).max(self.liveness / 16))
             }
         }

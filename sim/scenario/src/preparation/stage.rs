@@ -41,7 +41,9 @@ pub(super) fn run_all(cluster: &Model, knobs: &[Knobs]) -> Result<Prepared, Plan
         if let Err(why) = prepared.calls.collect(|| stage.run()) {
             let headline = format!("the set-up of `{}` in {} has failed: {why}", group.role.name, cluster.path);
             let gaps = prepared.calls.unsimulated.iter().map(|answer| format!("not simulated: {answer}")).collect();
-            return Err(PlanError([vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat().join("\n")));
+            return Err(PlanError(
+                [vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat().join("\n"),
+            ));
         }
         prepared.logs.inherit(&stage.logs);
         prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, disk_template(&stage.world, *node))));
