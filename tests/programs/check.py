@@ -35,6 +35,7 @@ PACKAGES = {
     "nginx": "nginx",
     "node": "nodejs",
     "webrick": "ruby ruby-webrick",
+    "zookeeper": "default-jre-headless libzookeeper-java",
 }
 # A program of the folder `tried` only has to serve and to repeat, which few seeds show.
 TRIED_SEEDS = "0..2"
@@ -82,7 +83,8 @@ def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
         text = (HERE / "tried.template").read_text() + text
     if source.stem in PACKAGES:
         paths = [program["path"] for program in tomllib.loads(text)["program"].values()]
-        demand(all(map(shutil.which, paths)), f"{name} needs a program: apt-get install {PACKAGES[source.stem]}")
+        is_installed = all(map(shutil.which, paths)) and all(map(os.path.exists, findall(r"/usr/\S+\.jar", text)))
+        demand(is_installed, f"{name} needs a program: apt-get install {PACKAGES[source.stem]}")
     if source.stem in OURS:
         install_ours()
     subprocess.run([HERE / "install.sh", *findall(r"target/programs/(\w+-[\w.]+)", text)], check=True)
