@@ -71,11 +71,11 @@ impl Os {
         }
         match (operation, subject) {
             (MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. } | MetadataCall::SetOwner { .. }, _) => {
-                self.notify_attributes(file)
+                self.notify_attributes(file);
             }
             // The owner's bits of a mode are those of `access`, shifted.
             (MetadataCall::Access { mode }, Subject::Stored { stat, .. }) => {
-                self.note_if_forbidden(stat.inode, (mode as u32) << 6)
+                self.note_if_forbidden(stat.inode, (mode as u32) << 6);
             }
             _ => {}
         }
