@@ -63,7 +63,7 @@ fn only_an_endless_loop_of_a_function_is_sure_to_repeat() {
     static STOP: AtomicU8 = AtomicU8::new(0);
     fn program<const IS_BOUNDED: bool>() {
         std::thread::spawn(|| {
-            std::thread::sleep(Duration::from_millis(2));
+            std::thread::sleep(Duration::from_millis(100));
             STOP.store(1, Relaxed);
         });
         let mut count = 0_u64;

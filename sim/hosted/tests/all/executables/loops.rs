@@ -26,9 +26,9 @@ fn project(name: &str, seconds: f64, more: &str) -> Project {
 #[test]
 fn a_cancelled_computation_is_inconclusive_unless_the_scenario_calls_it_a_wait() {
     limit_slices(15);
-    let said = project("computes", 0.001, "").expect(Exit::Vacuous, "run @/test.toml");
+    let said = project("computes", 0.1, "").expect(Exit::Vacuous, "run @/test.toml");
     assert!(said.contains("this run may not repeat: a long loop of client-0"), "{said}");
-    project("computes", 0.001, "busy_waits = true").expect(Exit::Passed, "run @/test.toml");
+    project("computes", 0.1, "busy_waits = true").expect(Exit::Passed, "run @/test.toml");
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_loop_that_branches_on_its_counter_may_wait_for_long() {
 #[test]
 fn a_counting_loop_is_interrupted_before_the_limit() {
     limit_slices(1_000_000);
-    project("counts", 0.001, "").expect(Exit::Passed, "run @/test.toml");
+    project("counts", 0.1, "").expect(Exit::Passed, "run @/test.toml");
 }
 
 #[test]

@@ -6,7 +6,8 @@ use serde_json::json;
 
 const RUN: &str = "run @/test.toml";
 const FOREVER: &str = "exec sleep 999";
-const SUCCEED: &str = r#"echo '{"kind": "log.acked", "log": "a", "index": 0, "digest": 1}' >/dev/facts"#;
+const SUCCEED: &str = r#"echo '{"kind": "history.invoke", "id": 1, "action": "ask", "input": null}
+    {"kind": "history.complete", "id": 1, "outcome": "ok", "output": null}' >/dev/facts"#;
 
 /// A server and a client in the shell.
 fn project(server: &str, client: &str, more: &str) -> Project {

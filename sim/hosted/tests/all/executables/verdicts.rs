@@ -19,7 +19,7 @@ fn project(server: &str, client: &str) -> Project {
         limits.restart = '10ms'
         swarm.liveness = false
         program.server = {{ path = '/bin/sh', args = ['-c', {}] }}
-        program.client = {{ path = '/bin/sh', args = ['-c', {}], mounts.'/app' = 'app' }}",
+        program.client = {{ path = '/bin/sh', args = ['-c', {}], mounts.'/app' = 'app', strict = true }}",
         json!(server),
         json!(client)
     );
@@ -33,7 +33,7 @@ fn every_report_says_whose_fault_a_failure_is() {
     for (client, blame, headline, culprit, element) in [
         ("exit 1", "program", "PANICKED", "the program", "<failure type=\"panicked\""),
         ("exec mknod disk b 8 0", "simulator", "SIMULATOR GAP", "a gap", "<error type=\"simulator\""),
-        ("exec truncate -s 2G file", "limit", "LIMIT REACHED", "a limit", "<error type=\"limit\""),
+        ("exec head -c 17M /dev/zero >/dev/facts", "limit", "LIMIT REACHED", "a limit", "<error type=\"limit\""),
     ] {
         let project = project("", client);
         let read = |name: &str| fs::read_to_string(project.0.path().join(name)).unwrap();
