@@ -9,9 +9,10 @@ pub use crate::disk::profile::DiskProfile;
 pub use crate::disk::weakness::{Weakness, Weaknesses};
 pub use crate::narration::{Narrated, describe_notice};
 pub use crate::narrator::{keep_narration, take_narration};
-pub use crate::servers::{
-    DiskTemplates, back_off_restarts, backdate, disk_template, restart_loops, set_disk_templates, shut_down,
+pub use crate::server_starts::{
+    back_off_restarts, backdate, disk_template, restart_loops, set_disk_templates, shut_down,
 };
+pub use crate::servers::DiskTemplates;
 pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 

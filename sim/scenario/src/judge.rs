@@ -122,7 +122,7 @@ impl Judge {
             work: Work::default(),
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
-            calls: CallLog::new(scenario),
+            calls: CallLog::new(scenario.strict_roles()),
             error_exits: Vec::new(),
             interruption: None,
             unexplained_stall: None,

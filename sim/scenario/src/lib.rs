@@ -44,6 +44,7 @@ pub mod panics;
 pub mod parallel;
 pub mod places;
 mod preparation;
+mod prepared;
 #[doc(hidden)]
 pub mod program;
 #[doc(hidden)]

@@ -1,6 +1,5 @@
 //! What a run records about the system calls of its programs: the answers that differ from Linux, and a trace.
 
-use crate::file::Model;
 use crate::units::counted;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -56,8 +55,8 @@ pub(crate) struct CallLog {
 }
 
 thread_local! {
-/// The log of the run whose handlers are running. It bypasses the world, so it changes no fingerprint.
-static CURRENT: RefCell<Option<CallLog>> = const { RefCell::new(None) };
+    /// The log of the run whose handlers are running. It bypasses the world, so it changes no fingerprint.
+    static CURRENT: RefCell<Option<CallLog>> = const { RefCell::new(None) };
 }
 
 /// Adds an answer to the result of the run on this thread.
@@ -87,12 +86,8 @@ pub fn trace(line: std::fmt::Arguments<'_>) {
 }
 
 impl CallLog {
-    pub fn new(scenario: &Model) -> CallLog {
-        let strict = scenario
-            .groups
-            .iter()
-            .filter(|group| group.program.as_ref().is_some_and(|it| it.options.strict == Some(true)));
-        CallLog { strict_roles: strict.map(|group| group.role.name).collect(), ..CallLog::default() }
+    pub fn new(strict_roles: Vec<&'static str>) -> CallLog {
+        CallLog { strict_roles, ..CallLog::default() }
     }
 
     /// Makes this the log of the programs that `body` runs, which must not unwind.

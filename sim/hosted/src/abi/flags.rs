@@ -1,4 +1,4 @@
-//! The flags and selectors that each system call accepts, from the ERRORS section of its manual page.
+//! The flags and selectors that each system call accepts.
 //!
 //! Programs pass a flag to learn whether Linux has a feature, so accepting one in silence misleads them. A call is
 //! missing here if it has no flags, if its handler checks all of them, or if Linux itself ignores unknown ones.
@@ -99,18 +99,24 @@ pub fn rejection(registers: &Registers) -> Option<i32> {
             only(c, (GRND_NONBLOCK | GRND_RANDOM) as i32) || only(c, (GRND_NONBLOCK | GRND_INSECURE) as i32)
         }
         SYS_mlockall => only(a, MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) && !only(a, MCL_ONFAULT),
-        // The file systems check this flag themselves, so it fails without `MAP_SHARED_VALIDATE` too.
-        SYS_mmap if d & (MAP_SYNC | MAP_ANONYMOUS) == MAP_SYNC => return Some(EOPNOTSUPP),
-        SYS_mmap if d & MAP_ANONYMOUS == 0 && d & (MAP_GROWSDOWN | MAP_HUGETLB) != 0 => false,
-        SYS_mmap if d & (MAP_TYPE | MAP_ANONYMOUS) == MAP_SHARED_VALIDATE => {
-            return (!only(d, MAP_ORDINARY)).then_some(EOPNOTSUPP);
-        }
-        SYS_mmap => matches!(d & MAP_TYPE, MAP_SHARED | MAP_PRIVATE),
+        SYS_mmap => return mapping_rejection(d),
         SYS_madvise => c <= MADV_DONTNEED || c >= MADV_FREE,
         SYS_shmget if all(c, SHM_HUGETLB) => return Some(EPERM),
         _ => true,
     };
     (!is_valid).then_some(EINVAL)
+}
+
+fn mapping_rejection(flags: i32) -> Option<i32> {
+    let is_file = flags & MAP_ANONYMOUS == 0;
+    match flags & MAP_TYPE {
+        // The file systems check this flag themselves, so it fails without `MAP_SHARED_VALIDATE` too.
+        _ if is_file && flags & MAP_SYNC != 0 => Some(EOPNOTSUPP),
+        _ if is_file && flags & (MAP_GROWSDOWN | MAP_HUGETLB) != 0 => Some(EINVAL),
+        MAP_SHARED_VALIDATE if is_file => (flags & !MAP_ORDINARY != 0).then_some(EOPNOTSUPP),
+        MAP_SHARED | MAP_PRIVATE => None,
+        _ => Some(EINVAL),
+    }
 }
 
 fn is_clock(clock: i32) -> bool {

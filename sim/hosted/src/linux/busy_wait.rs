@@ -73,7 +73,7 @@ pub struct BusyWaits {
 }
 
 /// The registers of a stopped thread.
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// The general ones, by their numbers in instructions.
     pub registers: [usize; 16],
     pub flags: usize,
@@ -162,13 +162,13 @@ impl BusyWaits {
     }
 
     /// Records where the thread sleeps. A signal handler cannot judge the loop itself, because that allocates.
-    pub fn stop_at(&mut self, thread: Snapshot) {
+    pub(crate) fn stop_at(&mut self, thread: Snapshot) {
         self.suspect = self.needs_proof.then_some(thread);
     }
 
     /// Asks for the proof that the loop of a sleeping thread is endless, if it has just overrun.
     #[cold]
-    pub fn judge_loop(&mut self, is_waiting: impl FnOnce(&Snapshot) -> bool) {
+    pub(crate) fn judge_loop(&mut self, is_waiting: impl FnOnce(&Snapshot) -> bool) {
         self.has_unproved_loop |= self.suspect.take().is_some_and(|thread| !is_waiting(&thread));
     }
 

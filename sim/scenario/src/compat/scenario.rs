@@ -99,7 +99,7 @@ impl Model {
         let (options, requests_least, steps, names_files, linux) =
             scenario.groups.first().map(|first| annex::load(&first.set, annex::SCENARIO)).unwrap_or_default();
         let mut model = Model {
-            prepared: crate::preparation::Cache::default(),
+            prepared: crate::prepared::Cache::default(),
             path: scenario.path.clone(),
             hash: scenario.hash,
             title: scenario.title.clone(),

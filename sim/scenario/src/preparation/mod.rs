@@ -1,4 +1,4 @@
-//! Runs the set-up commands of a scenario, and keeps their disks for all of its seeds. See decision 0098.
+//! Runs the set-up commands of a scenario. See decision 0098.
 //!
 //! The commands run in the simulator, and see nothing that a seed draws except the numbers of nodes. So the disks need
 //! not be stored: every process makes the same ones.
@@ -6,66 +6,14 @@
 mod stage;
 
 use crate::file::{Model, NodeGroup};
-use crate::host_files::HostFiles;
 use crate::host_inputs::SharedInputs;
-use crate::node_logs::NodeLogs;
-use crate::system_calls::CallLog;
+use crate::prepared::{GroupKey, Key, Prepared};
 use crate::template::{self, Node};
-use contract::Wall;
 use contract::knobs::Knobs;
 use contract::plan::{PlanError, RoleKind};
 use contract::program::{Contents, ProgramSpec};
-use kernel::internal::{Behaviour, DiskTemplates};
-use std::collections::VecDeque;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-
-/// A scenario keeps the disks of this many sizes of its cluster.
-const CACHED_MAX: usize = 16;
-
-/// What the set-up commands have written, and what they have read of this machine.
-#[derive(Default)]
-pub(crate) struct Prepared {
-    pub disks: DiskTemplates,
-    pub host_files: HostFiles,
-    pub logs: NodeLogs,
-    pub calls: CallLog,
-    pub inputs: SharedInputs,
-}
-
-/// The first thread that needs a result computes it, and the others wait for that.
-type Entry = Arc<OnceLock<Result<Arc<Prepared>, PlanError>>>;
-
-#[derive(Clone, Default)]
-pub(crate) struct Cache(Arc<Mutex<VecDeque<(Key, Entry)>>>);
-
-/// All that the set-up commands can learn about a scenario.
-#[derive(PartialEq)]
-struct Key {
-    groups: Vec<GroupKey>,
-    date: Option<Wall>,
-    behaviour: Behaviour,
-}
-
-#[derive(PartialEq)]
-struct GroupKey {
-    role: &'static str,
-    nodes: usize,
-    /// The processes on each node, which decide the addresses of later nodes.
-    processes: Vec<String>,
-    program: Option<Arc<ProgramSpec>>,
-}
-
-impl Cache {
-    fn entry(&self, key: Key) -> Entry {
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = entries.iter().position(|(known, _)| *known == key).and_then(|at| entries.remove(at));
-        let entry = known.map(|(_, entry)| entry).unwrap_or_default();
-        entries.push_front((key, Arc::clone(&entry)));
-        entries.truncate(CACHED_MAX);
-        entry
-    }
-}
+use std::sync::Arc;
 
 impl Model {
     /// The result of the set-up commands, if there are any. The scenario must be [sized](Model::sized).

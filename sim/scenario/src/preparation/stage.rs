@@ -1,6 +1,6 @@
 //! Runs the set-up command of one role in a world of its own, beside the servers that it needs.
 
-use super::{Prepared, needs};
+use super::needs;
 use crate::blame::Blame;
 use crate::file::{Model, NodeGroup};
 use crate::host_files::{self, HostFiles};
@@ -8,6 +8,7 @@ use crate::installation::{Installation, search_path};
 use crate::judge::DONE;
 use crate::node_logs::{NodeLogs, node_of};
 use crate::panics::{self, Interruption, Unwound};
+use crate::prepared::Prepared;
 use crate::system_calls::CallLog;
 use contract::knobs::Knobs;
 use contract::machine::Conditions;
@@ -26,7 +27,7 @@ const SLICE: Duration = Duration::from_millis(100);
 const SERVER_FAILURES_MAX: u32 = 24;
 
 pub(super) fn run_all(cluster: &Model, knobs: &[Knobs]) -> Result<Prepared, PlanError> {
-    let mut prepared = Prepared { calls: CallLog::new(cluster), ..Prepared::default() };
+    let mut prepared = Prepared { calls: CallLog::new(cluster.strict_roles()), ..Prepared::default() };
     let order = cluster.setup_order();
     for (nth, &index) in order.iter().enumerate() {
         let group = &cluster.groups[index];

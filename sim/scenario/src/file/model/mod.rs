@@ -14,7 +14,7 @@ pub use {entry::FaultEntry, group::NodeGroup};
 use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
-use crate::preparation;
+use crate::prepared;
 use crate::units::Bounds;
 use contract::internal::LinuxFs;
 use contract::knobs::Knobs;
@@ -73,7 +73,7 @@ pub struct Model {
     /// Whether a program names an executable, or copies a file of this machine.
     pub(crate) names_files: bool,
     /// The results of its set-up commands, which its clones share.
-    pub(crate) prepared: preparation::Cache,
+    pub(crate) prepared: prepared::Cache,
 }
 
 impl Model {
@@ -201,6 +201,12 @@ impl Model {
 
     fn executables(&self) -> impl Iterator<Item = &Executable> {
         self.groups.iter().filter_map(NodeGroup::executable)
+    }
+
+    /// The roles that have the key `strict`.
+    pub(crate) fn strict_roles(&self) -> Vec<&'static str> {
+        let is_strict = |group: &&NodeGroup| group.program.as_ref().is_some_and(|it| it.options.strict == Some(true));
+        self.groups.iter().filter(is_strict).map(|group| group.role.name).collect()
     }
 
     /// `budget.after_first_success`.

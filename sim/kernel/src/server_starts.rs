@@ -1,0 +1,100 @@
+//! Prepares the first start of servers that are executables, and slows their restart loops down.
+
+use crate::disk::FileSystem;
+use crate::servers::{DiskTemplates, ISOLATED_FAILURES, RestartLoop};
+use crate::world::World;
+use contract::machine::Notice;
+use contract::time::nanos;
+use contract::{Duration, NodeId, Payload, ProcessId, Wall};
+use std::sync::Arc;
+
+/// A server that runs for this long has started.
+const START_TIME: Duration = Duration::from_secs(10);
+
+impl World {
+    fn restart_loop(&mut self, process: ProcessId) -> Option<&mut RestartLoop> {
+        self.servers.as_mut()?.loops.get_mut(&process)
+    }
+
+    fn has_started(&self, process: ProcessId, at: u64) -> bool {
+        at.saturating_sub(self.processes[process].started) >= nanos(START_TIME)
+    }
+
+    #[cold]
+    pub(crate) fn follow_packet(&mut self, from: ProcessId, to: ProcessId, packet: &dyn Payload) {
+        if from == to || self.restart_loop(from).is_none_or(|it| it.has_talked) {
+            return;
+        }
+        // A node refuses connections without its program knowing, and such a refusal is a packet that gets no answer.
+        let is_talk = self.plan.processes[from.0 as usize].blueprint.answer_while_down(packet.clone_box()).is_some();
+        if is_talk && let Some(it) = self.restart_loop(from) {
+            (it.has_talked, it.isolated_failures) = (true, 0);
+        }
+    }
+
+    /// Counts the end of an incarnation, whatever its cause.
+    pub(crate) fn follow_exit(&mut self, process: ProcessId, at: u64, has_failed: bool) {
+        let has_started = self.has_started(process, at);
+        let node = self.topology.node_of(process);
+        let is_stricken = self.faults.active().any(|victims| victims.contains(&node));
+        let Some(it) = self.restart_loop(process) else { return };
+        let has_talked = std::mem::take(&mut it.has_talked);
+        if has_started {
+            *it = RestartLoop::default();
+        } else if has_failed {
+            it.failures += 1;
+            it.isolated_failures += u32::from(!has_talked && !is_stricken);
+        }
+    }
+
+    /// How long a process waits after a failure, if the supervisor's usual wait is `usual`.
+    pub(crate) fn back_off(&mut self, process: ProcessId, usual: u64) -> u64 {
+        let Some(servers) = &mut self.servers else { return usual };
+        let Some(&it) = servers.loops.get(&process) else { return usual };
+        let wait = usual.max(servers.backoff(it, self.now));
+        servers.loops.insert(process, RestartLoop { waited: it.waited.saturating_add(wait), ..it });
+        wait
+    }
+}
+
+/// Lets the servers on these nodes wait ever longer while they fail to start. Call it before the first event.
+pub fn back_off_restarts(world: &mut World, nodes: &[NodeId], liveness: Duration) {
+    for node in nodes {
+        let servers = world.servers.get_or_insert_default();
+        servers.liveness = nanos(liveness);
+        servers.loops.extend(world.topology.on(*node).iter().map(|process| (*process, RestartLoop::default())));
+    }
+}
+
+/// The servers that are in a restart loop now, each with the number of its consecutive failures.
+pub fn restart_loops(world: &World) -> Vec<(ProcessId, u32)> {
+    let all = world.servers.iter().flat_map(|servers| &servers.loops);
+    let failing = all.filter(|(id, it)| {
+        it.failures >= ISOLATED_FAILURES && !(world.is_up(**id) && world.has_started(**id, world.now))
+    });
+    failing.map(|(id, it)| (*id, it.failures)).collect()
+}
+
+/// Sets what new disks begin with. Call it before the first event.
+pub fn set_disk_templates(world: &mut World, templates: DiskTemplates) {
+    world.servers.get_or_insert_default().templates = templates;
+}
+
+/// The files that a node has now, as a template for new disks.
+pub fn disk_template(world: &World, node: NodeId) -> Arc<FileSystem> {
+    Arc::new(world.nodes[node].disk.to_template())
+}
+
+/// Moves the date back, at most to 1970. Call it before the first event.
+pub fn backdate(world: &mut World, by: Duration) {
+    for node in world.nodes.iter_mut() {
+        node.clock.begin_at(Wall(node.clock.wall(0).0.saturating_sub_unsigned(nanos(by)).max(0)));
+    }
+}
+
+/// Sends a program `SIGTERM`, and keeps it from starting again. Returns whether it handles that signal.
+pub fn shut_down(world: &mut World, process: ProcessId) -> bool {
+    world.hold_node(world.topology.node_of(process));
+    world.notify(process, Notice::Terminate);
+    world.wants(process, Notice::Terminate)
+}
