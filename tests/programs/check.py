@@ -23,7 +23,7 @@ STORMPROOF = sys.argv[1]
 OURS = ["stormproof", "starts", "restores", "commands", "workspace"]
 # These cases run Debian's packages, which expect to be installed in their usual places.
 PACKAGES = {
-    "postgres": "postgresql",
+    "postgres": "postgresql-15",
     "mariadb": "mariadb-server-core mariadb-client-core",
     "apache": "apache2-bin",
     "beanstalkd": "beanstalkd",
@@ -83,7 +83,7 @@ def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
         text = (HERE / "tried.template").read_text() + text
     if source.stem in PACKAGES:
         paths = [program["path"] for program in tomllib.loads(text)["program"].values()]
-        is_installed = all(map(shutil.which, paths)) and all(map(os.path.exists, findall(r"/usr/\S+\.jar", text)))
+        is_installed = all(map(shutil.which, paths)) and all(map(os.path.exists, findall(r"/usr/[\w/.]+", text)))
         demand(is_installed, f"{name} needs a program: apt-get install {PACKAGES[source.stem]}")
     if source.stem in OURS:
         install_ours()
@@ -181,7 +181,6 @@ def main() -> None:
     shutil.copytree(HERE, OUT, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.toml"))
     losses = tomllib.loads((HERE / "losses.toml").read_text())
     tried = sorted(path.stem for path in HERE.glob("tried/*.toml"))
-    os.environ["PATH"] += "".join(f":{folder}" for folder in Path("/usr/lib/postgresql").glob("*/bin"))
     known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses, "postgres", "mariadb", *tried]
     for name in sys.argv[3:] or known:
         demand(name in known, f"there is no case {name}: name one of {', '.join(known)}")
