@@ -56,7 +56,7 @@ fn verdicts_sweeps_and_stories_list_each_gap_with_its_program() {
     for output in [
         passing.expect(Exit::Passed, "run @/test.toml"),
         passing.expect(Exit::Passed, "sweep @/test.toml --seeds 0..2 --out @/out"),
-        failing.expect(Exit::Panicked, "explain @/test.toml --seed 0"),
+        failing.expect(Exit::Panicked, "explain @/test.toml --out @/report.html --seed 0"),
     ] {
         assert!(output.contains("the system call `msgget` in gaps: ENOSYS"), "{output}");
     }
