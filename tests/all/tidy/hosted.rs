@@ -9,7 +9,7 @@ fn forbidden_names(file: &str) -> &'static [&'static str] {
     match file.split('/').collect::<Vec<_>>()[..] {
         ["backend", "function", ..] => &["::executable::"],
         ["backend", "executable", ..] => &["::function::"],
-        ["backend", ..] => &["::executable::", "::function::"],
+        ["backend", _] => &["::executable::", "::function::"],
         ["cell.rs" | "internal.rs" | "lib.rs" | "role.rs"] | ["store", ..] => &[],
         _ => &["::backend::", "::setup::Code::"],
     }

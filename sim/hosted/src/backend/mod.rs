@@ -7,6 +7,7 @@ pub mod executable;
 #[allow(unsafe_code, reason = "it maps memory, switches stacks, handles signals and implements a C library")]
 pub mod function;
 mod integer;
+mod interpreter;
 mod layout;
 mod mapping;
 #[allow(unsafe_code, reason = "it maps memory")]

@@ -4,13 +4,11 @@
 //! *induction* follows one path: if a round needs no unknown value and changes no known one, so does every later round.
 //! The *exploration* follows both ways of each branch on an unknown value, until it finds no new state.
 
-mod interpreter;
+pub(super) use super::interpreter::Memory;
 
-pub(super) use interpreter::Memory;
-
+use super::interpreter::{Interpreter, State, Value};
 use super::{spin, x86};
 use crate::linux::busy_wait::Snapshot;
-use interpreter::{Interpreter, State, Value};
 use libc::{REG_EFL, REG_RIP};
 use std::collections::{BTreeMap, BTreeSet};
 

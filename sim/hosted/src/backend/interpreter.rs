@@ -13,7 +13,7 @@ const STACK_POINTER: Operand = Operand::Register(4);
 const FRAME_POINTER: Operand = Operand::Register(5);
 
 /// The memory of the thread, which the interpreter never changes.
-pub(in crate::backend) trait Memory {
+pub(super) trait Memory {
     fn load<const N: usize>(&self, address: u64) -> Option<[u8; N]>;
     fn is_writable(&self, word: u64) -> bool;
 }
