@@ -20,6 +20,7 @@
 
 pub mod agreement;
 pub mod alarms;
+mod assertions;
 pub mod bounded_growth;
 pub mod causal;
 pub mod convergence;

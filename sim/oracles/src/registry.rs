@@ -58,7 +58,7 @@ pub fn optional() -> &'static [OracleKind] {
     static KINDS: LazyLock<Vec<OracleKind>> = LazyLock::new(|| {
         let mut kinds = vec![judge::<Delivery>(), judge::<AtLeastOnce>(), judge::<DeliveryOrder>()];
         kinds.extend(levels::by_level());
-        kinds.extend([judge::<Set>(), judge::<Counter>()]);
+        kinds.extend([judge::<Set>(), judge::<Counter>(), crate::assertions::assertions()]);
         kinds
     });
     &KINDS

@@ -8,6 +8,8 @@ use contract::Observed;
 
 /// The kinds that programs report to the general oracles, each with the fields that identify it.
 const KINDS: &[(&str, &[&str])] = &[
+    ("assert.always", &["condition", "message"]),
+    ("assert.sometimes", &["condition", "message"]),
     ("delivery.acked", &["message"]),
     ("delivery.drained", &["consumer"]),
     ("delivery.draining", &["consumer"]),

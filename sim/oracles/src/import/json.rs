@@ -16,6 +16,9 @@ pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
     {
         object = mark;
     }
+    if let Some(assertion) = super::assertion::parse(&object) {
+        return assertion;
+    }
     let kind = match object.remove("kind") {
         Some(Json::String(kind)) if RESERVED.iter().any(|prefix| kind.starts_with(prefix)) => {
             return Err("only the simulator reports this kind".to_owned());
@@ -72,6 +75,7 @@ fn value(json: Json) -> Option<Value> {
 
 /// Whatever is accepted reads back from the form that `history` exports.
 pub fn fuzz_fact(line: &[u8]) {
+    let _ = super::assertion::parse_sdk_record(line);
     if let Ok(mark) = parse_fact(line)
         && let Ok(again) = parse_fact(&serde_json::to_vec(&mark).expect("a mark is JSON"))
     {

@@ -1,5 +1,6 @@
 //! Reads facts that other programs wrote: JSON lines, and Jepsen's histories in EDN.
 
+pub(crate) mod assertion;
 pub(crate) mod jepsen;
 pub(crate) mod json;
 mod syntax;

@@ -5,6 +5,7 @@
 
 mod agreement;
 mod alarms;
+mod assertions;
 mod bounded_growth;
 mod causal;
 mod convergence;

@@ -1,0 +1,55 @@
+//! The invariants that a program states itself, with an Antithesis SDK or as plain facts.
+
+use component::Judge;
+use component::oracle::{OracleKind, Violation};
+use contract::Observed;
+
+/// A number with this many digits is taken for an id, and stays out of a signature.
+const ID_DIGITS: usize = 3;
+
+component::facts! {
+    /// Each fact may also have the texts `place` and `details`, and `shape` if its signature is not its message.
+    #[non_exhaustive]
+    pub enum Assertion {
+        /// The condition must hold each time.
+        Always { message: String, condition: bool } = "assert.always",
+        /// The condition must hold at least once in a sweep.
+        Sometimes { message: String, condition: bool } = "assert.sometimes",
+        /// The program contains this assertion, and some run should reach it.
+        Declared { message: String } = "assert.declared",
+    }
+}
+
+/// The oracle `assertions`. One run cannot refute a `sometimes`, so the sweep follows those.
+#[derive(Clone, Debug, Default)]
+struct Assertions;
+
+impl Judge for Assertions {
+    type Fact = Assertion;
+    const NAME: &'static str = "assertions";
+    const ABOUT: &'static str = "every `always` of a program holds, and every `finally` passes; always on for programs";
+    const INVARIANTS: &'static [&'static str] = &["ALWAYS", Violation::MARKS];
+
+    fn see(&mut self, fact: Assertion, seen: &Observed) -> Result<(), Violation> {
+        let Assertion::Always { message, condition: false } = fact else { return Ok(()) };
+        let place = seen.mark.text("place").map(|place| format!(" at {place}")).unwrap_or_default();
+        let details = seen.mark.text("details").map(|details| format!(": {details}")).unwrap_or_default();
+        let facts = format!("the assertion {message:?} of process {} is false{place}{details}", seen.process.0);
+        Err(Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts))
+    }
+
+    fn counts(&self, fact: &Assertion) -> bool {
+        matches!(fact, Assertion::Always { .. })
+    }
+}
+
+/// The oracle, for a runner that adds it to those of a scenario.
+pub fn assertions() -> OracleKind {
+    component::judge::<Assertions>()
+}
+
+fn without_ids(message: &str) -> String {
+    let letters = Vec::from_iter(message.chars());
+    let runs = letters.chunk_by(|one, next| one.is_ascii_digit() && next.is_ascii_digit());
+    runs.flat_map(|run| if run.len() >= ID_DIGITS { &['#'] } else { run }).collect()
+}
