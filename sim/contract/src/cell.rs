@@ -4,7 +4,7 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
-use crate::internal::{PacketKind, Parts, Style, TimerView, View, Wait};
+use crate::internal::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
 use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;
@@ -129,6 +129,11 @@ pub trait Blueprint: Send + Sync {
     /// Classifies a message to a hosted program, for reports.
     #[doc(hidden)]
     fn packet_kind(&self, _message: &dyn Payload) -> Option<PacketKind> {
+        None
+    }
+    /// The contents of a message to a hosted program, if it is a TCP packet.
+    #[doc(hidden)]
+    fn tcp_segment(&self, _message: &dyn Payload) -> Option<TcpSegment> {
         None
     }
     /// What its machine answers while the process is down, as an operating system refuses a connection.

@@ -38,6 +38,10 @@ pub trait Machine {
     fn true_time(&self) -> Option<Time> {
         None
     }
+    /// Whether the faults have ended for good.
+    fn is_healed(&self) -> bool {
+        false
+    }
     /// The mode, times and link count of a file.
     /// Internal.
     #[doc(hidden)]
@@ -117,4 +121,8 @@ pub enum Notice {
     ClockSet,
     /// Healing has repaired a hung disk, so the threads that wait for their disk calls go on now.
     DiskRecovered,
+    /// The faults have ended for good.
+    Healed,
+    /// The node should run its command `finally`, for the first time or again.
+    FinalCheck,
 }

@@ -1,5 +1,6 @@
 //! How the hosted programs of a role are started.
 
+use crate::internal::Application;
 use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -36,6 +37,9 @@ pub struct Executable {
     pub core: Core,
     /// Where its `files` were copied from, by their paths on a node.
     pub sources: BTreeMap<String, PathBuf>,
+    /// Internal.
+    #[doc(hidden)]
+    pub application: Application,
 }
 
 impl Executable {
@@ -49,6 +53,7 @@ impl Executable {
             mounts: BTreeMap::new(),
             draws: BTreeMap::new(),
             sources: BTreeMap::new(),
+            application: Application::default(),
         }
     }
 }

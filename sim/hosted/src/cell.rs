@@ -7,7 +7,7 @@ use crate::outside::{DIVERGED, Input, Outside, Tape, diverge};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
-use contract::internal::{PacketKind, Wait};
+use contract::internal::{PacketKind, TcpSegment, Wait};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::timer::Alarm;
@@ -25,7 +25,7 @@ pub struct Program(pub Arc<Setup>);
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
         self.0.install_files(host)?;
-        NodeLog::update(self.0.me, NodeLog::end_line);
+        NodeLog::update(self.0.me, NodeLog::begin_incarnation);
         let boot = Boot {
             setup: Arc::clone(&self.0),
             seed: host.random(),
@@ -34,7 +34,7 @@ impl Blueprint for Program {
             conditions: host.machine().map(|machine| machine.conditions()),
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
-        let mut hosted = Hosted { boot, state, generation: 0, armed: None };
+        let mut hosted = Hosted { boot, state, generation: 0, armed: None, awaits_healing: false };
         if self.0.kind == RoleKind::Workload {
             host.mark(Mark::new(oracles::convergence::BEGAN));
         }
@@ -53,6 +53,11 @@ impl Blueprint for Program {
     fn packet_kind(&self, message: &dyn Payload) -> Option<PacketKind> {
         let Inbox::Packet(packet) = Inbox::from_payload(message.clone_box()).ok()?;
         packet.kind()
+    }
+
+    fn tcp_segment(&self, message: &dyn Payload) -> Option<TcpSegment> {
+        let Inbox::Packet(packet) = Inbox::from_payload(message.clone_box()).ok()?;
+        packet.tcp_segment()
     }
 
     fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
@@ -170,6 +175,8 @@ struct Hosted {
     /// The generation of the latest alarm. Earlier alarms are ignored.
     generation: u32,
     armed: Option<Time>,
+    /// Every clone is asked about this, and must not be replayed for it.
+    awaits_healing: bool,
 }
 
 impl Hosted {
@@ -189,6 +196,7 @@ impl Hosted {
         if os.busy.has_unproved_loop {
             NodeLog::update(self.boot.setup.me, NodeLog::note_unproved_loop);
         }
+        self.awaits_healing = os.wants(Notice::Healed);
         let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;
@@ -294,6 +302,9 @@ impl Cell for Hosted {
     }
 
     fn wants(&self, notice: Notice) -> bool {
+        if notice == Notice::Healed {
+            return self.awaits_healing;
+        }
         self.state.borrow_mut().process(&self.boot).os().wants(notice)
     }
 

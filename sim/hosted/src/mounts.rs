@@ -1,6 +1,6 @@
 //! The files of this machine that the executables of a node can read.
 
-use scenario::internal::{Aspect, hash_file};
+use scenario::internal::{Aspect, PROJECT, hash_file};
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io;
@@ -16,6 +16,8 @@ const EMPTY: [&str; 8] = ["dev", "dev/shm", "home", "run", "var/lib", "var/log",
 pub(crate) struct Mounts {
     /// Absolute paths of this machine, by their paths on the node.
     sources: BTreeMap<String, PathBuf>,
+    /// The real paths of the folders that have another path on the node, each with that path.
+    moved: Vec<(String, String)>,
     /// A program asks about the same directories many times.
     known: Mutex<BTreeMap<String, Option<Mounted>>>,
 }
@@ -35,12 +37,34 @@ pub(crate) struct HostFile {
 impl Mounts {
     pub fn new() -> Mounts {
         let sources = SYSTEM.iter().map(|path| ((*path).to_owned(), Path::new("/").join(path))).collect();
-        Mounts { sources, known: Mutex::default() }
+        Mounts { sources, moved: Vec::new(), known: Mutex::default() }
     }
 
     pub fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
         self.sources.insert(target.to_owned(), std::path::absolute(source)?);
+        if let Some(real) = source.canonicalize().ok().filter(|real| real.is_dir())
+            && let Some(real) = real.to_str().and_then(|real| real.strip_prefix('/'))
+            && real != target
+            && !SYSTEM.contains(&target)
+        {
+            self.moved.push((real.to_owned(), target.to_owned()));
+        }
         Ok(())
+    }
+
+    /// Where the node has the file with this absolute path of this machine, if it has nothing at that path itself.
+    ///
+    /// pip writes such paths into the `#!` lines of commands, and into the `.pth` files of editable packages.
+    pub fn relocate(&self, path: &str) -> Option<String> {
+        let path = path.strip_prefix('/')?;
+        self.moved.iter().find_map(|(real, target)| {
+            let below = path.strip_prefix(real).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
+            let moved = format!("{target}{below}");
+            // Any other path, such as `/tmp` or that of mounted data, may have a meaning of its own on the node.
+            let is_project = target == PROJECT && real.contains('/') && self.source(path).is_none();
+            let is_meant = is_project || path.contains("/bin/") && self.look_up(&moved).is_some();
+            (is_meant && self.look_up(path).is_none()).then(|| format!("/{moved}"))
+        })
     }
 
     fn source(&self, path: &str) -> Option<PathBuf> {

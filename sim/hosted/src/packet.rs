@@ -2,7 +2,7 @@
 
 use crate::addresses::is_group;
 use contract::Blob;
-use contract::internal::PacketKind;
+use contract::internal::{PacketKind, TcpSegment};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -129,6 +129,18 @@ impl Packet {
             Body::Segment(Segment { content: Content::Data(_), .. }) => Some(PacketKind::Stream { from, to }),
             _ => None,
         }
+    }
+
+    pub(crate) fn tcp_segment(&self) -> Option<TcpSegment> {
+        let (Names { from, to }, offset, data) = match &self.body {
+            Body::Syn { name, .. } => (Names { from: *name, to: NAMELESS }, 0, Vec::new()),
+            Body::Segment(Segment { names, seq, content: Content::Data(data), .. }) => (*names, *seq, data.to_vec()),
+            Body::SynAck { names, .. } | Body::Reset(names) | Body::Segment(Segment { names, .. }) => {
+                (*names, 0, Vec::new())
+            }
+            _ => return None,
+        };
+        Some(TcpSegment { from, to, offset, data })
     }
 
     /// A machine's reply if it has no socket for this packet, as while its process is down.

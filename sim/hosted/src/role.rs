@@ -2,13 +2,11 @@
 
 use crate::backend::{executable, function};
 use crate::cell::Program;
-use crate::mounts::Mounts;
 use crate::setup::{Code, Executable, Setup};
 use component::Settings;
 use component::config::Place;
 use contract::cell::Blueprint;
 use contract::plan::{Core, Directory, PlanError, Role, RoleKind, Site};
-use scenario::internal::Installation;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -50,13 +48,9 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     let source = spec.other_path.as_ref().filter(|_| is_other).unwrap_or(&spec.path);
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());
     executable::check(source).map_err(|why| refusal(&why))?;
-    let mut mounts = Mounts::new();
-    let Installation { path, mounts: installed, .. } =
-        Installation::of(source, role).map_err(|error| refusal(&error))?;
-    for (target, source) in installed.iter().chain(&spec.mounts) {
-        mounts.add(target, source).map_err(|error| refusal(&error))?;
-    }
-    let code = Code::Executable(Executable { path, mounts, draws: spec.draws.clone() });
+    let mut chosen = (**spec).clone();
+    chosen.path.clone_from(source);
+    let code = Code::Executable(Box::new(Executable::new(chosen, role).map_err(|error| refusal(&error))?));
     Ok(Arc::new(Program(Arc::new(Setup::new(site, spec.kind, code, executable::CAPABILITIES)?))))
 }
 

@@ -5,10 +5,12 @@ use crate::linux::capabilities::Capabilities;
 use crate::mounts::Mounts;
 use crate::volume::Volume;
 use contract::disk::Disk;
+use contract::internal::{Application, Main};
 use contract::knobs::Knobs;
 use contract::plan::{self, RoleKind};
 use contract::program::{Contents, InitialFiles, ProgramSpec, directories_above};
 use contract::{DiskError, Halt, Host, Open, ProcessId};
+use scenario::internal::{PROJECT, SHELL, Surroundings};
 use scenario::template::{self, Node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
@@ -20,7 +22,7 @@ pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
 /// What a node runs.
 pub(crate) enum Code {
     Function(Entry),
-    Executable(Executable),
+    Executable(Box<Executable>),
 }
 
 pub(crate) struct Executable {
@@ -29,6 +31,36 @@ pub(crate) struct Executable {
     pub mounts: Mounts,
     /// The numbers of each step, with their bounds.
     pub draws: BTreeMap<String, u64>,
+    application: Application,
+    search_path: String,
+    /// See [`Surroundings::programs`].
+    programs: Vec<String>,
+}
+
+impl Executable {
+    pub fn new(spec: contract::program::Executable, role: &str) -> std::io::Result<Executable> {
+        let Surroundings { installation, search_path, programs, .. } = Surroundings::of(&spec, role)?;
+        let mut mounts = Mounts::new();
+        for (target, source) in installation.mounts.iter().chain(&spec.mounts) {
+            mounts.add(target, source)?;
+        }
+        Ok(Executable {
+            path: installation.path,
+            mounts,
+            draws: spec.draws,
+            application: spec.application,
+            search_path,
+            programs,
+        })
+    }
+
+    /// Lets a single program replace its shell, so that it gets the signal of a planned stop.
+    fn with_exec(&self, command: &str) -> String {
+        let command = command.trim();
+        let is_single = !command.replace(">&", "").contains([';', '&', '|', '\n']);
+        let is_program = self.programs.iter().any(|name| command.split_whitespace().next() == Some(name));
+        if is_single && is_program { format!("exec {command}") } else { command.to_owned() }
+    }
 }
 
 /// The arguments of `execve`.
@@ -100,6 +132,30 @@ impl Setup {
         if let Code::Executable(executable) = &self.code { Some(executable) } else { None }
     }
 
+    pub fn application(&self) -> Option<&Application> {
+        Some(&self.executable()?.application)
+    }
+
+    /// The path of the project on the node, if the scenario has one.
+    pub fn project(&self) -> Option<&'static str> {
+        self.application()?.project.as_ref().map(|_| PROJECT)
+    }
+
+    /// Runs a command of the scenario in the shell.
+    pub fn shell_command(&self, command: &str) -> Result<Command, String> {
+        let script = self.executable().map(|it| it.with_exec(command)).unwrap_or_default();
+        let args = [SHELL, "-c", &self.fill(&script)?].into_iter().map(c_string).collect::<Result<_, _>>()?;
+        Ok(Command { path: SHELL.to_owned(), args, env: self.env.clone() })
+    }
+
+    /// Fills in the placeholders for this node.
+    fn fill(&self, text: &str) -> Result<String, String> {
+        // A node of actors has several processes, and is known by the first.
+        let by_node = self.processes.chunk_by(|one, next| (one.role, one.index) == (next.role, next.index));
+        let nodes = Vec::from_iter(by_node.map(|all| Node::new(all[0].role, all[0].index, addresses::v4(all[0].id))));
+        template::fill(text, &Node::new(self.role, self.index, addresses::v4(self.me)), &nodes)
+    }
+
     /// What the first process runs.
     pub fn command(&self) -> Command {
         let path = self.executable().map_or_else(|| format!("/usr/bin/{}", self.role), |it| it.path.clone());
@@ -108,26 +164,24 @@ impl Setup {
 
     /// The variables that a service manager would set.
     fn usual_env(&self) -> BTreeMap<String, String> {
-        let Some(Executable { path, .. }) = self.executable() else { return BTreeMap::new() };
-        let search = scenario::internal::search_path(path);
-        let usual = [("HOME", "/"), ("HOSTNAME", &self.name), ("PATH", &search)];
+        let Some(Executable { search_path, application, .. }) = self.executable() else { return BTreeMap::new() };
+        let mut usual = vec![("HOME", "/"), ("HOSTNAME", &self.name), ("PATH", search_path)];
+        // A crash would discard the buffered lines that explain a failure.
+        usual.extend((application.main != Main::Path).then_some(("PYTHONUNBUFFERED", "1")));
         usual.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     /// Adds what the scenario gives its role, with the placeholders filled in for this node.
     fn add_program(&mut self, program: &ProgramSpec) -> Result<(), String> {
-        // A node of actors has several processes, and is known by the first.
-        let by_node = self.processes.chunk_by(|one, next| (one.role, one.index) == (next.role, next.index));
-        let nodes: Vec<Node> =
-            by_node.map(|all| Node::new(all[0].role, all[0].index, addresses::v4(all[0].id))).collect();
-        let me = Node::new(self.role, self.index, addresses::v4(self.me));
-        let fill = |text: &str| template::fill(text, &me, &nodes);
+        if let Some(Main::Command(command)) = self.application().map(|it| &it.main) {
+            self.args = self.shell_command(command)?.args;
+        }
         for arg in &program.args {
-            self.args.push(c_string(&fill(arg)?)?);
+            self.args.push(c_string(&self.fill(arg)?)?);
         }
         let mut env = self.usual_env();
         for (name, value) in &program.env {
-            env.insert(name.clone(), fill(value)?);
+            env.insert(name.clone(), self.fill(value)?);
         }
         for (name, value) in env {
             self.env.push(c_string(&format!("{name}={value}"))?);
@@ -137,7 +191,7 @@ impl Setup {
                 return Err(format!("/{path} would be lost at each boot: put the file outside /dev/shm"));
             }
             let bytes = match contents {
-                Contents::Template(text) => fill(text)?.into_bytes().into(),
+                Contents::Template(text) => self.fill(text)?.into_bytes().into(),
                 Contents::Bytes(bytes) => Arc::clone(bytes),
                 _ => contents.as_bytes().into(),
             };

@@ -20,8 +20,10 @@ impl Behaviour {
     pub const FAITHFUL_RUNS: Behaviour = Behaviour(4);
     /// Executables get the fuller Linux that packaged servers need, and an error for whatever it lacks.
     pub const SERVERS: Behaviour = Behaviour(5);
+    /// Executables report the assertions of the Antithesis SDKs, and keep no bytecode in mounts. Their errors enter signatures.
+    pub const APPLICATIONS: Behaviour = Behaviour(6);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::SERVERS;
+    pub const LATEST: Behaviour = Behaviour::APPLICATIONS;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {

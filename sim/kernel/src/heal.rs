@@ -34,6 +34,10 @@ impl World {
         for node in core {
             self.repair(*node);
         }
+        self.work.is_healed = true;
+        for process in 0..self.plan.processes.len() as u32 {
+            self.notify(contract::ProcessId(process), Notice::Healed);
+        }
     }
 
     /// After [`World::heal_core`]: whether nothing stays broken, so that the events are those after [`World::heal`].

@@ -17,6 +17,8 @@ pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 
 use crate::{Settings, World};
+use contract::ProcessId;
+use contract::machine::Notice;
 use contract::plan::Plan;
 use std::sync::Arc;
 
@@ -43,6 +45,16 @@ pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
 /// After [`World::protect_bootstrap`]: lets all faults wait for the end of the bootstrap.
 pub fn hold_faults(world: &mut World) {
     world.work.held_faults = Some(Vec::new());
+}
+
+/// Lets nearly all crashes wait until their victim is at work, because each restart is costly.
+pub fn aim_crashes(world: &mut World) {
+    world.work.aims_crashes = true;
+}
+
+/// Asks a program to run its final check, unless it is down or has one under way.
+pub fn request_final_check(world: &mut World, process: ProcessId) {
+    world.notify(process, Notice::FinalCheck);
 }
 
 /// Drops the crashes that still wait for an effect, which healing would carry out.

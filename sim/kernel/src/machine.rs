@@ -183,6 +183,10 @@ impl Machine for ProcessHost<'_> {
         faults.filter(|it| it.has(DiskEffect::Full, self.local)).map(|full| full.room).min().unwrap_or(u64::MAX)
     }
 
+    fn is_healed(&self) -> bool {
+        self.world.work.is_healed
+    }
+
     fn true_time(&self) -> Option<Time> {
         Some(Time(self.local))
     }

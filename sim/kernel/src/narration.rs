@@ -29,6 +29,10 @@ pub enum Narrated {
     Process(ProcessEvent),
     /// The handler sent a message or made a mark. The released notes for these are typed already.
     Effect(Note),
+    /// The contents of the send before it, which a crash may keep from ever arriving.
+    Sent(Box<dyn Payload>),
+    /// The contents of the write before it.
+    Written(Vec<u8>),
 }
 
 impl Narrated {
@@ -42,8 +46,8 @@ impl Narrated {
             Narrated::PowerLoss { counts: Loss { dropped, torn, kept, .. }, .. } => {
                 Note::Text(format!("unsynced changes: {dropped} dropped, {torn} torn, {kept} kept"))
             }
-            // The releases have no note for this event, and the notes of a run stay the same.
-            Narrated::Process(ProcessEvent::RequestExpired) => return None,
+            // The releases have no note for these, and the notes of a run stay the same.
+            Narrated::Process(ProcessEvent::RequestExpired) | Narrated::Sent(_) | Narrated::Written(_) => return None,
             Narrated::Process(event) => Note::Text(event.to_string()),
             Narrated::Effect(note) => note,
         })
@@ -64,6 +68,8 @@ pub fn describe_notice(notice: Notice) -> &'static str {
         Notice::Continued => "continues after a pause",
         Notice::ClockSet => "sees the date jump",
         Notice::DiskRecovered => "sees its disk recover",
+        Notice::Healed => "learns that the faults have ended",
+        Notice::FinalCheck => "schedules its final check",
         _ => "gets a notice",
     }
 }

@@ -17,8 +17,9 @@ use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, Proces
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Makes a narrated world keep typed values in place of notes, for the events with these numbers.
+/// Makes a world narrate typed values in place of notes, for the events with these numbers.
 pub fn keep_narration(world: &mut World, events: Range<u64>) {
+    world.trace.begin_narrating();
     world.narration = Some(Box::new(Narration { wanted: events, by_event: BTreeMap::new() }));
 }
 
@@ -106,6 +107,23 @@ impl<'w> Narrator<'_, 'w> {
         result
     }
 
+    fn write(&mut self, file: File, offset: Option<u64>, bytes: &[u8]) -> Result<usize, DiskError> {
+        let operation = Operation::Write(Transfer { offset, wanted: bytes.len(), done: None });
+        let result = self.call(
+            operation,
+            self.target(file),
+            |done| *done,
+            |host| match offset {
+                Some(offset) => host.write_at(file, offset, bytes),
+                None => host.append(file, bytes),
+            },
+        );
+        if self.host.world.narration.is_some() {
+            self.host.world.narrate(self.host.event, Narrated::Written(bytes.to_vec()));
+        }
+        result
+    }
+
     fn on_path<T>(
         &mut self,
         operation: Operation,
@@ -172,7 +190,11 @@ impl Host for Narrator<'_, '_> {
         Some(self)
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
+        let copy = self.host.world.narration.is_some().then(|| payload.clone());
         self.host.send(to, payload);
+        if let Some(copy) = copy {
+            self.host.world.narrate(self.host.event, Narrated::Sent(copy));
+        }
     }
     fn arm(&mut self, alarm: Alarm, after: Duration) {
         self.host.arm(alarm, after);
@@ -245,6 +267,9 @@ impl Machine for Narrator<'_, '_> {
     fn room_left(&self) -> u64 {
         self.host.room_left()
     }
+    fn is_healed(&self) -> bool {
+        self.host.is_healed()
+    }
     fn true_time(&self) -> Option<Time> {
         self.host.true_time()
     }
@@ -271,21 +296,14 @@ impl Storage for Narrator<'_, '_> {
         self.host.is_locked(file)
     }
     fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
-        let transfer = Transfer { offset: None, wanted: bytes.len(), done: None };
-        self.call(Operation::Write(transfer), self.target(file), |done| *done, |host| host.append(file, bytes))
+        self.write(file, None, bytes)
     }
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
         let transfer = Transfer { offset: Some(offset), wanted: into.len(), done: None };
         self.call(Operation::Read(transfer), self.target(file), |done| *done, |host| host.read_at(file, offset, into))
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
-        let transfer = Transfer { offset: Some(offset), wanted: bytes.len(), done: None };
-        self.call(
-            Operation::Write(transfer),
-            self.target(file),
-            |done| *done,
-            |host| host.write_at(file, offset, bytes),
-        )
+        self.write(file, Some(offset), bytes)
     }
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
         self.call(Operation::Truncate(len), self.target(file), |()| 0, |host| host.truncate(file, len))

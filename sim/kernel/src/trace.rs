@@ -121,6 +121,10 @@ impl Trace {
         }
     }
 
+    pub(crate) fn begin_narrating(&mut self) {
+        self.notes.get_or_insert_with(|| Notes::new(self.capacity));
+    }
+
     /// Keeps every event from now on.
     pub fn keep_all(&mut self) {
         self.ring = self.records().copied().collect();

@@ -18,6 +18,9 @@ pub(crate) struct Work {
     pub held_faults: Option<Vec<usize>>,
     /// Whether the clients' messages stand in for their operations.
     pub counts_messages: bool,
+    pub is_healed: bool,
+    /// Whether nearly all crashes wait for their victim to be at work.
+    pub aims_crashes: bool,
 }
 
 /// Whether a mark shows that the system has served a request.

@@ -8,6 +8,7 @@
 
 mod copies;
 mod excuses;
+mod final_checks;
 mod overtime;
 mod servers;
 mod steps;
@@ -398,7 +399,8 @@ impl Engine {
 
     fn end_safety_slice(&mut self, is_time_up: bool) {
         // An operator also works on an idle system, so a run with one uses all of its time.
-        if is_time_up || (self.world.operator().is_none() && self.judge.is_quiescent()) {
+        let may_end = self.world.operator().is_none() && self.judge.final_checks.allow_healing(self.world.now());
+        if is_time_up || (may_end && self.judge.is_quiescent()) {
             // The copy comes first, because it must keep the faults outside its core.
             if let Some(check) = self.checks.pop_back().filter(|check| check.at == AT_THE_END) {
                 self.copy_for(&check);
@@ -409,6 +411,9 @@ impl Engine {
     }
 
     fn end_liveness_slice(&mut self, is_time_up: bool) {
+        if self.judge.final_checks.are_open() && !self.advance_final_checks(is_time_up) {
+            return;
+        }
         // `is_at_rest` ends the run if the lists of files break an invariant.
         if self.is_at_rest() && !self.needs_overtime() {
             self.phase = self.finish();
@@ -505,6 +510,10 @@ impl Engine {
         if let Err(end) = self.run_handlers(|world| world.heal_core(&core)) {
             self.phase = Phase::Over(end);
             return;
+        }
+        if self.check.is_some() {
+            // A node that stays broken may have the data that they need.
+            self.judge.final_checks = Default::default();
         }
         // Oracles must not wait for processes that stay broken.
         for (index, process) in self.world.plan().processes.iter().enumerate() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 /// The kind of the mark that reports such a file.
 pub const MARK: &str = "system.host_file";
-/// The letters for each file. Python reads some dozens, and its token should still fit on a few lines.
+/// The letters for each file.
 pub(crate) const WIDTH: usize = 3;
 const LETTERS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
 
@@ -41,6 +41,22 @@ impl HostFiles {
     /// For a token.
     pub(crate) fn digests(&self) -> String {
         self.0.iter().map(|file| &*file.digest).collect()
+    }
+
+    /// A line for each file, with its digest and its path.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn list(&self) -> String {
+        Vec::from_iter(self.0.iter().map(|file| format!("{} {}\n", file.digest, file.path.escape_debug()))).concat()
+    }
+
+    /// The digests in such a list.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn digests_in(list: &str) -> String {
+        list.lines().filter_map(|line| line.get(..WIDTH)).collect()
     }
 
     /// The paths of those that a run with these digests did not read with the same contents.

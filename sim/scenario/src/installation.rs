@@ -6,6 +6,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The shell that runs the commands of a scenario.
+pub const SHELL: &str = "/bin/sh";
+/// The end of every node's `PATH`.
+pub(crate) const SYSTEM_PATH: &str = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// What belongs to an executable in a folder `bin` or `sbin`, beside that folder.
 const INSTALLATION: [&str; 7] = ["bin", "lib", "lib64", "libexec", "pyvenv.cfg", "sbin", "share"];
 
@@ -41,7 +45,7 @@ impl Installation {
 /// The variable `PATH` of a node whose executable has this path.
 pub fn search_path(executable: &str) -> String {
     let folder = executable.rsplit_once('/').map_or("", |(folder, _)| folder);
-    format!("{folder}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+    format!("{folder}:{SYSTEM_PATH}")
 }
 
 fn on_node(path: &Path) -> String {
@@ -51,4 +55,20 @@ fn on_node(path: &Path) -> String {
 /// The folder above `bin` or `sbin`, if the executable is in one.
 fn installation(executable: &Path) -> Option<&Path> {
     executable.parent().filter(|folder| folder.ends_with("bin") || folder.ends_with("sbin"))?.parent()
+}
+
+/// Looks a name up in this machine's `PATH`.
+pub(crate) fn search(name: &str) -> Option<PathBuf> {
+    let folders = std::env::var_os("PATH")?;
+    let found = std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.is_file())?;
+    with_real_folder(&found)
+}
+
+/// The last name stays, because a link may be called differently from its target on purpose.
+pub(crate) fn with_real_folder(path: &Path) -> Option<PathBuf> {
+    let path = std::path::absolute(path).ok()?;
+    match path.file_name() {
+        Some(name) => Some(path.parent()?.canonicalize().ok()?.join(name)),
+        None => path.canonicalize().ok(),
+    }
 }

@@ -4,6 +4,7 @@
 
 use crate::causes::Causes;
 use crate::file::Model;
+use crate::final_checks::FinalChecks;
 use crate::host_files::{self, HostFiles};
 use crate::node_logs::NodeLogs;
 use crate::operator;
@@ -12,7 +13,7 @@ use crate::registry::Registry;
 use crate::running::ErrorExit;
 use crate::setup_warnings::SetupWarnings;
 use crate::system_calls::CallLog;
-use crate::tested::{Exposure, Finding, Tested, unread};
+use crate::tested::{Exposure, Finding, Goals, Tested, unread};
 use crate::work::Work;
 use contract::history::INVOKE;
 use contract::mark::Name;
@@ -21,7 +22,7 @@ use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
-use oracles::internal::{announce_healing, check_spelling, outstanding};
+use oracles::internal::{Assertion, Facts, announce_healing, assertions, check_spelling, outstanding};
 use oracles::{Oracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,6 +47,10 @@ pub struct Judge {
     causes: Causes,
     exposure: Exposure,
     work: Work,
+    goals: Goals,
+    pub(crate) final_checks: FinalChecks,
+    /// Whether the oracle `assertions` runs although the scenario does not ask for it.
+    adds_assertions: bool,
     /// Only for a scenario with executables.
     setup: Option<SetupWarnings>,
     /// What its executables have read.
@@ -82,6 +87,7 @@ struct Kind {
     /// See [`Panel::readers`].
     readers: Arc<[usize]>,
     is_history: bool,
+    is_assertion: bool,
     /// Whether it shows that a client has work to finish.
     is_work: bool,
     /// See [`Alarms::reads_undeclared`].
@@ -108,6 +114,9 @@ impl Judge {
             // First, because what keeps the operator waiting is usually why the clients wait.
             kinds.insert(0, operator::oracle::KIND);
         }
+        let has_programs = plan.processes.iter().any(|process| process.blueprint.initial_files().is_some());
+        let adds_assertions = has_programs && kinds.iter().all(|kind| kind.name != assertions().name);
+        kinds.extend(adds_assertions.then(assertions));
         let commands = scenario.commands();
         let is_client = |process: &ProcessPlan| {
             plan.nodes[process.node.0 as usize].kind == RoleKind::Workload && !commands.contains(&process.node)
@@ -120,6 +129,9 @@ impl Judge {
             causes: Causes::new(scenario),
             exposure: Exposure::new(scenario),
             work: Work::default(),
+            goals: Goals::default(),
+            final_checks: FinalChecks::new(scenario, plan),
+            adds_assertions,
             setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
             calls: CallLog::new(scenario.strict_roles()),
@@ -167,6 +179,7 @@ impl Judge {
         }
         if let Some(setup) = &mut self.setup {
             setup.see(seen);
+            self.final_checks.see(seen);
         }
         self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
@@ -175,6 +188,8 @@ impl Judge {
         }
         if kind.is_history {
             self.work.see(&seen.mark);
+        } else if kind.is_assertion {
+            self.goals.see(&seen.mark);
         } else if kind.concerns_alarms || seen.mark.meaning().is_some() {
             self.alarms.see(seen);
         }
@@ -194,6 +209,7 @@ impl Judge {
                 count: 1,
                 readers: self.panel.readers(name).into(),
                 is_history: Work::reads(name),
+                is_assertion: Assertion::may_have_kind(name),
                 is_work: matches!(&**name, BEGAN | INVOKE | "log.acked" | "delivery.acked"),
                 concerns_alarms: Alarms::reads_undeclared(name),
             });
@@ -221,6 +237,7 @@ impl Judge {
         self.clients.remove(&process);
         self.working.remove(&process);
         self.panel.excuse(process);
+        self.final_checks.excuse(process);
         self.still_waits = false;
     }
 
@@ -262,6 +279,7 @@ impl Judge {
     pub(crate) fn tested(&self) -> (Tested, Vec<String>) {
         let (mut tested, mut warnings) = Tested::of(&self.panel, self.named, &self.exposure);
         warnings.extend(self.setup.as_ref().and_then(|setup| setup.sameness.warning()));
+        tested.goals.clone_from(&self.goals);
         warnings.extend(self.logs.warning());
         let has_executables = self.setup.is_some();
         let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
@@ -299,6 +317,7 @@ impl Judge {
         let mut judged = self.panel.judged();
         // No scenario has to ask for these, and a sound run may give them nothing to judge.
         judged.retain(|(name, _)| ![oracles::limits::kind().name, operator::oracle::KIND.name].contains(name));
+        judged.retain(|judged| !self.adds_assertions || *judged != (assertions().name, 0));
         let idle: Vec<&str> = judged.iter().filter(|(_, count)| *count == 0).map(|(name, _)| *name).collect();
         if self.named || idle.len() == judged.len() { idle } else { Vec::new() }
     }

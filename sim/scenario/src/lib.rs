@@ -23,6 +23,7 @@ pub mod exhaust;
 pub mod exit;
 pub mod explore;
 pub mod file;
+mod final_checks;
 #[doc(hidden)]
 pub mod foreign;
 #[doc(hidden)]
@@ -49,6 +50,7 @@ mod prepared;
 pub mod program;
 #[doc(hidden)]
 pub mod registry;
+mod rehearsal;
 mod replay_token;
 mod replayed;
 mod result;
@@ -59,12 +61,14 @@ pub mod schema;
 mod setup_warnings;
 #[doc(hidden)]
 pub mod stalls;
+mod surroundings;
 mod system_calls;
 #[doc(hidden)]
 pub mod template;
 mod tested;
 #[doc(hidden)]
 pub mod token;
+mod transcripts;
 mod undecided;
 pub mod units;
 pub mod verdict;

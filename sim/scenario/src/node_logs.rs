@@ -22,10 +22,16 @@ pub(crate) struct NodeLogs(BTreeMap<ProcessId, NodeLog>);
 pub struct NodeLog {
     lines: VecDeque<Line>,
     unfinished: Line,
+    /// All output, if that is kept.
+    pub(crate) transcript: Option<Transcript>,
     pub(crate) failure: Option<Failure>,
     has_unproved_loop: bool,
     has_unfinished_child: bool,
+    misses_file: bool,
 }
+
+/// The writes of each incarnation, with their times.
+pub(crate) type Transcript = Vec<Vec<(Time, Vec<u8>)>>;
 
 #[derive(Clone, Default)]
 struct Line {
@@ -60,6 +66,10 @@ impl NodeLogs {
         result
     }
 
+    pub fn of(&mut self, process: ProcessId) -> &mut NodeLog {
+        self.0.entry(process).or_default()
+    }
+
     pub fn failure(&self, process: ProcessId) -> Option<&Failure> {
         self.0.get(&process)?.failure.as_ref()
     }
@@ -88,6 +98,10 @@ impl NodeLogs {
         self.0.iter().filter(|(_, log)| log.has_unproved_loop).map(|(process, _)| *process)
     }
 
+    pub fn missing_files(&self) -> impl Iterator<Item = ProcessId> {
+        self.0.iter().filter(|(_, log)| log.misses_file).map(|(process, _)| *process)
+    }
+
     /// Warns of a client that may have been cut short.
     pub fn warning(&self) -> Option<String> {
         let text = "a client exited before its child process, whose remaining facts are lost: wait for it, or kill it";
@@ -114,6 +128,9 @@ impl NodeLog {
 
     /// Adds output, at the true time of the run.
     pub fn print(&mut self, at: Time, bytes: &[u8]) {
+        if let Some(writes) = self.transcript.as_mut().and_then(|all| all.last_mut()) {
+            writes.push((at, bytes.to_vec()));
+        }
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let line = &mut self.unfinished;
             line.at = at;
@@ -124,8 +141,16 @@ impl NodeLog {
         }
     }
 
+    /// Records a start of the program.
+    pub fn begin_incarnation(&mut self) {
+        self.end_line();
+        if let Some(all) = &mut self.transcript {
+            all.push(Vec::new());
+        }
+    }
+
     /// Ends the current line. A repeated line is kept once, so that it does not push its cause out.
-    pub fn end_line(&mut self) {
+    fn end_line(&mut self) {
         let mut line = std::mem::take(&mut self.unfinished);
         if line.bytes.trim_ascii().is_empty() {
             return;
@@ -151,6 +176,11 @@ impl NodeLog {
     /// Records that a client has exited, and so ended a child process that was still at work.
     pub fn note_unfinished_child(&mut self) {
         self.has_unfinished_child = true;
+    }
+
+    /// Records that a shell or the dynamic linker has not found a file.
+    pub fn note_missing_file(&mut self) {
+        self.misses_file = true;
     }
 
     fn lines(&self) -> impl Iterator<Item = &Line> {

@@ -1,8 +1,11 @@
 //! A replay token of any version.
 
-use crate::token::{BEHAVIOUR, FILES, PREFIX, Token, WITH_BEHAVIOUR, WITH_FILES};
+use crate::token::{BEHAVIOUR, FILES, INPUTS, PREFIX, Token, WITH_BEHAVIOUR, WITH_FILES};
 use kernel::internal::Behaviour;
 use std::fmt;
+
+/// The digests of eight files still fit on a line.
+const DIGESTS_MAX: usize = 8 * crate::host_files::WIDTH;
 
 /// Identifies one run, its inputs and its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,20 +17,37 @@ pub struct ReplayToken {
     pub behaviour: Option<Behaviour>,
     /// The digests of this machine's files that the run's executables have read.
     pub host_files: Option<String>,
+    /// One digest of all those digests, which replaces them if they are many.
+    pub inputs: Option<u32>,
 }
 
 impl ReplayToken {
     /// The token of a run that has read no file of this machine.
     pub fn new(run: Token, behaviour: Behaviour) -> ReplayToken {
         let behaviour = Some(behaviour).filter(|it| *it >= Behaviour::FAITHFUL_RUNS);
-        ReplayToken { run, behaviour, host_files: None }
+        ReplayToken { run, behaviour, host_files: None, inputs: None }
+    }
+
+    /// Adds the digests of the files that the run has read.
+    pub(crate) fn with_files(self, digests: Option<&str>) -> ReplayToken {
+        match digests.filter(|digests| digests.len() > DIGESTS_MAX && self.behaviour.is_some()) {
+            Some(many) => ReplayToken { inputs: Some(Token::digest(many)), ..self },
+            None => ReplayToken { host_files: digests.map(str::to_owned), ..self },
+        }
     }
 
     /// Parses a token; an error says what is wrong with it.
     pub fn parse(text: &str) -> Result<ReplayToken, String> {
         let (text, digests) = split_files(text);
+        let mut inputs = None;
         let (fields, behaviour) = if let Some(rest) = text.strip_prefix(WITH_BEHAVIOUR) {
             let (fields, number) = rest.rsplit_once(BEHAVIOUR).ok_or("the token lacks `behaviour`: was it cut?")?;
+            let (number, digest) =
+                number.split_once(INPUTS).map_or((number, None), |(number, digest)| (number, Some(digest)));
+            let parse = |digest| {
+                u32::from_str_radix(digest, 16).map_err(|_| format!("the token's inputs `{digest}` are not a number"))
+            };
+            inputs = digest.map(parse).transpose()?;
             (fields, Some(parse_behaviour(number)?))
         } else if let Some(fields) = text.strip_prefix(WITH_FILES) {
             digests.ok_or("the token lacks `files`: was it cut?")?;
@@ -36,7 +56,7 @@ impl ReplayToken {
             let unknown = || format!("a replay token begins with {PREFIX}, {WITH_FILES} or {WITH_BEHAVIOUR}");
             (text.strip_prefix(PREFIX).ok_or_else(unknown)?, None)
         };
-        Ok(ReplayToken { run: Token::parse_fields(fields)?, behaviour, host_files: digests.map(str::to_owned) })
+        Ok(ReplayToken { run: Token::parse_fields(fields)?, behaviour, host_files: digests.map(str::to_owned), inputs })
     }
 }
 
@@ -62,6 +82,7 @@ impl fmt::Display for ReplayToken {
             Some(behaviour) => {
                 self.run.write_fields(WITH_BEHAVIOUR, f)?;
                 write!(f, "{BEHAVIOUR}{}", behaviour.number())?;
+                self.inputs.map_or(Ok(()), |digest| write!(f, "{INPUTS}{digest:08x}"))?;
             }
             None if self.host_files.is_some() => self.run.write_fields(WITH_FILES, f)?,
             None => self.run.write_fields(PREFIX, f)?,

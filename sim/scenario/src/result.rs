@@ -151,7 +151,7 @@ impl RunResult {
     /// The token that replays this run.
     pub fn token(&self) -> ReplayToken {
         let behaviour = self.behaviour.and_then(Behaviour::numbered).unwrap_or(Behaviour::LATEST);
-        ReplayToken { host_files: self.host_files.clone(), ..ReplayToken::new(self.verdict.token(), behaviour) }
+        ReplayToken::new(self.verdict.token(), behaviour).with_files(self.host_files.as_deref())
     }
 
     /// Parses the [record](RunResult::record) of this seed of the scenario; an error says what is wrong with it.

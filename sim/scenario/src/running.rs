@@ -62,9 +62,10 @@ impl ErrorExit {
         });
     }
 
-    /// Identifies exits of the same kind, which differ only in the numbers, addresses and ids that they printed.
+    /// Identifies exits of the same kind, which differ only in the numbers, ids and paths that they printed.
     pub fn signature(&self) -> String {
-        let words = self.output.iter().flat_map(|line| line.split(|c: char| !c.is_alphanumeric()));
+        let words = self.output.iter().flat_map(|line| line.split(' ')).filter(|word| !word.starts_with("'/"));
+        let words = words.flat_map(|word| word.split(|c: char| !c.is_alphanumeric()));
         let words: String = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())).collect();
         format!("{} {} {words}", self.role, self.status)
     }

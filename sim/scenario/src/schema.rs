@@ -136,6 +136,9 @@ fn programs(registry: &Registry) -> Value {
     properties["mounts"]["additionalProperties"] = text.clone();
     properties["draws"]["additionalProperties"] = json!({ "type": "integer", "minimum": 1 });
     properties["core"]["enum"] = json!(["all", "majority", "one"]);
+    let received = json!({ "type": "object", "properties": { "received": text }, "required": ["received"], "additionalProperties": false });
+    properties["finally"]["type"] = json!(["string", "object"]);
+    properties["finally"]["anyOf"] = json!([text, received]);
     properties["env"]["additionalProperties"] = text;
     json!({ "type": "object", "additionalProperties": program })
 }

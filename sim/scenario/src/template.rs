@@ -2,6 +2,8 @@
 //!
 //! Only the tags of `Tag` mean anything, so the braces of JSON, TOML and most template languages stay text.
 
+use std::collections::BTreeMap;
+
 /// The most bytes of a text once it is filled in.
 const FILLED_MAX: usize = 16 << 20;
 
@@ -59,6 +61,19 @@ pub fn fill(text: &str, me: &Node, nodes: &[Node]) -> Result<String, String> {
     Ok(filled)
 }
 
+/// Fills in `{{step.NAME}}`, and leaves the other placeholders for [`fill`]. Only numbers are put in, so a shell cannot
+/// take a value for code.
+pub fn fill_step(text: &str, numbers: Option<&BTreeMap<String, u64>>) -> Result<String, String> {
+    let fill = |Piece { text, tag }: Piece<'_>| match (tag, numbers) {
+        (Tag::Step(_), None) => Err(format!("`{text}` is outside of `step`")),
+        (Tag::Step(name), Some(numbers)) => {
+            numbers.get(name).map(u64::to_string).ok_or_else(|| format!("a step has no `{name}`"))
+        }
+        _ => Ok(text.to_owned()),
+    };
+    pieces(text).into_iter().map(fill).collect()
+}
+
 #[derive(Clone, Copy)]
 struct Piece<'t> {
     /// As it is written.
@@ -73,6 +88,8 @@ enum Tag<'t> {
     Node(&'t str),
     /// `{{peer.FIELD}}`
     Peer(&'t str),
+    /// `{{step.NAME}}`, which is text outside of shell commands.
+    Step(&'t str),
     /// `{{each ROLE}}` or `{{others ROLE}}`
     List {
         role: &'t str,
@@ -108,6 +125,7 @@ fn placeholder(text: &str) -> Option<Piece<'_>> {
         ("braces", "") => Tag::Braces,
         (_, "") => return None,
         ("node", field) => Tag::Node(field),
+        ("step", name) => Tag::Step(name),
         ("peer", field) => Tag::Peer(field),
         (word @ ("each" | "others"), role) => Tag::List { role: role.trim(), has_me: word == "each" },
         _ => return None,
@@ -124,7 +142,7 @@ fn split<'p, 't>(pieces: &'p [Piece<'t>], tag: Tag<'t>) -> Option<(&'p [Piece<'t
 fn append(filled: &mut String, pieces: &[Piece<'_>], me: &Node, peer: Option<&Node>) -> Result<(), String> {
     for Piece { text, tag } in pieces {
         match (tag, peer) {
-            (Tag::Text | Tag::Between | Tag::End, _) => filled.push_str(text),
+            (Tag::Text | Tag::Step(_) | Tag::Between | Tag::End, _) => filled.push_str(text),
             (Tag::Braces, _) => filled.push_str("{{"),
             (Tag::Node(field), _) => filled.push_str(&me.field(field)?),
             (Tag::Peer(field), Some(peer)) => filled.push_str(&peer.field(field)?),

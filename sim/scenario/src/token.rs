@@ -2,6 +2,7 @@
 //! `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless they are the defaults.
 //! That of a run with executables begins with `SP2` instead, and ends with `:files=DIGESTS`.
 //! From behaviour 4 on, a token begins with `SP3`, has `:behaviour=N` after the fingerprint, and then any `:files=DIGESTS`.
+//! If those would make it long, it ends with `:inputs=HASH` of them instead.
 
 use crate::file::{Fork, Strategy, fork};
 use clap::ValueEnum;
@@ -28,6 +29,7 @@ pub(crate) const PREFIX: &str = "SP1:";
 pub(crate) const WITH_FILES: &str = "SP2:";
 pub(crate) const WITH_BEHAVIOUR: &str = "SP3:";
 pub(crate) const BEHAVIOUR: &str = ":behaviour=";
+pub(crate) const INPUTS: &str = ":inputs=";
 pub(crate) const FILES: &str = ":files=";
 
 impl Token {
@@ -137,7 +139,12 @@ mod tests {
                 let token = Token { path, hash, seed, strategy, aim, forks, signature, fingerprint };
                 for behaviour in [None, Some(Behaviour::LATEST)] {
                     for files in [None, Some("a-3Zz_")] {
-                        let whole = ReplayToken { run: token.clone(), behaviour, host_files: files.map(str::to_owned) };
+                        let whole = ReplayToken {
+                            run: token.clone(),
+                            behaviour,
+                            host_files: files.map(str::to_owned),
+                            inputs: behaviour.filter(|_| files.is_none()).and(signature),
+                        };
                         let text = whole.to_string();
                         assert_eq!(ReplayToken::parse(&text), Ok(whole));
                         assert_eq!(Token::host_files(&text), files);

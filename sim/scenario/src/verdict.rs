@@ -220,7 +220,10 @@ impl Verdict {
 
     fn not_converged(&mut self, judge: &Judge) {
         self.exit = Exit::NotConverged;
-        let pending = judge.panel.pending();
+        let mut pending = judge.panel.pending();
+        if pending.is_empty() {
+            pending.extend(judge.final_checks.pending().map(|sentence| ("finally", sentence)));
+        }
         if let Some((oracle, sentence)) = pending.first() {
             // One stall makes one client wait, or many. So only the first thing that is waited for names it.
             let first = sentence.split("; ").next().unwrap_or_default();

@@ -11,6 +11,8 @@ pub enum ProcessEvent {
     Output(Vec<u8>),
     /// A workload began a step, which it describes in its own words.
     Step { id: u64, description: String },
+    /// A process called `execve` with this path.
+    Executed(String),
     /// A thread was preempted. The text names the thread and the point.
     Preempted(String),
     /// A request reached its deadline without a reply.
@@ -24,6 +26,7 @@ impl Display for ProcessEvent {
         match self {
             ProcessEvent::Output(bytes) => write!(f, "prints: {}", String::from_utf8_lossy(bytes)),
             ProcessEvent::Step { id, description } => write!(f, "step {id}: {description}"),
+            ProcessEvent::Executed(path) => write!(f, "runs {}", path.escape_debug()),
             ProcessEvent::Preempted(text) => write!(f, "{PREEMPTED}{text}"),
             ProcessEvent::RequestExpired => f.write_str("gives a request up at its deadline"),
             ProcessEvent::Remark(text) => f.write_str(text),
@@ -39,4 +42,16 @@ pub enum PacketKind {
     Control,
     /// The packet carries data of the TCP stream between these ports.
     Stream { from: u16, to: u16 },
+}
+
+/// What a story needs of a TCP packet to reassemble its stream.
+/// Internal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TcpSegment {
+    /// Each end of a connection has a number that is unique in the run. A SYN goes to 0.
+    pub from: u64,
+    pub to: u64,
+    /// The position of `data` in the stream.
+    pub offset: u64,
+    pub data: Vec<u8>,
 }

@@ -66,7 +66,7 @@ impl Os {
         let what = || format!("the request {} of `ioctl`", names::ioctl_request(request));
         match request {
             // C and Python pass each line to a terminal at once, and a fact that waited in a buffer would have the wrong time.
-            libc::TCGETS | libc::TCGETS2 if matches!(self.descriptors[handle].object, Object::Facts(_)) => Ok(0),
+            libc::TCGETS | libc::TCGETS2 if matches!(self.descriptors[handle].object, Object::Facts(..)) => Ok(0),
             // Nothing else is a terminal or a block device.
             libc::TCGETS..=libc::TIOCSPGRP | libc::TCGETS2 | libc::TIOCGWINSZ | libc::BLKSSZGET => errno(libc::ENOTTY),
             libc::FS_IOC_GETFLAGS | libc::FS_IOC_SETFLAGS => decline(libc::ENOTTY, what()),

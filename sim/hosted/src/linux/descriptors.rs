@@ -49,10 +49,28 @@ pub enum Object {
     Zero,
     /// `/dev/urandom`.
     Random,
-    /// `/dev/facts`, with the beginning of a line.
-    Facts(Vec<u8>),
+    /// `/dev/facts` or its twin for SDKs, with the beginning of a line.
+    Facts(Dialect, Vec<u8>),
+    /// `/dev/healed`, which ends when the faults do.
+    Healed,
     /// `/dev/steps`, with the rest of a line.
     Steps(Vec<u8>),
+}
+
+/// The format of a program's reports. An SDK also writes events of any name, which would be mistakes in `/dev/facts`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Dialect {
+    Facts,
+    Antithesis,
+}
+
+impl Dialect {
+    pub fn device(self) -> &'static str {
+        match self {
+            Dialect::Facts => "/dev/facts",
+            Dialect::Antithesis => "/dev/antithesis",
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -293,7 +311,8 @@ impl Os {
             &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into, false),
             Object::Inotify => return self.read_events(handle, into),
             Object::Netlink => return self.netlink_read(handle, into, 0),
-            Object::Null | Object::Output | Object::Facts(_) => return Ok(0),
+            Object::Healed if self.awaiting_healing.contains(&handle) => return self.block(handle),
+            Object::Null | Object::Output | Object::Facts(..) | Object::Healed => return Ok(0),
             Object::Steps(rest) => {
                 let mut rest =
                     if rest.is_empty() && into.len() > 0 { self.step_line(call)? } else { std::mem::take(rest) };
@@ -327,7 +346,9 @@ impl Os {
             &mut Object::Fifo { inode } => self.fifo_write(call, handle, inode, from),
             Object::Null | Object::Zero | Object::Random => Ok(from.len()),
             Object::Output => {
-                self.print(&from.gather(0, usize::MAX)?);
+                let bytes = from.gather(0, usize::MAX)?;
+                self.capture(handle, &bytes);
+                self.print(&bytes);
                 Ok(from.len())
             }
             Object::Counter { value, .. } => {
@@ -340,13 +361,15 @@ impl Os {
                 self.changed.push(handle);
                 Ok(added.len())
             }
-            Object::Facts(unfinished) => {
+            &mut Object::Facts(dialect, ref mut unfinished) => {
                 let bytes = from.gather(0, usize::MAX)?;
                 let unfinished = std::mem::take(unfinished);
-                self.descriptors[handle].object = Object::Facts(self.take_facts(unfinished, &bytes));
+                self.descriptors[handle].object = Object::Facts(dialect, self.take_facts(dialect, unfinished, &bytes));
                 Ok(bytes.len())
             }
-            Object::Epoll(_) | Object::Timer(_) | Object::Signals { .. } | Object::Steps(_) => errno(libc::EINVAL),
+            Object::Epoll(_) | Object::Timer(_) | Object::Signals { .. } | Object::Steps(_) | Object::Healed => {
+                errno(libc::EINVAL)
+            }
         }
     }
 
@@ -425,7 +448,8 @@ impl Os {
             Some(Object::Socket(socket)) => self.socket_close(socket),
             Some(Object::File(file)) => self.file_close(file),
             Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
-            Some(Object::Facts(unfinished)) => self.report_line(&unfinished),
+            Some(Object::Facts(dialect, unfinished)) => self.report_line(dialect, &unfinished),
+            Some(Object::Healed) => _ = self.awaiting_healing.remove(&handle),
             Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
             Some(Object::Inotify) => _ = self.files.watchers.all.remove(&handle),
             Some(Object::Netlink) => _ = self.net.netlinks.remove(&handle),
@@ -449,6 +473,7 @@ impl Os {
             Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
             Object::Timer(timer) => readable(timer.expirations > 0),
             Object::Signals { set, process } => readable(self.pending_signals(*process) & set != 0),
+            Object::Healed => readable(!self.awaiting_healing.contains(&handle)),
             Object::Inotify => readable(self.files.watchers.has_events(handle)),
             Object::Netlink => readable(!self.net.netlinks[&handle].replies.is_empty()) | WRITABLE,
             _ => READABLE | WRITABLE,

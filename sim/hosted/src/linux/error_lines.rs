@@ -14,10 +14,9 @@ pub(super) fn error_lines(output: &str) -> Vec<String> {
     // Most languages indent the frames of a stack trace.
     let lines = Vec::from_iter(output.trim().lines().filter(|line| line.starts_with(|c: char| !c.is_whitespace())));
     let lines = &lines[lines.len().saturating_sub(SEARCHED)..];
-    let is_error = |line: &&str| ERROR_WORDS.iter().any(|word| line.to_ascii_lowercase().contains(word));
-    let wanted = match lines.iter().rposition(is_error) {
+    let wanted = match lines.iter().rposition(|line| is_error(line)) {
         // A general line such as "startup failed" often follows the cause.
-        Some(at) if at > 0 && is_error(&lines[at - 1]) => at - 1..at + 2,
+        Some(at) if at > 0 && is_error(lines[at - 1]) => at - 1..at + 2,
         Some(at) => at..at + 2,
         None => lines.len().saturating_sub(FALLBACK)..lines.len(),
     };
@@ -25,9 +24,62 @@ pub(super) fn error_lines(output: &str) -> Vec<String> {
     picked.map(|at| lines[at].replace(char::is_control, " ").chars().take(LINE_CHARS).collect()).collect()
 }
 
+fn is_error(line: &str) -> bool {
+    ERROR_WORDS.iter().any(|word| line.to_ascii_lowercase().contains(word))
+}
+
+/// Names the last error in `output` for a signature, without the words and lists that may differ from seed to seed.
+pub(super) fn error_shape(output: &str) -> Option<String> {
+    let lines = Vec::from_iter(output.lines().filter(|line| line.contains(char::is_alphabetic)));
+    let is_frame = |line: &str| line.starts_with(char::is_whitespace);
+    let last = lines.iter().rposition(|line| !is_frame(line))?;
+    // An error further up counts only if a stack trace or its own message follows. Otherwise the program has survived it.
+    let is_fatal = |at: &usize| {
+        !is_frame(lines[*at])
+            && is_error(lines[*at])
+            && lines
+                .get(at + 1)
+                .is_none_or(|next| is_frame(next) || next.starts_with("goroutine") || lines[*at].ends_with(':'))
+    };
+    let at = (0..=last).rev().take(SEARCHED).find(is_fatal).unwrap_or(last);
+    let named = match lines[at] {
+        // Rust's message is on the next line, and a bare `assert` of Python has only its source.
+        line if line.ends_with(':') => [line, lines.get(at + 1).copied().unwrap_or_default()].join(" "),
+        line if !line.contains(' ') && at > 0 && is_frame(lines[at - 1]) => [line, lines[at - 1]].join(" "),
+        line => without_lists(line),
+    };
+    let words = named.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit() || c.is_control()));
+    Some(Vec::from_iter(words).join(" ").chars().take(LINE_CHARS).collect()).filter(|shape: &String| !shape.is_empty())
+}
+
+fn without_lists(line: &str) -> String {
+    let mut depth = 0_usize;
+    let is_outside = |letter: &char| {
+        depth += usize::from(matches!(letter, '[' | '{'));
+        let is_outside = depth == 0;
+        depth = depth.saturating_sub(usize::from(matches!(letter, ']' | '}')));
+        is_outside
+    };
+    line.chars().filter(is_outside).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_signature_has_the_last_error_without_its_values() {
+        for (output, expected) in [
+            ("Traceback:\n  File x\nAssertionError: 1003 is in ['a', 'b']\n", "AssertionError: is in"),
+            ("Traceback:\n  assert stock >= sold\n  ^^^\nAssertionError\n", "AssertionError assert stock >= sold"),
+            ("thread 'main' panicked at x.rs:3:\ngone\nnote: more\n", "thread 'main' panicked at gone"),
+            ("Error: gone\n    at f (x.js:1)\n\nNode.js v20\n", "Error: gone"),
+            ("error: retrying\nthe stock is negative\n", "the stock is negative"),
+        ] {
+            assert_eq!(error_shape(output).unwrap(), expected);
+        }
+        assert_eq!(error_shape("17\n"), None);
+    }
 
     #[test]
     fn the_message_is_kept_and_earlier_lines_and_stack_frames_are_not() {

@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
-use super::error_lines::error_lines;
+use super::error_lines::{error_lines, error_shape};
 use super::process::Exit;
 use super::threads::ThreadId;
 use super::{Next, Os, SPIN_LIMIT};
@@ -24,6 +24,8 @@ use std::sync::LazyLock;
 const OUTPUT_KEPT: usize = 4096;
 /// A failure quotes this many of those bytes.
 const OUTPUT_QUOTED: usize = 300;
+/// The failure of a client quotes this many lines, which is enough for most tracebacks.
+const LINES_QUOTED: usize = 12;
 /// All output of an incarnation. Each write counts as at least a short line.
 const OUTPUT_MAX: usize = 128 << 20;
 const LINE_BYTES: usize = 64;
@@ -121,6 +123,7 @@ impl Os {
                 self.exit(Exit::Code(0));
             }
             EndCall::ExitThread => self.threads.end(self.threads.current),
+            EndCall::Exit { code } if self.has_applications() => self.exit(Exit::Code(code & 0xff)),
             EndCall::Exit { code } => self.exit(Exit::Code(code)),
             EndCall::Fail { error } => self.end_with_error(error.to_string_lossy()?),
             EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
@@ -161,7 +164,7 @@ impl Os {
     }
 
     pub(super) fn abort(&mut self) {
-        let mut message = self.with_last_output("the program aborted");
+        let mut message = self.with_last_output(&self.with_error("the program aborted"));
         let mut blame = Blame::Program;
         // Rust's standard library prints this before it aborts for lack of memory.
         if message.contains("memory allocation of") {
@@ -227,12 +230,36 @@ impl Os {
 
     /// Ends the node because its main process has failed.
     pub(super) fn end_with_status(&mut self, exit: Exit) {
-        let status = match exit {
-            Exit::Code(code) => format!("exit code {code}"),
-            Exit::Signal(signal) => format!("killed by signal {signal}"),
-        };
+        let status = exit.to_string();
         self.report_exit(&status, &String::from_utf8_lossy(&self.failure.output));
-        self.end = Some(End::Failed(if let Exit::Code(_) = exit { self.with_last_output(&status) } else { status }));
+        self.end = Some(End::Failed(match exit {
+            Exit::Code(_) if self.setup.kind == RoleKind::Workload && self.has_applications() => {
+                self.with_last_lines(&self.with_error(&status))
+            }
+            Exit::Code(_) => self.with_last_output(&status),
+            Exit::Signal(_) => status,
+        }));
+    }
+
+    /// Adds the program's own error to the first line of a failure, so that different errors have different signatures.
+    fn with_error(&self, what: &str) -> String {
+        let shape = error_shape(&String::from_utf8_lossy(&self.failure.output)).filter(|_| self.has_applications());
+        shape.map_or_else(|| what.to_owned(), |shape| format!("{what}: {shape}"))
+    }
+
+    fn with_last_lines(&self, what: &str) -> String {
+        let output = String::from_utf8_lossy(&self.failure.output);
+        let lines = Vec::from_iter(output.trim_end().lines());
+        let quoted = lines[lines.len().saturating_sub(LINES_QUOTED)..].iter();
+        quoted.fold(what.to_owned(), |text, line| {
+            format!("{text}\n  | {:.OUTPUT_QUOTED$}", line.replace(char::is_control, " "))
+        })
+    }
+
+    pub(super) fn end_output_line(&mut self) {
+        if self.failure.output.last().is_some_and(|last| *last != b'\n') {
+            self.print(b"\n");
+        }
     }
 
     /// Reports an error exit, unless the program was asked to stop. That of a client fails the run, and is not listed.

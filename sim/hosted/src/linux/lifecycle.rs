@@ -69,7 +69,10 @@ impl Os {
     pub(super) fn exit(&mut self, exit: Exit) {
         let id = self.process().id;
         let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating;
-        if id == self.threads.first_number && !leaves_daemon || self.processes.living().count() == 1 {
+        let is_last = self.processes.living().filter(|process| !process.is_job).count() == 1;
+        if self.process().is_job {
+            self.jobs.note_exit(id, exit);
+        } else if id == self.threads.first_number && !leaves_daemon || is_last {
             return self.end_node(exit);
         }
         self.close_table();
@@ -103,11 +106,7 @@ impl Os {
                 }
                 self.end = Some(End::Succeeded);
             }
-            Exit::Code(NOT_FOUND) if self.setup.capabilities.has_loader && self.misses_file() => {
-                let what = "the program misses a library or a command: \
-                    add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`";
-                self.fail_here(self.with_last_output(what));
-            }
+            _ if self.misses_file(exit) => self.fail_for_missing_file(),
             _ => self.end_with_status(exit),
         }
     }
@@ -118,9 +117,18 @@ impl Os {
     }
 
     /// A fault of the disk leads to the same exit code, so only the output shows that a file is missing.
-    fn misses_file(&self) -> bool {
+    pub(super) fn misses_file(&self, exit: Exit) -> bool {
         let output = self.with_last_output("");
-        output.contains("not found") || output.contains("No such file")
+        exit == Exit::Code(NOT_FOUND)
+            && self.setup.capabilities.has_loader
+            && (output.contains("not found") || output.contains("No such file"))
+    }
+
+    pub(super) fn fail_for_missing_file(&mut self) {
+        NodeLog::update(self.setup.me, NodeLog::note_missing_file);
+        let what = "the program misses a library or a command: \
+            add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`";
+        self.fail_here(self.with_last_output(what));
     }
 
     pub(super) fn process_call(&mut self, operation: ProcessCall<'_>) -> Reply {

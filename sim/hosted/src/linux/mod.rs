@@ -15,6 +15,7 @@ mod files;
 mod gaps;
 mod ids;
 mod job_control;
+mod jobs;
 mod lifecycle;
 pub mod net;
 mod pending;
@@ -121,6 +122,9 @@ pub struct Os {
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
     failure: failure::Evidence,
+    jobs: jobs::Jobs,
+    /// The descriptions of `/dev/healed`, until the faults have ended.
+    awaiting_healing: BTreeSet<Handle>,
     facts_read: u64,
     /// A step from `/dev/steps`, until its first fact says what it does.
     undescribed_step: Option<u64>,
@@ -178,6 +182,8 @@ impl Os {
             files: files::Files::default(),
             fifos: BTreeMap::new(),
             failure: failure::Evidence::default(),
+            jobs: jobs::Jobs::default(),
+            awaiting_healing: BTreeSet::new(),
             facts_read: 0,
             undescribed_step: None,
             steps_begun: 0,
@@ -188,11 +194,14 @@ impl Os {
             backoff: FIRST_BACKOFF,
             outside,
         };
-        os.descriptors.opens_inheritable = true;
-        for object in [Object::Null, Object::Output, Object::Output] {
-            os.open_object(object, libc::O_RDWR).expect("there is room");
-        }
+        os.open_standard_streams();
         os
+    }
+
+    fn open_standard_streams(&mut self) -> [Handle; 3] {
+        self.descriptors.opens_inheritable = true;
+        [Object::Null, Object::Output, Object::Output]
+            .map(|object| self.open_object(object, libc::O_RDWR).expect("there is room").handle)
     }
 
     /// Begins a turn.
@@ -225,7 +234,10 @@ impl Os {
     #[inline]
     pub fn due(&self) -> Option<Time> {
         let free = self.threads.is_any_ready().then_some(self.busy_until);
-        [free, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm()].into_iter().flatten().min()
+        [free, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), self.jobs.due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// The thread to run; `None` ends the turn.
@@ -265,7 +277,7 @@ impl Os {
             self.changed.clear();
         }
         if self.end.is_some() {
-            self.threads.end_all();
+            self.end_all_threads();
             for process in self.processes.iter_mut() {
                 process.signals.alarm = None;
             }

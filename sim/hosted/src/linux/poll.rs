@@ -111,7 +111,7 @@ impl Os {
                 | Object::Zero
                 | Object::Random
                 | Object::Output
-                | Object::Facts(_)
+                | Object::Facts(..)
                 | Object::Steps(_)
         ) {
             return errno(libc::EPERM);

@@ -45,6 +45,8 @@ pub(crate) struct Process {
     /// The last stop or continuation, until the parent has waited for it.
     pub unreported: Option<SignalInfo>,
     pub switches: Switches,
+    /// Whether the process belongs to a `step` or a `finally`, and not to the node's own program.
+    pub is_job: bool,
 }
 
 /// The attributes that `prctl` turns on and off.
@@ -75,6 +77,15 @@ pub(crate) enum Exit {
     Signal(i32),
 }
 
+impl std::fmt::Display for Exit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Exit::Code(code) => write!(f, "exit code {code}"),
+            Exit::Signal(signal) => write!(f, "killed by signal {signal}"),
+        }
+    }
+}
+
 /// Without privileges or set-user-ID files, the real, effective and saved ids are always equal.
 #[derive(Clone, Copy)]
 pub(crate) struct Credentials {
@@ -92,6 +103,37 @@ impl Credentials {
 }
 
 impl Process {
+    /// A child of init that has yet to load its program.
+    fn new(setup: &Setup, id: u32) -> Process {
+        let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
+        limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
+        if let Some(stack) = &setup.capabilities.main_stack {
+            limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
+        }
+        let command = Arc::new(setup.command());
+        Process {
+            id,
+            parent: INIT,
+            group: id,
+            session: id,
+            state: State::Living,
+            started_as: command.path.as_str().into(),
+            command,
+            has_executed: true,
+            credentials: Credentials { user: USER, group: USER },
+            limits,
+            descriptors: Table::default(),
+            working: Location { path: setup.project().unwrap_or_default().to_owned(), is_removed: false },
+            is_job: false,
+            umask: 0o022,
+            signals: Signals::default(),
+            orphan_signal: 0,
+            is_stopped: false,
+            unreported: None,
+            switches: Switches::default(),
+        }
+    }
+
     /// The name of its executable, without the folder.
     pub fn program(&self) -> &str {
         self.started_as.rsplit('/').next().unwrap_or_default()
@@ -133,33 +175,14 @@ pub struct Processes {
 
 impl Processes {
     pub fn new(setup: &Setup, id: u32) -> Processes {
-        let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
-        limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
-        if let Some(stack) = &setup.capabilities.main_stack {
-            limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
-        }
-        let command = Arc::new(setup.command());
-        let first = Process {
-            id,
-            parent: INIT,
-            group: id,
-            session: id,
-            state: State::Living,
-            started_as: command.path.as_str().into(),
-            command,
-            has_executed: true,
-            credentials: Credentials { user: USER, group: USER },
-            limits,
-            descriptors: Table::default(),
-            working: Location::default(),
-            umask: 0o022,
-            signals: Signals::default(),
-            orphan_signal: 0,
-            is_stopped: false,
-            unreported: None,
-            switches: Switches::default(),
-        };
-        Processes { all: vec![first], current: 0, started: 1 }
+        Processes { all: vec![Process::new(setup, id)], current: 0, started: 1 }
+    }
+
+    /// Adds the first process of a job, and makes it current.
+    pub fn add_job(&mut self, setup: &Setup, id: u32) {
+        self.all.retain(|process| process.state != State::Reaped);
+        self.current = self.all.len();
+        self.all.push(Process { is_job: true, ..Process::new(setup, id) });
     }
 
     /// Adds a child of the current process, which inherits what fork(2) says.

@@ -7,6 +7,7 @@ use crate::outside::Random;
 use contract::Duration;
 use contract::step::NextStep;
 use contract::time::nanos;
+use std::collections::BTreeMap;
 
 /// The result of [`StepCall::Next`] if no step is left.
 const NONE_LEFT: u64 = u64::MAX;
@@ -17,11 +18,20 @@ const OWN_EVENT: Duration = Duration::from_nanos(1);
 /// Each step of `/dev/steps` has at least this many ids, so that an id can end with the number of its node.
 const IDS_PER_STEP: u64 = 1_000;
 
+/// A step of an executable.
+pub(super) struct Drawn {
+    /// Its number on this node.
+    pub step: u64,
+    /// This number is unique in the run.
+    pub id: u64,
+    pub draws: BTreeMap<String, u64>,
+}
+
 impl Os {
     #[cold]
     pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> Next {
         let result = match operation {
-            StepCall::Next { has_more } => self.time_to_step(has_more),
+            StepCall::Next { has_more } => self.time_to_step(has_more, 0),
             StepCall::Begin => {
                 let id = self.begin_step();
                 if self.reseed(id) {
@@ -42,37 +52,51 @@ impl Os {
 
     /// Begins the next step of an executable. Its line is empty if there is none.
     pub(super) fn step_line(&mut self, call: &Call) -> Result<Vec<u8>, Stop> {
-        let setup = std::sync::Arc::clone(&self.setup);
-        let nodes = setup.processes.iter().filter(|process| process.role == setup.role).count();
         self.undescribed_step = None;
-        match self.time_to_step(self.steps_begun < setup.requests.div_ceil(nodes as u64)) {
-            NONE_LEFT => return Ok(Vec::new()),
-            wait @ 1.. if !call.has_waited => {
-                return Err(Stop::Wait { on: Wait::Stall, until: Some(self.outside.now + Duration::from_nanos(wait)) });
+        match self.wait_for_step(Duration::ZERO) {
+            None => return Ok(Vec::new()),
+            Some(wait) if !wait.is_zero() && !call.has_waited => {
+                return Err(Stop::Wait { on: Wait::Stall, until: Some(self.outside.now + wait) });
             }
             _ => {}
         }
-        let step = self.begin_step();
-        if self.reseed(step) {
-            self.outside.owed += OWN_EVENT;
-        }
+        let Drawn { step, id, draws } = self.draw_step();
         self.undescribed_step = Some(step);
-        let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
         let mut line = format!("{{\"id\": {id}");
-        for (name, bound) in setup.draws() {
-            let drawn = self.entropy.below(*bound as usize) as u64;
-            line += &format!(", {}: {}", serde_json::json!(name), self.draw(drawn, *bound));
+        for (name, drawn) in draws {
+            line += &format!(", {}: {drawn}", serde_json::json!(name));
         }
         Ok((line + "}\n").into_bytes())
     }
 
-    fn time_to_step(&mut self, has_more: bool) -> u64 {
+    /// Ends a step of an executable, and returns the wait for the next: `usual`, unless the scenario lists its time.
+    pub(super) fn wait_for_step(&mut self, usual: Duration) -> Option<Duration> {
+        let nodes = self.setup.processes.iter().filter(|process| process.role == self.setup.role).count();
+        let wait = self.time_to_step(self.steps_begun < self.setup.requests.div_ceil(nodes as u64), nanos(usual));
+        (wait != NONE_LEFT).then(|| Duration::from_nanos(wait))
+    }
+
+    pub(super) fn draw_step(&mut self) -> Drawn {
+        let setup = std::sync::Arc::clone(&self.setup);
+        let step = self.begin_step();
+        if self.reseed(step) {
+            self.outside.owed += OWN_EVENT;
+        }
+        let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
+        let draws = setup.draws().map(|(name, bound)| {
+            let drawn = self.entropy.below(*bound as usize) as u64;
+            (name.clone(), self.draw(drawn, *bound))
+        });
+        Drawn { step, id, draws: draws.collect() }
+    }
+
+    fn time_to_step(&mut self, has_more: bool, usual: u64) -> u64 {
         self.outside.ask_steps(|steps| {
-            let Some(steps) = steps else { return if has_more { 0 } else { NONE_LEFT } };
+            let Some(steps) = steps else { return if has_more { usual } else { NONE_LEFT } };
             steps.end();
             match steps.next_step() {
-                NextStep::Any if has_more => 0,
-                NextStep::Listed { wait, .. } => wait.map_or(0, nanos).min(isize::MAX as u64),
+                NextStep::Any if has_more => usual,
+                NextStep::Listed { wait, .. } => wait.map_or(usual, nanos).min(isize::MAX as u64),
                 _ => NONE_LEFT,
             }
         })

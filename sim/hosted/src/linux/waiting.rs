@@ -141,6 +141,8 @@ impl Os {
             Notice::Continued => self.outside.conditions.has_quirks && self.threads.count() > 0,
             Notice::ClockSet => self.outside.conditions.has_quirks && self.has_wall_deadlines,
             Notice::DiskRecovered => true,
+            Notice::Healed => !self.awaiting_healing.is_empty(),
+            Notice::FinalCheck => self.jobs.is_idle(),
             _ => false,
         }
     }
@@ -158,6 +160,8 @@ impl Os {
                 self.signal_from_init(libc::SIGCONT);
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
+            Notice::Healed => self.changed.extend(std::mem::take(&mut self.awaiting_healing)),
+            Notice::FinalCheck => self.schedule_final_check(),
             Notice::ClockSet => {
                 self.follow_wall_clock();
                 self.threads.wake(|on, until| matches!(on, Wait::Futex { .. } | Wait::Time) && until.is_some());

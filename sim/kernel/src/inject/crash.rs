@@ -27,7 +27,7 @@ impl World {
         let Some(victim) = self.draw_victim(occurrence) else { return };
         // A fault on many nodes must hit them all in the same instant, and one that waited for a mark right after it.
         let may_defer = self.slots[slot].scope == Scope::Node && fault.after.is_none() && !self.is_sigterm(slot);
-        let is_deferred = occurrence.coin() && may_defer;
+        let is_deferred = (0..if self.work.aims_crashes { 3 } else { 1 }).any(|_| occurrence.coin()) && may_defer;
         let effects_left = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
         let power = fault.kind == FaultKind::PowerLoss;
         let crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };

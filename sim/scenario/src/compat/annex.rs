@@ -8,6 +8,7 @@ use crate::file::executable::{Executable, intern};
 use crate::file::knob::Set;
 use crate::file::settings::ProgramOptions;
 use crate::units::Bounds;
+use contract::internal::Application;
 use contract::plan::Role;
 use contract::program::{Contents, ProgramSpec};
 use serde::de::DeserializeOwned;
@@ -70,6 +71,7 @@ struct StoredProgram {
     mounts: BTreeMap<String, OsString>,
     sources: BTreeMap<String, OsString>,
     draws: BTreeMap<String, u64>,
+    application: Application,
 }
 
 pub(super) fn store_program(set: &mut Set, Program { spec, missing, options }: Program) {
@@ -82,13 +84,14 @@ pub(super) fn store_program(set: &mut Set, Program { spec, missing, options }: P
         }
     }
     if let Some(executable) = executable {
-        let Executable { path, other_path, mounts, sources, draws, .. } = Arc::unwrap_or_clone(executable);
+        let Executable { path, other_path, mounts, sources, draws, application, .. } = Arc::unwrap_or_clone(executable);
         stored = StoredProgram {
             path: Some(path.into()),
             other_path: other_path.map(Into::into),
             mounts: converted(mounts),
             sources: converted(sources),
             draws,
+            application,
             ..stored
         };
     }
@@ -108,6 +111,7 @@ pub(super) fn load_program(set: &Set, role: &Role) -> Option<Program> {
         executable.mounts = converted(stored.mounts);
         executable.sources = converted(stored.sources);
         executable.draws = stored.draws;
+        executable.application = stored.application;
         spec.executable = Some(Arc::new(executable));
     }
     Some(Program { spec: Arc::new(spec), missing: stored.missing, options: stored.options })

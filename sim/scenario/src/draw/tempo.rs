@@ -15,7 +15,7 @@ use crate::file::sizes::spare_nodes;
 use crate::file::{FaultEntry, Model};
 use contract::time::{Duration, nanos};
 use kernel::internal::Slot;
-use kernel::{Scope, Span};
+use kernel::{Family, FaultKind, Scope, Span};
 
 /// How hard the faults of one seed come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +51,8 @@ const TEMPOS: [Tempo; 4] = [
 
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
 const FAULTLESS: u64 = 128;
+/// The longest outage of an application that a seed draws, in nanoseconds.
+const STEP_OUTAGE: u64 = 600_000_000;
 /// A network fault parts its targets from one role only in one seed of this many.
 const ONE_ROLE: u64 = 4;
 
@@ -105,6 +107,9 @@ impl Tempo {
             // Many long faults keep a system down until it is healed, and its work then meets none of them.
             spec.lasts = ending_at(spec.lasts, alone.saturating_mul(self.crowd) / active.max(self.crowd));
         }
+        if scenario.has_step_command() && self.fit_to_steps(scenario, ask, spec) {
+            return;
+        }
         if let Some(Span { least, most }) = ask.every {
             spec.every = Span { least, most: least + (most - least) / self.haste as u32 };
             spec.every.most = spec.every.most.max(Duration::from_nanos(1));
@@ -116,6 +121,26 @@ impl Tempo {
             let most = (2 * scenario.limits.requests / (wanted + 1)).max(1);
             fault.operations.get_or_insert(1..=most);
         }
+    }
+
+    /// Lets a fault of an application follow its steps alone. Returns whether that has completed the schedule.
+    ///
+    /// An application has no spare nodes, so it does no work during an outage, and a second fault would be wasted then.
+    /// Only delays must be long enough for timeouts.
+    fn fit_to_steps(self, scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
+        let kind = ask.fault_kind();
+        let is_crash = matches!(kind, Some(FaultKind::ProcessCrash | FaultKind::PowerLoss));
+        let is_delay = kind.is_some_and(|kind| kind == FaultKind::Pause || kind.family() == Family::Network);
+        if ask.lasts.is_none() && !is_delay {
+            spec.lasts = ending_at(spec.lasts, STEP_OUTAGE / self.brevity.pow(2));
+        }
+        let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none() && ask.every.is_none()) else {
+            return false;
+        };
+        fault.operations.get_or_insert(1..=scenario.limits.requests.div_ceil(if is_crash { 3 } else { 1 }));
+        spec.every =
+            Span { least: scenario.limits.safety / 4, most: scenario.limits.safety / 2 + Duration::from_nanos(1) };
+        true
     }
 }
 

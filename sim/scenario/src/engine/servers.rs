@@ -4,11 +4,14 @@ use super::{End, Engine, Phase};
 use crate::draw::setup::RunSetup;
 use crate::panics::Caught;
 use contract::plan::PlanError;
-use kernel::internal::{Behaviour, back_off_restarts, hold_faults, set_disk_templates};
+use kernel::internal::{Behaviour, aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
 
 impl Engine {
     pub(super) fn prepare_servers(&mut self, drawn: &RunSetup) {
         let Engine { scenario, world, .. } = self;
+        if scenario.has_step_command() {
+            aim_crashes(world);
+        }
         if scenario.holds_faults() {
             hold_faults(world);
         }

@@ -6,7 +6,9 @@ pub use contract::program::Executable;
 
 use super::reader::{Place, Placed, Section};
 use super::value::{integer, quoted};
+use crate::installation::{SHELL, search, with_real_folder};
 use crate::registry::Registry;
+use contract::internal::Main;
 use contract::plan::{Core, Role, RoleKind};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +19,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The role in a registry of which each role with a `path` is a copy.
 pub const ROLE: &str = "executable";
+/// Each of these keys makes a role run executables.
+const RUNS: [&str; 4] = ["path", "command", "step", "finally"];
 /// A node's name must fit into a label of the DNS.
 const ROLE_BYTES_MAX: usize = 58;
 const DRAWS_MAX: usize = 64;
@@ -35,16 +39,19 @@ fn entry<'a>(table: &'a Placed<'a>, key: &str) -> Option<&'a Placed<'a>> {
     table.get_ref().as_table()?.get(key)
 }
 
-/// The registry, with a role for each program of this file that has a `path`. They hide the roles of the same name.
+/// The registry, with a role for each program of this file that is an executable. They hide the roles of the same name.
 pub(super) fn with_roles<'r>(registry: &'r Registry, file: &DeTable<'_>) -> Cow<'r, Registry> {
     let mut extended = Cow::Borrowed(registry);
     for (name, program) in file.get("program").and_then(|it| it.get_ref().as_table()).into_iter().flatten() {
-        if entry(program, "path").is_none() {
+        if RUNS.iter().all(|key| entry(program, key).is_none()) {
             continue;
         }
         let name = intern(name.get_ref());
         let template = registry.role(ROLE).unwrap_or(&UNSUPPORTED);
-        let is_system = file.get("nodes").and_then(|nodes| entry(nodes, name)).is_some();
+        let mut workloads = file.get("workload").and_then(|it| it.get_ref().as_array()).into_iter().flatten();
+        let is_workload = workloads.any(|it| entry(it, "name").and_then(|it| it.get_ref().as_str()) == Some(name));
+        let is_system = file.get("nodes").and_then(|nodes| entry(nodes, name)).is_some()
+            || entry(program, "command").is_some() && !is_workload;
         let role = Role {
             name,
             kind: if is_system { RoleKind::System } else { RoleKind::Workload },
@@ -93,25 +100,31 @@ fn core_of(value: &Placed<'_>) -> Option<Core> {
     }
 }
 
-fn reject(section: &Section<'_>, message: String, place: Place, help: &str) {
+pub(super) fn reject(section: &Section<'_>, message: String, place: Place, help: &str) {
     section.push(message, place, "not valid here", Some(help.to_owned()));
 }
 
 /// The folders from which a relative path may count, in order.
 ///
 /// A shrunk scenario counts from the folder in which it was shrunk, and is usually stored somewhere below that.
-pub(super) fn bases(scenario: &Path, is_shrunk: bool) -> Vec<PathBuf> {
+/// A path such as `.` exists everywhere, so the folders from which its `origin` is found come first.
+pub(super) fn bases(scenario: &Path, is_shrunk: bool, origin: Option<&str>) -> Vec<PathBuf> {
     let mut bases = vec![scenario.parent().unwrap_or(Path::new("")).to_owned(), PathBuf::new()];
     if is_shrunk && let Ok(real) = scenario.canonicalize() {
         bases.extend(real.ancestors().map(Path::to_owned));
     }
+    match origin.map(Path::new).filter(|_| is_shrunk) {
+        Some(origin) if origin.is_relative() => bases.sort_by_key(|base| !base.join(origin).is_file()),
+        Some(_) => bases.swap(0, 1),
+        None => {}
+    }
     bases
 }
 
-/// `None` if the table has no `path`, or one that is wrong.
+/// `None` if the table names nothing to run, or a wrong `path`.
 pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Option<Executable> {
-    if section.get("path").is_none() {
-        for key in ["other_path", "mounts", "draws", "core", "setup"] {
+    if RUNS.iter().all(|key| section.get(key).is_none()) {
+        for key in ["other_path", "mounts", "draws", "core", "setup", "timeout"] {
             if let Some(place) = section.key_place(key) {
                 reject(section, format!("`{key}` is only for an executable"), place, "add `path`, or remove this key");
             }
@@ -132,7 +145,7 @@ pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Opt
     executable.mounts = read_mounts(section, bases);
     executable.draws = read_draws(section);
     executable.other_path = read_path(section, "other_path", bases);
-    executable.path = read_path(section, "path", bases)?;
+    executable.path = if section.get("path").is_some() { read_path(section, "path", bases)? } else { SHELL.into() };
     Some(executable)
 }
 
@@ -146,21 +159,6 @@ fn read_path(section: &Section<'_>, key: &str, bases: &[PathBuf]) -> Option<Path
         reject(section, format!("there is no executable {written:?}"), place, help);
     }
     found
-}
-
-fn search(name: &str) -> Option<PathBuf> {
-    let folders = std::env::var_os("PATH")?;
-    let found = std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.is_file())?;
-    with_real_folder(&found)
-}
-
-/// The last name stays, because a link may be called differently from its target on purpose.
-fn with_real_folder(path: &Path) -> Option<PathBuf> {
-    let path = std::path::absolute(path).ok()?;
-    match path.file_name() {
-        Some(name) => Some(path.parent()?.canonicalize().ok()?.join(name)),
-        None => path.canonicalize().ok(),
-    }
 }
 
 /// A relative path stays relative, but then counts from the current folder.
@@ -227,7 +225,10 @@ fn read_draws(section: &Section<'_>) -> BTreeMap<String, u64> {
 /// Its lines in the table.
 pub(super) fn write(executable: &Executable) -> String {
     let shown = |path: &Path| quoted(&path.to_string_lossy());
-    let mut text = format!("path = {}\n", shown(&executable.path));
+    let mut text = String::new();
+    if executable.application.main == Main::Path {
+        text += &format!("path = {}\n", shown(&executable.path));
+    }
     if let Some(other) = &executable.other_path {
         text += &format!("other_path = {}\n", shown(other));
     }

@@ -3,6 +3,7 @@
 #[doc(hidden)]
 pub mod action;
 
+mod application;
 mod date;
 #[doc(hidden)]
 pub mod executable;

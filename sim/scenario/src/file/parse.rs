@@ -5,7 +5,7 @@ use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
 use crate::file::settings::WorkloadOptions;
-use crate::file::{Budget, Expect, FaultEntry, Limits, Model, NodeGroup, action, knob, like, parse_fault};
+use crate::file::{Budget, Expect, FaultEntry, Limits, Model, NodeGroup, action, application, knob, like, parse_fault};
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
 use contract::internal::LinuxFs;
@@ -47,12 +47,19 @@ fn syntax_error(error: &toml::de::Error) -> Diagnostic {
 /// Reads everything. Errors go to the sink, and defaults replace invalid values.
 fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     let mut groups = read_nodes(top);
+    application::add_groups(top, RoleKind::System, &mut groups);
+    if groups.is_empty() {
+        top.required("nodes");
+    }
     read_knobs(top, &mut groups);
     read_workloads(top, &mut groups);
+    application::add_groups(top, RoleKind::Workload, &mut groups);
+    let is_application = application::is_one(top);
     let mut scenario = Model {
         path: path.replace('\\', "/"),
         hash: xxhash_rust::xxh3::xxh3_64(source.as_bytes()),
-        title: read_title(top),
+        title: if is_application && top.get("title").is_none() { "an application".to_owned() } else { read_title(top) },
+        limits: if is_application { application::usual_limits() } else { Limits::default() },
         budget: Budget { damage: vec![0; groups.len()], unsurvivable: false },
         groups,
         expect: top.section("expect").map_or_else(Expect::default, |section| read_expect(&section)),
@@ -74,6 +81,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     scenario.faults = read_slots(top, &mut scenario);
     check_host(top, &scenario);
     super::program::read(top, &mut scenario);
+    application::complete(top, &mut scenario);
     super::steps::read(top, &mut scenario);
     if scenario.stores_a_run() {
         scenario.assume_behaviour(None);
@@ -137,7 +145,7 @@ fn read_forks(top: &Section<'_>) -> Vec<Fork> {
 }
 
 fn read_nodes(top: &Section<'_>) -> Vec<NodeGroup> {
-    let Some(value) = top.required("nodes") else { return Vec::new() };
+    let Some(value) = top.get("nodes") else { return Vec::new() };
     let Some(table) = top.open("nodes", value, &[]) else { return Vec::new() };
     if table.entries().next().is_none() {
         let help = Some("write nodes = { edge = 2 }".to_owned());

@@ -4,7 +4,7 @@ use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
 use super::settings::ProgramOptions;
 use super::value::{NAME_MAX, key, path_on_disk, quoted};
-use super::{executable, keys};
+use super::{application, executable, keys};
 use crate::diagnostic::unknown;
 use crate::file::{Model, Program};
 use crate::template::{self, Node};
@@ -24,6 +24,8 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
     let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new() };
     let mut needs = Vec::new();
+    let mut shared = ProgramSpec::default();
+    reader.read_env(top, &mut shared);
     for (role, place, value) in tables.entries() {
         let Some(group) = roles.iter().position(|known| *known == role) else {
             top.sink.push(unknown("role of this scenario", role, place, &roles));
@@ -31,11 +33,10 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
         };
         let Some(section) = top.open("program", value, keys::PROGRAM) else { continue };
         section.check_keys();
-        let mut program = ProgramSpec::default();
+        let mut program = shared.clone();
         reader.read_args(&section, &mut program);
         reader.read_env(&section, &mut program);
-        let bases = executable::bases(reader.scenario.path.as_ref(), reader.scenario.expect.signature.is_some());
-        let executable = executable::read(&section, &reader.scenario.groups[group].role, &bases);
+        let executable = reader.read_executable(&section, group);
         reader.read_files(&section, &mut program, executable.as_ref());
         if executable.is_some() {
             reader.scenario.names_files = true;
@@ -66,6 +67,22 @@ struct Reader<'r, 'a> {
 }
 
 impl<'a> Reader<'_, 'a> {
+    fn read_executable(&self, section: &Section<'a>, group: usize) -> Option<Executable> {
+        let Model { path, expect, groups, .. } = &*self.scenario;
+        let bases = executable::bases(path.as_ref(), expect.signature.is_some(), expect.origin.as_deref());
+        let mut executable = executable::read(section, &groups[group].role, &bases)?;
+        let mut numbers = executable.draws.clone();
+        numbers.insert("id".to_owned(), 0);
+        executable.application = application::read(section, executable.kind, |key, value| {
+            let command = self.text(&format!("`{key}`"), value)?;
+            if let Err(why) = template::fill_step(&command, (key == "step").then_some(&numbers)) {
+                self.reject(&why, value.span(), "a `step` has {{step.id}}, and {{step.NAME}} for each of its `draws`");
+            }
+            Some(command)
+        });
+        Some(executable)
+    }
+
     fn read_args(&self, section: &Section<'a>, program: &mut ProgramSpec) {
         let Some(value) = section.get("args") else { return };
         let Some(list) = value.get_ref().as_array() else {
@@ -166,7 +183,15 @@ impl<'a> Reader<'_, 'a> {
             Err(error) if error.is_too_large() => self.reject_size(place),
             Err(error) => {
                 let message = format!("cannot read `{}`: {}", path.display(), error.reason());
-                self.reject(&message, place, "write the path of a file, from this scenario's folder");
+                self.reject(
+                    &message,
+                    place,
+                    if path.is_dir() {
+                        "give nodes a folder with `project` or `mounts`"
+                    } else {
+                        "write the path of a file, from this scenario's folder"
+                    },
+                );
             }
         }
         None
@@ -241,7 +266,7 @@ pub fn contents_of(bytes: &[u8]) -> Contents {
 pub fn write(role: &str, program: &ProgramSpec) -> String {
     let executable = program.executable.as_deref();
     let mut text = format!("\n[program.{}]\n", key(role));
-    text.extend(executable.map(executable::write));
+    text.extend(executable.map(|it| application::write(&it.application) + &executable::write(it)));
     if !program.args.is_empty() {
         text += &format!("args = [{}]\n", Vec::from_iter(program.args.iter().map(|arg| quoted(arg))).join(", "));
     }

@@ -76,17 +76,20 @@ fn open<'a>(top: &Section<'a>, table: &'static str) -> Option<Section<'a>> {
 
 settings! {
     [top: TopOptions, TOP]
-    title: Form::Text, "What the scenario tests, in one sentence. Required.";
+    title: Form::Text, "What the scenario tests, in one sentence. Required unless a program has a shell command.";
     like: Form::File,
         "Reuses another scenario, and switches a planted defect on in it. The path starts at this file's folder.";
     nodes: Form::Counts,
-        "The number of nodes of each server role, as role = count or role = range. Required unless the file has \
-         `like`.";
+        "The number of nodes of each server role, as role = count or role = range. A role with a `command` has \
+         one node if it is left out here.";
     limits: Form::Table(LIMITS), "When a run is over.";
     knobs: Form::Knobs,
         "The settings of each server role, as `knobs.ROLE.KNOB` = value or range; `stormproof list knobs` shows \
          them.";
     program: Form::Settings, "The executable, arguments, environment and files of each role that runs a program.";
+    project as String: Form::Text,
+        "The folder that every executable sees as its working directory, /app. The path starts at this file's folder.";
+    env: Form::Settings, "Environment variables for all programs, as name = text.";
     date as Date: Form::Text,
         "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
          out.";
@@ -120,6 +123,8 @@ settings! {
         "The most events in a run; a run that needs more is reported as a livelock.";
     restart: Form::Span => limits.restart,
         "Time from the end of a process to its next start by its supervisor.";
+    settle as Duration: Form::Time,
+        "The wait before the first `finally`, once the faults have ended and the clients are done; 5s if left out.";
     backoff as bool: Form::Switch,
         "An executable that keeps failing at its start waits ever longer for the next one. True if left out.";
 
@@ -323,10 +328,17 @@ repeated! {
     [ProgramOptions, PROGRAM]
     path: Form::Text,
         "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";
+    command: Form::Text, "A shell command that each node runs, in place of `path` and `args`.";
+    step: Form::Text,
+        "A shell command for one client operation, which is retried until it exits with 0. `{{step.id}}` is unique.";
+    finally: Form::Text,
+        "A shell command that must pass after healing; or `{ received = COMMAND }`, which prints the ids of the steps \
+         that took effect.";
+    timeout as Duration: Form::Time, "An attempt at `step` or `finally` is killed after this time; 10s if left out.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
     mounts: Form::Settings,
         "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";
-    draws: Form::Settings, "Adds random numbers to each line of /dev/steps, as name = exclusive upper bound.";
+    draws: Form::Settings, "Adds random numbers to each step, as name = exclusive upper bound.";
     core: Form::Text,
         "How many nodes of an executable's role must work for the system to make progress: `all` (the default), \
          `majority` or `one`.";

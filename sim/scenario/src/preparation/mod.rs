@@ -57,8 +57,9 @@ impl Model {
             let ProgramSpec { args, env, files, .. } = &*program.spec;
             let files =
                 files.values().filter_map(|it| if let Contents::Template(text) = it { Some(text) } else { None });
-            let mut texts = args.iter().chain(env.values()).chain(files).chain(&program.options.setup);
-            texts.all(|text| template::fill(text, &nodes[0], &nodes).is_ok())
+            let texts = args.iter().chain(env.values()).chain(files).chain(&program.options.setup);
+            let commands = group.executable().into_iter().flat_map(|it| it.application.commands());
+            texts.map(String::as_str).chain(commands).all(|text| template::fill(text, &nodes[0], &nodes).is_ok())
         };
         if groups.iter().all(is_closed) { groups } else { &self.groups }
     }

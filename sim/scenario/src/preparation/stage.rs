@@ -4,12 +4,14 @@ use super::needs;
 use crate::blame::Blame;
 use crate::file::{Model, NodeGroup};
 use crate::host_files::{self, HostFiles};
-use crate::installation::{Installation, search_path};
+use crate::installation::SHELL;
 use crate::judge::DONE;
 use crate::node_logs::{NodeLogs, node_of};
 use crate::panics::{self, Interruption, Unwound};
 use crate::prepared::Prepared;
+use crate::surroundings::Surroundings;
 use crate::system_calls::CallLog;
+use contract::internal::Main;
 use contract::knobs::Knobs;
 use contract::machine::Conditions;
 use contract::plan::{PlanError, RoleKind};
@@ -19,7 +21,6 @@ use kernel::{Settings, World};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const SHELL: &str = "/bin/sh";
 /// The virtual time for a command and the shutdown after it. `shrink` changes a scenario's limits, so they do not apply.
 const TIME_MAX: Duration = Duration::from_secs(300);
 const SLICE: Duration = Duration::from_millis(100);
@@ -73,12 +74,14 @@ fn use_shell(group: &mut NodeGroup) -> Result<(), PlanError> {
     let program = group.program.as_mut().expect("`setup` is a key of a program");
     let spec = Arc::make_mut(&mut program.spec);
     let executable = Arc::make_mut(spec.executable.as_mut().expect("only an executable may have `setup`"));
-    let Installation { path, mut mounts } = Installation::of(&executable.path, group.role.name)
+    let Surroundings { installation, search_path, .. } = Surroundings::of(executable, group.role.name)
         .map_err(|error| PlanError(format!("cannot read `{}`: {error}", executable.path.display())))?;
+    let mut mounts = installation.mounts;
     mounts.append(&mut executable.mounts);
     // Like a client, the command is done when its first process exits, and is never restarted.
     (executable.path, executable.mounts, executable.kind) = (SHELL.into(), mounts, RoleKind::Workload);
-    spec.env.entry("PATH".to_owned()).or_insert_with(|| search_path(&path));
+    (executable.application.main, executable.application.finally) = (Main::Path, None);
+    spec.env.entry("PATH".to_owned()).or_insert(search_path);
     spec.args = ["-ec".to_owned()].into_iter().chain(program.options.setup.clone()).collect();
     Ok(())
 }

@@ -5,10 +5,12 @@
 
 mod count;
 mod exposure;
+mod goals;
 mod sameness;
 pub(crate) mod unread;
 
 pub(crate) use exposure::Exposure;
+pub(crate) use goals::Goals;
 pub(crate) use sameness::Sameness;
 
 use contract::mark::Name;
@@ -45,6 +47,8 @@ pub struct Tested {
     /// What to say if no oracle tested anything, and none knows why.
     #[serde(skip_serializing_if = "is_default")]
     if_idle: Option<Finding>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) goals: Goals,
 }
 
 /// A reason to trust a pass less, with its remedy.
@@ -115,6 +119,7 @@ impl Tested {
         for (oracle, count) in &run.oracles {
             self.oracles.entry(oracle.clone()).or_default().add(count);
         }
+        self.goals.add(&run.goals);
         self.named |= run.named;
         self.restarts = self.restarts.into_iter().chain(run.restarts).reduce(u64::saturating_add);
         self.after_fault = self.after_fault.max(run.after_fault);
@@ -172,7 +177,7 @@ impl Tested {
 
     /// The reasons why a sweep is inconclusive, and its warnings.
     pub fn sweep_findings(&self) -> (Vec<String>, Vec<String>) {
-        split([self.omissions(), self.shortfalls()].concat())
+        split([self.omissions(), self.shortfalls(), self.goals.findings()].concat())
     }
 
     /// Whether this is a history without faults that holds a single promise, for an oracle that samples its promises.
@@ -219,7 +224,8 @@ impl Tested {
 
     /// Names what was tested too rarely or too early.
     fn shortfalls(&self) -> Vec<Finding> {
-        if self.has_tested() && self.after_fault == Some(false) {
+        let goes_on_silently = self.goals.has_silent_checks && self.counts().count() == 1;
+        if self.has_tested() && self.after_fault == Some(false) && !goes_on_silently {
             return vec![Finding::Gap(ALL_BEFORE_FAULTS.to_owned())];
         }
         self.counts()

@@ -14,6 +14,7 @@ use crate::linux::Next;
 use crate::linux::call::{Call, Reply, Stop, Wait, errno, lack};
 use crate::linux::encoding::to_text;
 use crate::setup::Command;
+use contract::internal::ProcessEvent;
 use libc::*;
 use std::cell::RefCell;
 use std::ffi::CString;
@@ -199,7 +200,7 @@ impl Node {
         let mut command = Command { path, args: strings(memory, args)?, env: strings(memory, env)? };
         let loaded = loader::load(&mut self.os, &mut command)?;
         self.os.count_start()?;
-        self.os.outside.narrate(format_args!("runs {}", command.path.escape_debug()));
+        self.os.outside.narrate_event(&|| ProcessEvent::Executed(command.path.clone()));
         self.os.trace_remark(format_args!("runs {:?} with {:?}", command.path, command.args));
         self.abandon_mutexes(thread);
         *thread = self.adopt(loaded);

@@ -51,8 +51,13 @@ pub(super) fn load(os: &mut Os, command: &mut Command) -> Result<Loaded, Stop> {
             Format::Elf(elf) => return load_elf(os, &image, elf, command),
             Format::Script(words) => words,
         };
+        let mut words = words.clone();
+        // Python finds its virtualenv by this name.
+        if let Some(moved) = os.relocate(&String::from_utf8_lossy(&words[0])) {
+            words[0] = moved.into_bytes();
+        }
         let script = std::mem::replace(&mut command.path, String::from_utf8_lossy(&words[0]).into_owned());
-        let first = words.iter().cloned().chain([encoding::to_bytes(&script).into_owned()]).flat_map(CString::new);
+        let first = words.into_iter().chain([encoding::to_bytes(&script).into_owned()]).flat_map(CString::new);
         command.args.splice(..command.args.len().min(1), first);
     }
     errno(libc::ELOOP)

@@ -15,6 +15,7 @@ use crate::linux::call::{Call, Stop};
 use crate::linux::signals::Delivery;
 use crate::linux::threads::ThreadId;
 use crate::linux::{Next, Os, SPIN_LIMIT};
+use crate::setup::Command;
 use contract::Time;
 use contract::time::nanos;
 use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
@@ -65,23 +66,21 @@ impl Backend for Node {
 
     fn run_threads(&mut self) {
         self.wall = None;
-        if !std::mem::replace(&mut self.has_started, true) {
-            self.start();
+        if !std::mem::replace(&mut self.has_started, true)
+            && let Some(command) = self.os.boot()
+        {
+            self.start(command);
         }
-        self.clean_up();
-        while let Some(id) = self.os.next_thread() {
-            let mut thread = self.threads.remove(&id.index()).expect("a thread that has ended is not run");
-            let is_ready = loop {
-                let goes_on = self.advance(&mut thread) && self.is_alive(&thread);
-                if !goes_on || self.os.process().is_stopped || self.ended != Some(self.os.threads.ended) {
-                    break goes_on;
-                }
+        self.run_ready_threads();
+        while self.os.is_job_due() {
+            let job = {
+                let _caller = Caller::new(Box::new(kernel::Origin::default));
+                self.os.advance_job()
             };
-            if is_ready {
-                self.os.threads.requeue();
+            if let Some(command) = job {
+                self.start(command);
             }
-            self.threads.insert(id.index(), thread);
-            self.clean_up();
+            self.run_ready_threads();
         }
     }
 
@@ -110,9 +109,28 @@ impl Node {
         }
     }
 
-    fn start(&mut self) {
+    fn run_ready_threads(&mut self) {
+        self.clean_up();
+        while let Some(id) = self.os.next_thread() {
+            let mut thread = self.threads.remove(&id.index()).expect("a thread that has ended is not run");
+            let is_ready = loop {
+                let goes_on = self.advance(&mut thread) && self.is_alive(&thread);
+                if !goes_on || self.os.process().is_stopped || self.ended != Some(self.os.threads.ended) {
+                    break goes_on;
+                }
+            };
+            if is_ready {
+                self.os.threads.requeue();
+            }
+            self.threads.insert(id.index(), thread);
+            self.clean_up();
+        }
+    }
+
+    /// Loads a program into the current process, which is a child of init.
+    fn start(&mut self, mut command: Command) {
         let _caller = Caller::new(Box::new(kernel::Origin::default));
-        let mut command = self.os.setup.command();
+        self.os.add_sdk_variable(&mut command);
         match loader::load(&mut self.os, &mut command) {
             Ok(loaded) => {
                 let thread = self.adopt(loaded);

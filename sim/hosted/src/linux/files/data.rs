@@ -23,6 +23,10 @@ const DIRECT_BYTES: u64 = 512;
 impl Os {
     pub(in crate::linux) fn data_call(&mut self, descriptor: i32, operation: DataCall<'_>) -> Reply {
         match operation {
+            // Some SDKs empty and sync their output file, and report nothing if that fails.
+            DataCall::Truncate { .. } | DataCall::Sync | DataCall::Seek { .. } if self.is_sdk_output(descriptor) => {
+                Ok(0)
+            }
             DataCall::ReadAt { into, offset } => {
                 let offset = unsigned(offset)?;
                 self.read_file(self.file_at(descriptor, libc::ESPIPE)?, offset, into?)
@@ -223,6 +227,7 @@ impl Os {
     pub(super) fn truncate_path(&mut self, path: PathAt<'_>, len: i64) -> Reply {
         let len = unsigned(len)?;
         let target = self.target(path)?;
+        let target = self.copy_up(target)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);

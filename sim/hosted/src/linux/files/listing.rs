@@ -55,7 +55,8 @@ impl Os {
         names.retain(|name| !path.is_empty() || name != REGISTER);
         if let Some(Provided::Directory(provided)) = self.provided(&path) {
             names.extend(provided);
-            names.extend(self.setup.mounts().into_iter().flat_map(|mounts| mounts.names(&path)));
+            let mounted = self.setup.mounts().into_iter().flat_map(|mounts| mounts.names(&path));
+            names.extend(mounted.filter(|name| !self.was_copied(&join(&path, name))));
             names.sort();
             names.dedup();
         }

@@ -119,9 +119,13 @@ impl Os {
             // Some programs colour what they write to any device.
             Object::Output if self.setup.capabilities.has_stream_paths => Subject::Special(libc::S_IFIFO),
             Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
-            Object::Null | Object::Zero | Object::Random | Object::Output | Object::Facts(_) | Object::Steps(_) => {
-                Subject::Special(libc::S_IFCHR)
-            }
+            Object::Null
+            | Object::Zero
+            | Object::Random
+            | Object::Output
+            | Object::Facts(..)
+            | Object::Steps(_)
+            | Object::Healed => Subject::Special(libc::S_IFCHR),
             _ => Subject::Special(0),
         })
     }
@@ -139,7 +143,7 @@ impl Os {
             Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
                 let mut attributes = self.attributes(inode);
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
-                    attributes.permissions = Some(file.metadata.mode() & 0o555);
+                    attributes.permissions = Some(file.metadata.mode() & self.mounted_permissions(inode));
                     scenario::internal::Aspect::Size.note_as(&file.source, || len);
                     // Python uses its compiled modules only if they have the time of their source. Without any,
                     // that time must not reach the program, because it differs between two checkouts.

@@ -21,6 +21,7 @@ mod network;
 mod open;
 mod paths;
 mod processes;
+mod project;
 mod provided;
 pub mod robust;
 mod special;

@@ -15,6 +15,7 @@ impl Os {
         if target.found.is_some() {
             return errno(libc::EEXIST);
         }
+        self.check_not_bytecode(&target.path)?;
         self.prepare_parent(&target.path)?;
         let result = self.outside.mkdir(&target.path);
         self.note_created(&target.path, mode);
@@ -41,6 +42,7 @@ impl Os {
 
     pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
         let target = self.look_up(path, Lookup::Entry)?;
+        let target = self.copy_up(target)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
@@ -58,6 +60,7 @@ impl Os {
     pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>, flags: i32) -> Reply {
         let lookup = if flags & libc::AT_SYMLINK_FOLLOW == 0 { Lookup::NoFollow } else { Lookup::Follow };
         let from = self.look_up(existing, lookup)?;
+        let from = self.copy_up(from)?;
         let stat = from.stat()?;
         let to = self.look_up(new, Lookup::Entry)?.for_creation();
         if to.found.is_some() {
@@ -87,7 +90,9 @@ impl Os {
             return errno(libc::EINVAL);
         }
         let from = self.look_up(old, Lookup::Entry)?;
-        let to = self.look_up(new, Lookup::Entry)?.for_creation();
+        let from = self.copy_up(from)?;
+        let to = self.look_up(new, Lookup::Entry)?;
+        let to = self.copy_up(to)?.for_creation();
         if from.is_fixed() {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {

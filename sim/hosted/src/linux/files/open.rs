@@ -29,7 +29,9 @@ impl Os {
             return self.duplicate(handle, 0);
         }
         let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
+        let changes = flags & O_ACCMODE != O_RDONLY || has(O_TRUNC);
         let target = self.look_up(path, lookup)?;
+        let target = if changes { self.copy_up(target)? } else { target };
         if has(O_CREAT) && !self.is_minimal && belongs_to_kernel(&target.path) && is_provided(target.stat()?.inode) {
             return errno(libc::EACCES);
         }
@@ -45,7 +47,6 @@ impl Os {
             return self.add_file(target, inode, Kind::Regular { file, syncs: has(O_DSYNC) }, flags);
         }
         let stat = target.stat()?;
-        let changes = flags & O_ACCMODE != O_RDONLY || has(O_TRUNC);
         if has(O_CREAT | O_EXCL) {
             return errno(libc::EEXIST);
         } else if has(O_DIRECTORY) && !stat.directory {
@@ -53,7 +54,7 @@ impl Os {
         } else if has(O_TMPFILE) {
             return decline(libc::EOPNOTSUPP, "the flag O_TMPFILE");
         } else if let Some(object) = device(&target.path) {
-            return Ok(self.open_object(object, flags)?.descriptor);
+            return self.open_device(object, flags);
         }
         let special = self.special(stat.inode);
         let kind = match stat.directory {
@@ -81,7 +82,20 @@ impl Os {
         self.add_file(target, stat.inode, kind, flags)
     }
 
+    fn open_device(&mut self, object: Object, flags: i32) -> Reply {
+        let is_healed_device = matches!(object, Object::Healed);
+        if is_healed_device && !self.outside.is_simulated {
+            return errno(libc::ENODEV);
+        }
+        let opened = self.open_object(object, flags)?;
+        if is_healed_device && self.outside.ask_machine(|machine| machine.is_healed().into()) == 0 {
+            self.awaiting_healing.insert(opened.handle);
+        }
+        Ok(opened.descriptor)
+    }
+
     fn create_file(&mut self, path: &str, mode: i32) -> Result<contract::File, Stop> {
+        self.check_not_bytecode(path)?;
         self.prepare_parent(path)?;
         let created = self.outside.open(path, Open::Create);
         self.note_created(path, mode);

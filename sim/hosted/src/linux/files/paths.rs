@@ -7,7 +7,7 @@ use crate::abi::memory::Out;
 use crate::abi::syscall::PathAt;
 use crate::linux::Os;
 use crate::linux::call::{Reply, Stop, errno, refuse};
-use crate::linux::descriptors::Object;
+use crate::linux::descriptors::{Dialect, Object};
 use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
@@ -105,7 +105,8 @@ impl Os {
     }
 
     pub(super) fn resolve(&mut self, start: i32, bytes: &[u8], lookup: Lookup) -> Result<Target, Stop> {
-        let mut text = self.path_text(bytes)?;
+        let text = self.path_text(bytes)?;
+        let mut text = self.relocate(&text).unwrap_or(text);
         let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
         let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
         self.load_specials(Volume::Disk)?;
@@ -277,7 +278,9 @@ impl Os {
 pub fn device(path: &str) -> Option<Object> {
     match path {
         "dev/null" | "dev/stdin" => Some(Object::Null),
-        "dev/facts" => Some(Object::Facts(Vec::new())),
+        "dev/facts" => Some(Object::Facts(Dialect::Facts, Vec::new())),
+        "dev/antithesis" => Some(Object::Facts(Dialect::Antithesis, Vec::new())),
+        "dev/healed" => Some(Object::Healed),
         "dev/steps" => Some(Object::Steps(Vec::new())),
         "dev/zero" => Some(Object::Zero),
         "dev/random" | "dev/urandom" => Some(Object::Random),

@@ -62,6 +62,7 @@ impl Os {
     /// The contents of a system file may be out of date.
     pub(super) fn provided(&self, path: &str) -> Option<Provided> {
         match self.setup.mounts().and_then(|mounts| mounts.look_up(path)) {
+            Some(Mounted::File(_)) if self.was_copied(path) => None,
             Some(Mounted::File(file)) => Some(Provided::Mounted(file)),
             Some(Mounted::Link(target)) => Some(Provided::Link(target)),
             Some(Mounted::Directory) if path != "etc" => Some(Provided::Directory(Vec::new())),
@@ -104,6 +105,11 @@ impl Os {
 
     pub(super) fn provided_inode(&self, inode: u64) -> Option<Provided> {
         self.provided(self.files.layer.paths.get(&inode)?)
+    }
+
+    /// The permissions that a mounted file may show. Only those of the project can be changed.
+    pub(super) fn mounted_permissions(&self, inode: u64) -> u32 {
+        if self.files.layer.paths.get(&inode).is_some_and(|path| self.is_in_project(path)) { 0o755 } else { 0o555 }
     }
 
     pub(super) fn stat_provided(&mut self, path: &str) -> Option<Stat> {

@@ -9,7 +9,7 @@ use crate::linux::call::{Stop, exceed};
 use crate::volume::{RECORDS, Volume};
 use contract::disk::Storage;
 use contract::{DiskError, Open};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Its entries are named `serial.part.text`. The parts of a link's target are in order; a socket has one empty part.
 pub const REGISTER: &str = ".stormproof-links";
@@ -30,6 +30,8 @@ pub(crate) enum Special {
 #[derive(Default)]
 pub struct Specials {
     pub by_inode: BTreeMap<u64, Special>,
+    /// The records of the project's files that were copied to the disk.
+    pub copied: BTreeSet<String>,
     hidden_names: BTreeMap<u64, u32>,
     /// By volume.
     is_loaded: [bool; 2],
@@ -60,7 +62,10 @@ impl Os {
             let mut names = self.outside.list(register)?;
             names.sort();
             for name in names {
-                let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else { continue };
+                let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else {
+                    self.files.specials.copied.insert(name);
+                    continue;
+                };
                 let Ok(serial @ ..SERIALS_MAX) = serial.parse::<u32>() else { continue };
                 self.files.specials.next_serial = self.files.specials.next_serial.max(serial + 1);
                 let inode = self.stat_stored(&format!("{register}/{name}"))?.inode;
@@ -124,7 +129,7 @@ impl Os {
         simulated.unwrap_or_else(|| self.outside.sync_dir(directory))
     }
 
-    fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
+    pub(super) fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
         let serial = self.files.specials.next_serial;
         if serial == SERIALS_MAX {
             let what =

@@ -17,6 +17,7 @@ use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::prepared;
 use crate::units::Bounds;
 use contract::internal::LinuxFs;
+use contract::internal::{Application, Main};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
 use contract::{Duration, NodeId, Wall};
@@ -199,6 +200,19 @@ impl Model {
         self.nodes_where(|group, _| group.options.ends_bootstrap == Some(true))
     }
 
+    pub(crate) fn applications(&self) -> impl Iterator<Item = &Application> {
+        self.executables().map(|executable| &executable.application)
+    }
+
+    pub(crate) fn has_step_command(&self) -> bool {
+        self.applications().any(|it| matches!(it.main, Main::Step(_)))
+    }
+
+    /// Whether any role has `command`, `step` or `finally`.
+    pub fn has_shell_commands(&self) -> bool {
+        self.applications().any(|it| it.commands().next().is_some())
+    }
+
     fn executables(&self) -> impl Iterator<Item = &Executable> {
         self.groups.iter().filter_map(NodeGroup::executable)
     }
@@ -217,7 +231,8 @@ impl Model {
     /// A key that it uses and that real processes cannot follow.
     pub fn key_only_for_simulation(&self) -> Option<&'static str> {
         let setup = self.groups.iter().find_map(NodeGroup::setup).and(Some("setup"));
-        setup.or(self.holds_faults().then_some("budget.after_first_success"))
+        let finally = self.applications().any(|it| it.finally.is_some()).then_some("finally");
+        setup.or(finally).or(self.holds_faults().then_some("budget.after_first_success"))
     }
 
     /// `budget.after_bootstrap`, which `after_first_success` and `ends_bootstrap` imply.

@@ -1,0 +1,50 @@
+//! The keys with which a scenario tests an ordinary project, without a client program.
+
+use crate::time::Duration;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+
+/// The project and the shell commands of one role. The commands still have their placeholders.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Application {
+    /// The absolute path of the project on this machine.
+    pub project: Option<OsString>,
+    pub main: Main,
+    pub finally: Option<FinalCheck>,
+    /// The time after which an attempt at a step or a final check is killed.
+    pub timeout: Duration,
+    /// The wait before the first final check.
+    pub settle: Duration,
+    /// Whether a successful step is a promise that an oracle of the scenario can test.
+    pub acknowledges: bool,
+}
+
+/// What a node runs from its start.
+/// Internal.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Main {
+    #[default]
+    Path,
+    Command(String),
+    Step(String),
+    /// The node only waits for its final check.
+    Idle,
+}
+
+/// The key `finally`.
+/// Internal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FinalCheck {
+    pub command: String,
+    /// Whether the command prints the ids of the steps that have taken effect.
+    pub lists_received: bool,
+}
+
+impl Application {
+    /// Every shell command of the role.
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        let main = if let Main::Command(text) | Main::Step(text) = &self.main { Some(text.as_str()) } else { None };
+        main.into_iter().chain(self.finally.iter().map(|check| check.command.as_str()))
+    }
+}

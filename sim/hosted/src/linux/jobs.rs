@@ -1,0 +1,231 @@
+//! Runs the commands `step` and `finally` as init would run a job, and reports their facts.
+//!
+//! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
+
+use super::Os;
+use super::error_lines::{error_lines, error_shape};
+use super::ids::Handle;
+use super::process::{Exit, State};
+use super::steps::Drawn;
+use crate::setup::Command;
+use contract::history::{COMPLETE, INVOKE, Outcome};
+use contract::internal::{Application, Main};
+use contract::plan::RoleKind;
+use contract::{Duration, Mark, Time, Value};
+use scenario::internal::CHECKED;
+use scenario::template::fill_step;
+
+/// Seven digits keep an id apart from the ports, process ids and sizes in a log.
+const FIRST_ID: u64 = 7_000_000;
+/// Most servers listen after this time, so that the first attempt is not wasted.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a later step is one of these, in milliseconds.
+const PAUSES: [u64; 4] = [1, 50, 150, 300];
+/// The waits after failed attempts, in milliseconds. The last one repeats.
+const STEP_WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
+const CHECK_WAITS: [u64; 3] = [1_000, 4_000, 10_000];
+
+#[derive(Default)]
+pub(super) struct Jobs {
+    phase: Phase,
+    checks_made: usize,
+}
+
+#[derive(Default)]
+enum Phase {
+    #[default]
+    Idle,
+    /// A new step begins at this time.
+    Pause(Time),
+    Waiting(Job, Time),
+    Running(Job, Attempt),
+}
+
+enum Job {
+    Step { id: u64, command: String, failures: usize },
+    FinalCheck,
+}
+
+struct Attempt {
+    shell: u32,
+    deadline: Time,
+    exit: Option<Exit>,
+    stdout: Handle,
+    /// What the job has written to its standard output, and to both streams.
+    printed: Vec<u8>,
+    log: Vec<u8>,
+}
+
+impl Jobs {
+    pub fn is_idle(&self) -> bool {
+        matches!(self.phase, Phase::Idle)
+    }
+
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        match self.phase {
+            Phase::Idle => None,
+            Phase::Running(_, Attempt { exit: Some(_), .. }) => Some(Time::ZERO),
+            Phase::Pause(at) | Phase::Waiting(_, at) | Phase::Running(_, Attempt { deadline: at, .. }) => Some(at),
+        }
+    }
+
+    pub fn note_exit(&mut self, process: u32, exit: Exit) {
+        if let Phase::Running(_, attempt) = &mut self.phase
+            && attempt.shell == process
+        {
+            attempt.exit = Some(exit);
+        }
+    }
+}
+
+fn nth_wait(waits: &[u64], nth: usize) -> Duration {
+    Duration::from_millis(waits[nth.min(waits.len() - 1)])
+}
+
+impl Os {
+    fn application(&self) -> &Application {
+        self.setup.application().expect("only executables have jobs")
+    }
+
+    /// Returns the node's own program. Without one, its first process has no thread and stands for init.
+    pub fn boot(&mut self) -> Option<Command> {
+        match self.application().main {
+            Main::Path | Main::Command(_) => return Some(self.setup.command()),
+            Main::Step(_) => self.schedule_step(FIRST_PAUSE),
+            Main::Idle if self.setup.kind == RoleKind::Workload => self.outside.mark(Mark::new("workload.done")),
+            Main::Idle => {}
+        }
+        self.threads.end(self.threads.current);
+        None
+    }
+
+    /// Ends what the node's program has left. A final check may still run afterwards.
+    pub(super) fn end_all_threads(&mut self) {
+        self.jobs.phase = Phase::Idle;
+        if self.setup.application().is_none_or(|it| it.finally.is_none()) {
+            return self.threads.end_all();
+        }
+        for thread in Vec::from_iter(self.threads.living()) {
+            self.threads.end(thread);
+        }
+        let last = self.process().id;
+        for process in self.processes.iter_mut().filter(|process| process.id != last) {
+            process.state = State::Reaped;
+        }
+    }
+
+    pub(super) fn schedule_final_check(&mut self) {
+        let retry = self.jobs.checks_made.checked_sub(1).map(|nth| nth_wait(&CHECK_WAITS, nth));
+        self.jobs.phase =
+            Phase::Waiting(Job::FinalCheck, self.outside.now + retry.unwrap_or(self.application().settle));
+    }
+
+    fn schedule_step(&mut self, pause: Duration) {
+        match self.wait_for_step(pause) {
+            // A listed step that is late still gets an event of its own.
+            Some(wait) => self.jobs.phase = Phase::Pause(self.outside.now + wait.max(nth_wait(&PAUSES, 0))),
+            None => self.outside.mark(Mark::new("workload.done")),
+        }
+    }
+
+    pub fn is_job_due(&self) -> bool {
+        self.end.is_none() && self.jobs.due().is_some_and(|due| due <= self.outside.now)
+    }
+
+    /// Does what is due. If that starts an attempt, the current thread must load the returned command.
+    pub fn advance_job(&mut self) -> Option<Command> {
+        let job = match std::mem::take(&mut self.jobs.phase) {
+            Phase::Idle => return None,
+            Phase::Pause(_) => self.begin_step_job(),
+            Phase::Waiting(job, _) => job,
+            Phase::Running(job, attempt) => {
+                self.end_attempt(job, &attempt);
+                return None;
+            }
+        };
+        let text = match &job {
+            Job::Step { command, .. } => command,
+            Job::FinalCheck => &self.application().finally.as_ref()?.command,
+        };
+        let command = self.setup.shell_command(text).expect("the scenario's reader has checked the command");
+        let shell = self.threads.first_number + self.threads.started;
+        self.threads.current = self.threads.spawn(None, shell);
+        self.processes.add_job(&self.setup, shell);
+        let [_, stdout, _] = self.open_standard_streams();
+        let deadline = self.outside.now + self.application().timeout;
+        self.jobs.phase =
+            Phase::Running(job, Attempt { shell, deadline, exit: None, stdout, printed: Vec::new(), log: Vec::new() });
+        Some(command)
+    }
+
+    fn begin_step_job(&mut self) -> Job {
+        let Drawn { step, id, mut draws } = self.draw_step();
+        let id = FIRST_ID + id;
+        draws.insert("id".to_owned(), id);
+        let Main::Step(text) = &self.application().main else { unreachable!("only `step` schedules steps") };
+        let command = fill_step(text, Some(&draws)).expect("the scenario's reader has checked the command");
+        self.outside.describe_step(step, &Vec::from_iter(command.split_whitespace()).join(" "));
+        self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", id));
+        self.outside.mark(Mark::new("delivery.sent").with("message", id.to_string()));
+        Job::Step { id, command, failures: 0 }
+    }
+
+    /// Keeps the output of a final check.
+    pub(super) fn capture(&mut self, stream: Handle, bytes: &[u8]) {
+        if self.process().is_job
+            && let Phase::Running(Job::FinalCheck, attempt) = &mut self.jobs.phase
+        {
+            attempt.log.extend(bytes);
+            if stream == attempt.stdout {
+                attempt.printed.extend(bytes);
+            }
+        }
+    }
+
+    fn end_attempt(&mut self, job: Job, attempt: &Attempt) {
+        for id in Vec::from_iter(self.processes.living().filter(|process| process.is_job).map(|process| process.id)) {
+            self.within(id, |os| os.exit(Exit::Signal(libc::SIGKILL)));
+        }
+        self.end_output_line();
+        let failure = match attempt.exit {
+            Some(Exit::Code(0)) => None,
+            Some(exit) if self.misses_file(exit) => return self.fail_for_missing_file(),
+            Some(exit) => Some(exit.to_string()),
+            None => Some(format!("killed after its `timeout` of {:?}", self.application().timeout)),
+        };
+        match (job, failure) {
+            (Job::FinalCheck, failure) => self.report_final_check(attempt, failure),
+            (Job::Step { id, .. }, None) => self.complete_step(id),
+            (Job::Step { id, command, failures }, Some(status)) => {
+                self.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
+                let at = self.outside.now + nth_wait(&STEP_WAITS, failures);
+                self.jobs.phase = Phase::Waiting(Job::Step { id, command, failures: failures + 1 }, at);
+            }
+        }
+    }
+
+    fn complete_step(&mut self, id: u64) {
+        if self.application().acknowledges {
+            self.outside.mark(Mark::new("delivery.acked").with("message", id.to_string()));
+        }
+        let completed = Mark::new(COMPLETE).with("id", id).with("outcome", Outcome::Ok.word());
+        self.outside.mark(completed.with("output", Value::List(Vec::new())));
+        let pause = nth_wait(&PAUSES, self.entropy.below(PAUSES.len()));
+        self.schedule_step(pause);
+    }
+
+    fn report_final_check(&mut self, attempt: &Attempt, failure: Option<String>) {
+        self.jobs.checks_made += 1;
+        let mark = if let Some(status) = failure {
+            let log = String::from_utf8_lossy(&attempt.log);
+            let why = [vec![status.clone()], error_lines(&log)].concat().join("; ");
+            Mark::new(CHECKED).with("why", why).with("shape", error_shape(&log).unwrap_or(status))
+        } else {
+            let printed = String::from_utf8_lossy(&attempt.printed);
+            let lines = printed.trim_start_matches('\u{feff}').lines().map(str::trim).filter(|line| !line.is_empty());
+            Mark::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()))
+        };
+        self.outside.mark(mark);
+    }
+}

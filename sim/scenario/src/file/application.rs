@@ -1,0 +1,157 @@
+//! Reads and writes the keys that test an ordinary project: `project`, `command`, `step` and `finally`.
+
+#![allow(clippy::disallowed_methods, reason = "it finds the folder that a scenario names")]
+
+use super::executable::{bases, reject};
+use super::reader::{Placed, Section};
+use super::value::quoted;
+use crate::file::{Limits, Model, NodeGroup, knob};
+use contract::Duration;
+use contract::internal::{Application, FinalCheck, Main};
+use contract::plan::RoleKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const SETTLE: Duration = Duration::from_secs(5);
+
+/// The roles that have one of these keys.
+fn roles_with<'a>(top: &Section<'a>, keys: &[&str]) -> Vec<&'a str> {
+    let programs = top.get("program").and_then(|it| it.get_ref().as_table()).into_iter().flatten();
+    let has_key = |program: &Placed<'_>| keys.iter().any(|key| program.get_ref().get(*key).is_some());
+    programs.filter(|(_, program)| has_key(program)).map(|(name, _)| &**name.get_ref()).collect()
+}
+
+/// Whether the file describes its nodes by their commands, and so needs neither `title` nor `nodes`.
+pub(super) fn is_one(top: &Section<'_>) -> bool {
+    !roles_with(top, &["command", "step"]).is_empty()
+}
+
+/// Gives one node to each role of this kind that has a shell command, and that the file does not count.
+pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<NodeGroup>) {
+    for role in roles_with(top, &["command", "step", "finally"]).into_iter().filter_map(|name| top.registry.role(name))
+    {
+        if role.kind == kind && groups.iter().all(|group| group.role.name != role.name) {
+            groups.push(NodeGroup::new(*role, 1, knob::Set::new()));
+        }
+    }
+}
+
+/// Each step and each restart of an application costs real time, so its runs are short by default.
+pub(super) fn usual_limits() -> Limits {
+    Limits { requests: 16, safety: Duration::from_secs(15), liveness: Duration::from_secs(30), ..Limits::default() }
+}
+
+/// Finds the project. A shrunk file lies anywhere, so its path starts at the scenario that it was shrunk from.
+fn read_project(top: &Section<'_>, scenario: &Model) -> Option<PathBuf> {
+    let written = scenario.options.top.project.as_ref()?;
+    let place = top.get("project")?.span();
+    let mut file = PathBuf::from(&scenario.path);
+    if let Some(origin) = scenario.expect.origin.as_ref().filter(|_| Path::new(written).is_relative()) {
+        let Some(found) = find_origin(scenario, origin.as_ref()) else {
+            let help = "run this command in the project, or correct `expect.origin` if that file has moved";
+            reject(top, format!("this path starts at the folder of {origin}, which was not found"), place, help);
+            return None;
+        };
+        file = found;
+    }
+    let found = file.with_file_name(".").join(written).canonicalize().ok();
+    let found = found.filter(|folder| folder.is_dir() && folder.parent().is_some());
+    if found.is_none() {
+        let help = r#"write its path from this scenario's folder, as in project = ".""#;
+        reject(top, format!("{written:?} is not the folder of a project"), place, help);
+    }
+    found
+}
+
+/// The beginning of the path may belong to another machine, so ever shorter ends of it are tried.
+fn find_origin(scenario: &Model, origin: &Path) -> Option<PathBuf> {
+    let bases = bases(scenario.path.as_ref(), true, origin.to_str());
+    let mut ends = (0..origin.iter().count()).map(|skipped| PathBuf::from_iter(origin.iter().skip(skipped)));
+    ends.find_map(|end| bases.iter().map(|base| base.join(&end)).find(|path| path.is_file()))
+}
+
+/// Reads the commands of a role. `text` checks one of them, given its key.
+pub(super) fn read(
+    section: &Section<'_>,
+    kind: RoleKind,
+    text: impl Fn(&str, &Placed<'_>) -> Option<String>,
+) -> Application {
+    let command = |key: &str, value: &Placed<'_>| {
+        let command = text(key, value)?;
+        if command.trim().is_empty() {
+            reject(section, format!("`{key}` is empty"), value.span(), "write a shell command, or remove this key");
+        }
+        Some(command)
+    };
+    check_combination(section, kind);
+    let mut application = Application::default();
+    application.main = match (section.get("command"), section.get("step"), section.get("path")) {
+        (Some(value), ..) => Main::Command(command("command", value).unwrap_or_default()),
+        (_, Some(value), _) => Main::Step(command("step", value).unwrap_or_default()),
+        (.., Some(_)) => Main::Path,
+        _ => Main::Idle,
+    };
+    application.finally = section.get("finally").and_then(|value| {
+        let Some(table) = value.get_ref().as_table() else {
+            return Some(FinalCheck { command: command("finally", value)?, lists_received: false });
+        };
+        let received = table.get("received").filter(|_| table.len() == 1);
+        if received.is_none() {
+            let help = r#"write finally = "./check.sh" or finally.received = "./list-orders.sh""#;
+            reject(section, "the table `finally` has only the key `received`".to_owned(), value.span(), help);
+        }
+        Some(FinalCheck { command: command("received", received?)?, lists_received: true })
+    });
+    application
+}
+
+fn check_combination(section: &Section<'_>, kind: RoleKind) {
+    let refuse = |key: &str, why: &str, help: &str| {
+        if let Some(place) = section.key_place(key) {
+            reject(section, format!("`{key}` {why}"), place, help);
+        }
+    };
+    let has = |key: &str| section.get(key).is_some();
+    if let [first, second, ..] = Vec::from_iter(["path", "command", "step"].into_iter().filter(|key| has(key)))[..] {
+        refuse(second, &format!("cannot be combined with `{first}`"), "give each of them a role of its own");
+    } else if kind == RoleKind::System {
+        refuse("step", "is for a client", "remove this role from `nodes`; `count` in [[workload]] gives more clients");
+    }
+    if !has("path") {
+        refuse("args", "is only for `path`", "write the arguments in the command");
+        refuse("other_path", "is only for `path`", "replace the command with `path` and `args`");
+    }
+    if !has("step") && !has("finally") {
+        refuse("timeout", "is only for `step` and `finally`", "remove this key");
+    }
+}
+
+/// Gives each executable what follows from the rest of the file.
+pub(super) fn complete(top: &Section<'_>, scenario: &mut Model) {
+    let project = read_project(top, scenario);
+    let is_listed = scenario.applications().any(|it| it.finally.as_ref().is_some_and(|check| check.lists_received));
+    let is_named =
+        scenario.expect.oracles.iter().any(|name| matches!(*name, "delivery" | "at_least_once" | "delivery_order"));
+    for program in scenario.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
+        let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable else { continue };
+        let application = &mut Arc::make_mut(executable).application;
+        application.project = project.clone().map(PathBuf::into_os_string);
+        application.timeout = program.options.timeout.unwrap_or(TIMEOUT);
+        application.settle = scenario.options.limits.settle.unwrap_or(SETTLE);
+        application.acknowledges = is_listed || is_named;
+    }
+}
+
+/// The lines of the commands in their table.
+pub(super) fn write(application: &Application) -> String {
+    let mut text = match &application.main {
+        Main::Command(command) => format!("command = {}\n", quoted(command)),
+        Main::Step(command) => format!("step = {}\n", quoted(command)),
+        Main::Path | Main::Idle => String::new(),
+    };
+    if let Some(FinalCheck { command, lists_received }) = &application.finally {
+        text += &format!("finally{} = {}\n", if *lists_received { ".received" } else { "" }, quoted(command));
+    }
+    text
+}

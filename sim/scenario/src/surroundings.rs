@@ -1,0 +1,104 @@
+//! What a node needs of this machine to run shell commands as a terminal in the project would.
+
+#![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
+
+use crate::installation::{Installation, SYSTEM_PATH, search, search_path};
+use contract::internal::Main;
+use contract::program::Executable;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The project's path on a node. It is the same everywhere, so that a run does not depend on where the checkout is.
+pub const PROJECT: &str = "app";
+/// The folders of a project whose commands come first in `PATH`.
+const COMMAND_FOLDERS: [&str; 4] = [".venv/bin", "venv/bin", "env/bin", "node_modules/.bin"];
+/// The name of a command may follow these words of the shell.
+const PREFIXES: [&str; 10] = ["!", "{", "do", "else", "env", "exec", "if", "then", "until", "while"];
+
+/// The files and the `PATH` of a role's nodes.
+#[non_exhaustive]
+pub struct Surroundings {
+    /// The first executable, and all that is mounted for it and for the commands.
+    pub installation: Installation,
+    /// The variable `PATH`.
+    pub search_path: String,
+    /// The names in its commands that are programs, and not part of the shell.
+    pub programs: Vec<String>,
+}
+
+impl Surroundings {
+    /// Looks the programs of a role up on this machine.
+    pub fn of(executable: &Executable, role: &str) -> io::Result<Surroundings> {
+        let application = &executable.application;
+        let mut installation = Installation::of(&executable.path, role)?;
+        let project = application.project.as_ref().map(Path::new);
+        let mut folders = Vec::new();
+        let mut own_folders = Vec::new();
+        if let Some(project) = project {
+            installation.mounts.insert(PROJECT.to_owned(), project.to_owned());
+            for folder in COMMAND_FOLDERS.into_iter().filter(|folder| project.join(folder).is_dir()) {
+                folders.push(format!("/{PROJECT}/{folder}"));
+                own_folders.push(project.join(folder));
+                installation.mounts.extend(linked_installation(&project.join(folder).join("python"), project, role));
+            }
+        }
+        let mut programs = Vec::new();
+        for name in application.commands().flat_map(command_names) {
+            let own = match project {
+                Some(project) if name.contains('/') && !name.starts_with('/') => Some(project.join(name)),
+                _ => own_folders
+                    .iter()
+                    .map(|folder| folder.join(name))
+                    .find(|path| path.is_file() && !name.contains('/')),
+            };
+            if let Some((own, project)) = own.zip(project) {
+                installation.mounts.extend(linked_installation(&own.with_file_name("python"), project, role));
+            } else if let Some(found) = search(name) {
+                folders.extend(add_program(&mut installation.mounts, &found, role)?.filter(|it| !folders.contains(it)));
+            } else {
+                continue;
+            }
+            programs.push(name.to_owned());
+        }
+        folders.push(if application.main == Main::Path {
+            search_path(&installation.path)
+        } else {
+            SYSTEM_PATH.to_owned()
+        });
+        Ok(Surroundings { installation, search_path: folders.join(":"), programs })
+    }
+}
+
+/// Mounts a program from outside the system's folders, such as nvm's `node`. Returns its folder.
+fn add_program(mounts: &mut BTreeMap<String, PathBuf>, program: &Path, role: &str) -> io::Result<Option<String>> {
+    let folder = program.parent().unwrap_or(program);
+    // The shims of pyenv and asdf need their whole manager, so the system's program has to do.
+    if folder.ends_with("shims") {
+        return Ok(None);
+    }
+    mounts.extend(Installation::of(program, role)?.mounts);
+    Ok(SYSTEM_PATH.split(':').all(|usual| folder != Path::new(usual)).then(|| folder.to_string_lossy().into_owned()))
+}
+
+/// The interpreter of a virtualenv is a link, which may lead anywhere on this machine.
+fn linked_installation(link: &Path, project: &Path, role: &str) -> BTreeMap<String, PathBuf> {
+    let hops = std::iter::successors(Some(link.to_owned()), |path| Some(path.parent()?.join(path.read_link().ok()?)));
+    let outside = hops.take(8).filter(|path| !path.starts_with(project));
+    outside.filter_map(|path| Installation::of(&path, role).ok()).flat_map(|it| it.mounts).collect()
+}
+
+/// The words that may name a program. Quotes are ignored, because one name too many does no harm.
+fn command_names(command: &str) -> impl Iterator<Item = &str> {
+    let parts = command.split([';', '&', '|', '(', ')', '`', '\n']);
+    parts.filter_map(|part| part.split_whitespace().find(|word| !word.contains('=') && !PREFIXES.contains(word)))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn programs_are_found_behind_variables_keywords_and_pipes() {
+        let names = super::command_names("PORT=1 exec node a.js | tee $(date); until psql -c x; do :; done");
+        assert_eq!(Vec::from_iter(names), ["node", "tee", "date", "psql", ":", "done"]);
+    }
+}

@@ -1,0 +1,55 @@
+//! Repeats a run to get the whole log of each node: what its programs printed, its facts, and its starts and exits.
+
+use crate::draw::setup::RunSetup;
+use crate::engine::Ended;
+use crate::file::Model;
+use crate::host_files;
+use crate::registry::Registry;
+use contract::{Observed, ProcessId, Time};
+
+impl Model {
+    /// Runs drawn settings, and also returns the log of each node.
+    pub fn run_with_logs(&self, registry: &Registry, drawn: &RunSetup) -> (Ended, Vec<String>) {
+        let mut engine = self.checked_engine(registry, drawn).recording();
+        engine.explains = false;
+        let processes = || (0..).map(ProcessId).zip(&drawn.plan.processes);
+        for (process, _) in processes() {
+            engine.judge.logs.of(process).transcript = Some(Vec::new());
+        }
+        let mut ended = engine.run();
+        let mut logs = vec![Vec::new(); drawn.plan.nodes.len()];
+        for (process, plan) in processes() {
+            let marks = Vec::from_iter(
+                ended.history.iter().filter(|it| it.process == process && it.mark.kind != host_files::MARK),
+            );
+            let (exits, others): (Vec<&Observed>, Vec<&Observed>) =
+                marks.iter().partition(|it| it.mark.kind == "system.exit");
+            let fact = |seen: &&Observed| (seen.at, format!("# {} {}", plan.name, seen.mark));
+            let log = &mut logs[plan.node.0 as usize];
+            log.extend(others.iter().map(fact));
+            for (nth, writes) in ended.judge.logs.of(process).transcript.take().into_iter().flatten().enumerate() {
+                // A program runs ahead during its disk calls, and a crash undoes what it did in that time.
+                log.extend(lines(writes.iter().filter(|(at, _)| exits.get(nth).is_none_or(|exit| *at <= exit.at))));
+            }
+            log.extend(exits.iter().map(fact));
+        }
+        let texts = logs.into_iter().map(|mut log| {
+            log.sort_by_key(|(at, _)| *at);
+            Vec::from_iter(log.iter().map(|(at, line)| format!("{at} {line}\n"))).concat()
+        });
+        (ended, texts.collect())
+    }
+}
+
+fn lines<'a>(writes: impl Iterator<Item = &'a (Time, Vec<u8>)>) -> impl Iterator<Item = (Time, String)> {
+    let mut lines = Vec::<(Time, Vec<u8>)>::new();
+    for (at, part) in
+        writes.flat_map(|(at, bytes)| bytes.split_inclusive(|byte| *byte == b'\n').map(|part| (*at, part)))
+    {
+        match lines.last_mut().filter(|(_, line)| !line.ends_with(b"\n")) {
+            Some((_, line)) => line.extend(part),
+            None => lines.push((at, part.to_vec())),
+        }
+    }
+    lines.into_iter().map(|(at, line)| (at, format!("| {}", String::from_utf8_lossy(&line).trim_end())))
+}
