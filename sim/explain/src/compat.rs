@@ -99,7 +99,7 @@ pub fn find(
     tick: impl FnMut(u64),
 ) -> Result<Nearest, String> {
     let model = Model::from(scenario);
-    let NearestRun { drawn, change, words, tried } =
+    let NearestRun { drawn, change, words, tried, .. } =
         crate::nearest::search(&model, registry, &drawn.into(), run, slice, tick)?;
     Ok(Nearest { drawn: drawn.to_released(&model), change, words, tried })
 }

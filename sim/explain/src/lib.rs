@@ -35,6 +35,7 @@ pub mod story;
 #[doc(hidden)]
 pub mod summary;
 mod touched;
+mod wire;
 
 pub use causes::{Near, Slice};
 #[doc(hidden)]
@@ -50,4 +51,5 @@ pub use story::Story;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
+    pub use crate::wire::fuzz_wire;
 }

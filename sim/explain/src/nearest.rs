@@ -8,6 +8,7 @@ use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
 use scenario::Registry;
+use scenario::engine::Engine;
 use scenario::internal::{Model, RunSetup};
 use scenario::run::Keep;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,6 +59,8 @@ pub(crate) struct NearestRun {
     pub change: Change,
     /// A description that completes "the nearest passing run is ...".
     pub words: String,
+    /// The run when it is over.
+    pub end: Engine,
     /// How many runs were tried.
     pub tried: u64,
 }
@@ -83,6 +86,8 @@ pub(crate) fn search(
         let Some(changed) = apply(scenario, drawn, run, &change) else { continue };
         let mut engine = scenario.checked_engine(registry, &quiet(&changed));
         engine.explains = false;
+        engine.run_out();
+        let end = engine.clone();
         let verdict = scenario.finish(changed.seed, engine.run()).verdict;
         events += if scenario.has_executables() {
             verdict.events * EXECUTABLE_EVENT + verdict.coverage.get("system.boot").unwrap_or(&0) * EXECUTABLE_START
@@ -94,7 +99,7 @@ pub(crate) fn search(
             if matches!(change, Change::Seed(_)) && !failures.is_empty() {
                 words += &format!(" ({})", most(&failures, run));
             }
-            return Ok(NearestRun { drawn: changed, change, words, tried });
+            return Ok(NearestRun { drawn: changed, change, words, end, tried });
         }
         *failures.entry(verdict.signature.clone().unwrap_or_default()).or_default() += 1;
     }

@@ -68,7 +68,8 @@ impl Report {
         }
         match nearest::search(scenario, registry, drawn, failing, slice, &mut tick) {
             Ok(nearest) => {
-                let mut run = record::with_notes(scenario, registry, &nearest.drawn);
+                let course = Course { last: nearest.end.world().events(), end: nearest.end };
+                let mut run = record::along(&course, scenario, registry, &nearest.drawn);
                 record::number_like(&mut run.windows, &failing.windows);
                 // A run with another seed differs from the start, and runs without their beginnings cannot be aligned.
                 let is_comparable = !matches!(nearest.change, Change::Seed(_)) && failing.left_out + run.left_out == 0;

@@ -17,6 +17,7 @@ use scenario::engine::Engine;
 use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
 use scenario::{Registry, legible};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// Maximum number of events whose code is reported; the last ones are chosen.
@@ -48,7 +49,8 @@ pub(crate) fn of_evidence(
     if !run.has_evidence() {
         return Vec::new();
     }
-    let course = Course::whole(scenario, registry, drawn);
+    let course = LazyCell::new(|| Course::whole(scenario, registry, drawn));
+    let executables = scenario.nodes_where(|group, _| group.executable().is_some());
     let start = scenario.checked_engine(registry, &quiet(drawn));
     let mut evidence = slice.evidence.clone();
     evidence.sort_unstable_by(|a, b| b.cmp(a));
@@ -61,7 +63,9 @@ pub(crate) fn of_evidence(
         let effect = &run.events[event].effects[effect];
         let lines = lines(places.of(&effect.origin));
         if found.iter().all(|site| site.event != event) {
-            let changes = changed(&course, start.clone(), run, event);
+            // An executable shows no variables, and finding that out would take two more runs.
+            let has_state = executables.iter().all(|node| run.events[event].node != Some(node.0 as usize));
+            let changes = if has_state { changed(&course, start.clone(), run, event) } else { Vec::new() };
             if !lines.is_empty() || !changes.is_empty() {
                 found.push(Site { event, deed: effect.words(run), lines, changes });
             }

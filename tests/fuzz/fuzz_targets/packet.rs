@@ -1,10 +1,11 @@
 //! Packets for a hosted program: neither decoding nor delivering them panics, and re-encoding preserves them.
-//! Nor does decoding the same bytes as machine code, as an executable or as a fact.
+//! Nor does decoding the same bytes as machine code, as an executable, as a fact or as the protocols in stories.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
+    explain::internal::fuzz_wire(bytes);
     // Hosted programs exist only on this platform.
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     {

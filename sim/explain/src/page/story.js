@@ -99,7 +99,7 @@ function storyDiagram(step, event, lanes) {
 function storyRow(step, lanes) {
   const event = RUNS.failing.events[step.event];
   const line = (kind, texts) => (texts.length ? [element("p", { class: kind }, texts.join(";  "))] : []);
-  const actions = (isTrouble) => step.actions.filter((action) => action.is_trouble === isTrouble).map((action) => action.text);
+  const actions = (isTrouble) => step.actions.filter((action, nth) => action.is_trouble === isTrouble && !step.details[nth]).map((action) => action.text);
   const chips = [];
   if (step.event === DATA.story.differs) chips.push(element("span", { class: "chip warn" }, "first difference"));
   if (DATA.verdict !== "not_converged" && step.events.some((it) => RUNS.failing.evidence.includes(it))) chips.push(element("span", { class: "chip bad" }, "evidence"));

@@ -1,6 +1,8 @@
 //! A failing run with all that is known about its events, and which of them the verdict is about.
 
 use super::episode::Episodes;
+use super::events::Said;
+use super::subject::Subject;
 use super::watch::Watched;
 use crate::causes::Slice;
 use crate::model::{Deed, Effect, Run, matters};
@@ -14,6 +16,9 @@ pub(super) struct Case<'a> {
     pub slice: &'a Slice,
     pub watched: &'a [Watched],
     pub episodes: &'a Episodes,
+    pub subject: &'a Subject,
+    /// Whether the scenario describes its nodes by shell commands.
+    pub is_application: bool,
 }
 
 /// An effect, with its typed call if it is one of the disk.
@@ -21,6 +26,8 @@ pub(super) struct Case<'a> {
 pub(super) struct TypedEffect<'a> {
     pub effect: &'a Effect,
     pub call: Option<&'a DiskCall>,
+    pub said: Option<&'a Said>,
+    pub writes_subject: bool,
 }
 
 impl TypedEffect<'_> {
@@ -34,19 +41,30 @@ impl TypedEffect<'_> {
     }
 
     pub fn is_notable(self) -> bool {
-        matters(self.effect) && !self.is_routine()
+        matters(self.effect) && !self.is_routine() && self.said.is_none_or(|said| !said.text.is_empty())
     }
 }
 
 impl<'a> Case<'a> {
     /// The effects of an event, in order.
     pub fn effects(&self, event: usize) -> impl Iterator<Item = TypedEffect<'a>> + use<'a> {
-        let calls = &self.watched[event].typed.calls;
-        self.run.events[event]
-            .effects
-            .iter()
-            .enumerate()
-            .map(|(nth, effect)| TypedEffect { effect, call: calls.get(&nth) })
+        let typed = &self.watched[event].typed;
+        self.run.events[event].effects.iter().enumerate().map(|(nth, effect)| TypedEffect {
+            effect,
+            call: typed.calls.get(&nth),
+            said: typed.said.get(&nth),
+            writes_subject: typed.subject_writes.contains_key(&nth),
+        })
+    }
+
+    pub fn is_client(&self, event: usize) -> bool {
+        self.run.events[event].process.is_some_and(|process| self.run.processes[process].client)
+    }
+
+    /// Whether the episode that begins with `first` ends an attempt at `finally`.
+    pub fn is_final_check(&self, first: usize) -> bool {
+        let mut effects = self.episodes.events(first).iter().flat_map(|event| &self.run.events[*event].effects);
+        effects.any(|effect| matches!(&effect.deed, Deed::Mark { kind, .. } if kind == scenario::internal::CHECKED))
     }
 
     /// Whether the verdict points at an event of the episode that begins with `first`.

@@ -8,10 +8,13 @@ use kernel::What;
 
 /// A thread that can go on waits at most this long for a processor, in nanoseconds.
 const GAP_MAX: u64 = 5_000_000;
+/// A reply that takes longer begins a new episode.
+const ROUND_TRIP_MAX: u64 = 50_000_000;
 /// A program that never rests begins a new episode after this time.
 const LENGTH_MAX: u64 = 100_000_000;
 
 /// An episode begins with a start, a packet, a signal or a step of the workload, and lasts while the program stays busy.
+/// In a known protocol it includes prompt replies, except the one that brings the subject.
 #[derive(Default)]
 pub(super) struct Episodes {
     /// For each event, the first one of its episode.
@@ -24,23 +27,39 @@ impl Episodes {
     pub fn new(run: &Run, watched: &[Watched]) -> Episodes {
         let mut episodes = Episodes { firsts: Vec::new(), events: vec![Vec::new(); run.events.len()] };
         let mut latest: Vec<Option<usize>> = vec![None; run.processes.len()];
+        let mut last_fault = 0;
         for (index, event) in run.events.iter().enumerate() {
             let mut first = index;
+            if matches!(event.what, What::Crash | What::Halt) {
+                last_fault = index;
+            }
             if let Some(process) = event.process.filter(|_| event.what != What::Drop) {
                 let before = std::mem::replace(&mut latest[process], is_handler(event).then_some(index));
-                if let Some(before) = before.filter(|_| watched[index].is_program && event.what == What::Timer) {
-                    let began = episodes.firsts[before];
-                    let is_busy = event.at <= run.events[before].until + GAP_MAX;
-                    let is_new = watched[index].typed.begins_step() || watched[index].typed.notice.is_some();
-                    if is_busy && event.at <= run.events[began].at + LENGTH_MAX && !is_new {
-                        first = began;
-                    }
+                // A step is told at its beginning, so a reply must not carry it past a crash.
+                let before = before.filter(|before| event.what == What::Timer || *before >= last_fault);
+                if let Some(before) = before.filter(|before| episodes.continues(run, watched, *before, index)) {
+                    first = episodes.firsts[before];
                 }
             }
             episodes.firsts.push(first);
             episodes.events[first].push(index);
         }
         episodes
+    }
+
+    /// Whether an event belongs to the episode of its process's previous event.
+    fn continues(&self, run: &Run, watched: &[Watched], before: usize, index: usize) -> bool {
+        let (event, typed, began) = (&run.events[index], &watched[index].typed, self.firsts[before]);
+        let knows_subject = || self.events[began].iter().any(|event| watched[*event].typed.carries_subject());
+        let gap_max = match &typed.heard {
+            _ if !watched[index].is_program || typed.begins_step() || typed.notice.is_some() => return false,
+            None if event.what == What::Timer => GAP_MAX,
+            Some(said) if said.text.is_empty() || said.is_reply && (!said.has_subject || knows_subject()) => {
+                ROUND_TRIP_MAX
+            }
+            _ => return false,
+        };
+        event.at <= run.events[before].until + gap_max && event.at <= run.events[began].at + LENGTH_MAX
     }
 
     /// The event that stands for the episode of this one.

@@ -1,19 +1,18 @@
 //! Attaches the kernel's typed events to the released model of a run, whose structs cannot gain fields.
 
+use super::output::is_warning;
+use super::subject::Subject;
 use crate::changes::shortened;
 use crate::model::{Event, Run};
 use crate::record::TEXT_MAX;
 use contract::Payload;
-use contract::internal::{PacketKind, ProcessEvent, Style, TAG};
+use contract::internal::{PacketKind, ProcessEvent, Style, TAG, TcpSegment};
 use contract::machine::Notice;
 use contract::plan::Plan;
 use kernel::internal::{Discarded, DiskCall, Narrated};
 use kernel::{FaultKind, What};
 use scenario::legible;
 use std::collections::BTreeMap;
-
-/// The level of a log line comes within this many characters, after its date.
-const LEVEL_WITHIN: usize = 60;
 
 /// What one event of the run carried and caused.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +27,29 @@ pub(super) struct Typed {
     pub inner: Vec<(usize, ProcessEvent)>,
     /// The calls that a power loss undid, latest first.
     pub lost: Vec<LostCall>,
+    /// The TCP packet that arrived and those that were sent, until they are decoded into `heard` and `said`.
+    pub arrived: Option<TcpSegment>,
+    pub segments: BTreeMap<usize, TcpSegment>,
+    pub heard: Option<Said>,
+    pub said: BTreeMap<usize, Said>,
+    /// The writes that have the subject, each with the number of its occurrences.
+    pub subject_writes: BTreeMap<usize, usize>,
+}
+
+/// What a packet says.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Said {
+    /// The text is empty if the packet completes no request or reply.
+    pub text: String,
+    pub has_subject: bool,
+    /// Whether the protocol is known. Only then are the other fields set.
+    pub is_decoded: bool,
+    pub is_reply: bool,
+    pub is_database: bool,
+    /// Whether the same request was sent on this connection before, as a poll is.
+    pub is_repeated: bool,
+    /// The latest request before a reply that has arrived.
+    pub request: String,
 }
 
 #[derive(Clone, Debug)]
@@ -53,7 +75,16 @@ impl Typed {
     }
 
     pub fn is_handshake(&self) -> bool {
-        self.packet == Some(PacketKind::Control)
+        self.packet == Some(PacketKind::Control) || self.heard.as_ref().is_some_and(|said| said.text.is_empty())
+    }
+
+    /// Whether a packet that arrived or was sent has the subject.
+    pub fn carries_subject(&self) -> bool {
+        self.heard.iter().chain(self.said.values()).any(|said| said.has_subject)
+    }
+
+    pub fn prints(&self, subject: &Subject) -> bool {
+        self.inner.iter().any(|(_, event)| matches!(event, ProcessEvent::Output(bytes) if subject.is_in(bytes)))
     }
 
     /// The lines of a program's output that report a problem.
@@ -68,17 +99,26 @@ impl Typed {
 }
 
 /// Adds the next event of `run` to `all`.
-pub(super) fn push(all: &mut Vec<Typed>, run: &Run, plan: &Plan, narration: Vec<Narrated>) {
+pub(super) fn push(all: &mut Vec<Typed>, run: &Run, plan: &Plan, subject: &Subject, narration: Vec<Narrated>) {
     let index = all.len();
     all.push(Typed::default());
     let mut effects = 0;
+    let own = run.events[index].process.map(|process| &plan.processes[process].blueprint);
     for narrated in narration {
         let typed = &mut all[index];
         match narrated {
             Narrated::Message { payload, .. } => {
-                let receiver = run.events[index].process.map(|process| &plan.processes[process]);
-                typed.packet = receiver.and_then(|receiver| receiver.blueprint.packet_kind(&*payload));
+                typed.packet = own.and_then(|own| own.packet_kind(&*payload));
+                typed.arrived = own.and_then(|own| own.tcp_segment(&*payload));
                 typed.message = message_text(&*payload);
+            }
+            Narrated::Sent(payload) => {
+                typed.segments.extend(own.and_then(|own| Some((effects - 1, own.tcp_segment(&*payload)?))));
+            }
+            Narrated::Written(bytes) => {
+                if let count @ 1.. = subject.positions(&bytes).count() {
+                    typed.subject_writes.insert(effects - 1, count);
+                }
             }
             Narrated::Notice(notice) => typed.notice = Some(notice),
             Narrated::Effect(_) => effects += 1,
@@ -138,11 +178,4 @@ pub(super) fn drop_routine_preemptions(all: &mut [Typed]) {
             typed.inner.retain(|(_, event)| !matches!(event, ProcessEvent::Preempted(_)));
         }
     }
-}
-
-/// Whether a line of output reports a problem.
-pub(super) fn is_warning(line: &str) -> bool {
-    let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
-    let mut words = start.split(|c: char| !c.is_alphabetic());
-    words.any(|word| matches!(word, "error" | "warn" | "warning" | "fatal" | "panicked"))
 }

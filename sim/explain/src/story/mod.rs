@@ -1,19 +1,25 @@
 //! Tells a failure as the steps that led to it.
 //!
 //! `watch` repeats the run, collects its typed `events`, and compares each actor's `state` before and after them.
-//! `rank` chooses the steps, `words` and `program` phrase them, and `screen` lays them out.
+//! `rank` chooses the steps, and `trail` puts those first that have the verdict's `subject`.
+//! `words` and `program` phrase them, and `screen` lays them out.
 //! [`text`] has the rest of a [`Report`].
 
 mod case;
+mod conversations;
 mod details;
 mod episode;
 mod events;
+mod output;
 mod program;
 mod rank;
+mod repeats;
 mod screen;
 mod stall;
 mod state;
 mod step;
+mod subject;
+mod trail;
 mod transcript;
 mod watch;
 mod words;
@@ -21,6 +27,7 @@ mod words;
 pub use details::{look, text};
 #[doc(hidden)]
 pub use details::{places, text_around};
+pub use trail::SHOWN;
 #[doc(hidden)]
 pub use transcript::{Divergence, Transcript};
 
@@ -32,17 +39,20 @@ use case::Case;
 use contract::Time;
 use episode::Episodes;
 use scenario::Registry;
+use scenario::engine::{End, Phase};
 use scenario::internal::{Behaviour, Blame, Model, RunResult, RunSetup, Unsimulated};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
 use screen::Room;
 use serde_json::{Value, json};
 use step::Step;
+use subject::Subject;
+use trail::Trail;
 use watch::Watched;
 
-/// The steps on one screen.
-pub const SHOWN: usize = 12;
-/// The lines that they share.
+/// A step with the subject gets this many more lines than the others.
+const SUBJECT_LINES: usize = 2;
+/// The lines that the steps on one screen share.
 const SCREEN_LINES: usize = 40;
 const WAITS_SHOWN: usize = 6;
 /// The steps in the full text and on the page.
@@ -61,6 +71,15 @@ pub struct Story {
     ranked: Vec<usize>,
     watched: Vec<Watched>,
     episodes: Episodes,
+    subject: Subject,
+    trail: Trail,
+    is_application: bool,
+    /// The number of steps on the screen, if that is not [`SHOWN`].
+    shown: Option<usize>,
+    /// What a stalled system keeps doing.
+    repeats: Vec<String>,
+    /// Where a lost value was last seen.
+    last_seen: Option<String>,
     /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
     /// A gap can cause a failure long after its step, which then ranks too low to be told.
@@ -83,7 +102,7 @@ impl Story {
         if !report.failing.verdict.failed() {
             return story;
         }
-        let course = Course::abridged(scenario, registry, drawn);
+        let mut course = Course::abridged(scenario, registry, drawn);
         story.blame = course.end.blame();
         story.unsimulated = course.end.unsimulated().to_vec();
         story.copied_at = course.check().map(|check| check.at);
@@ -93,7 +112,21 @@ impl Story {
         if !report.failing.has_evidence() {
             story.waits = watch::waits(&course);
         }
-        story.ranked = rank::ranked(&story.case(report));
+        let is_stall = *course.end.phase() == Phase::Over(End::NotConverged);
+        if is_stall {
+            story.repeats = repeats::repeats(course.end.world_mut(), &report.failing);
+        }
+        story.is_application = scenario.has_shell_commands();
+        story.subject = Subject::of(&report.failing);
+        let ranked = rank::ranked(&story.case(report));
+        story.trail = Trail::new(&story.case(report), &ranked);
+        let deciding = report.passing.as_ref().and_then(|passing| trail::deciding_fault(&report.failing, &passing.run));
+        story.ranked = story.trail.reorder(&story.case(report), &ranked, deciding);
+        // The other steps of an application are about other orders, and would only distract.
+        story.shown = story.trail.length(&story.ranked, deciding).filter(|_| story.is_application);
+        if is_stall || course.end.judge.violation().is_some_and(|violation| violation.loss) {
+            story.last_seen = story.trail.last_seen(&story.case(report));
+        }
         story.tell(report);
         story
     }
@@ -123,7 +156,14 @@ impl Story {
     }
 
     fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {
-        Case { run: &report.failing, slice: &report.slice, watched: &self.watched, episodes: &self.episodes }
+        Case {
+            run: &report.failing,
+            slice: &report.slice,
+            watched: &self.watched,
+            episodes: &self.episodes,
+            subject: &self.subject,
+            is_application: self.is_application,
+        }
     }
 
     fn tell(&mut self, report: &Report) {
@@ -167,20 +207,23 @@ impl Story {
 
     /// The lines for the steps up to a rank, and for each of those steps the number of its last line.
     fn laid_out(&self, report: &Report, most: usize) -> (Vec<String>, Vec<(usize, usize)>) {
-        let shown: Vec<&Step> = self.steps.iter().filter(|step| step.rank <= most).collect();
+        let last_rank = self.shown.filter(|_| most == SHOWN).unwrap_or(most);
+        let shown: Vec<&Step> = self.steps.iter().filter(|step| step.rank <= last_rank).collect();
         if shown.is_empty() {
             return Default::default();
         }
-        let mut lines = vec![format!("{} (~ changed, > did, ! went wrong):", self.heading(shown.len()))];
-        let size =
-            |room: usize| shown.iter().map(move |it| screen::lines(it, &report.failing, Room::Lines(room)).len());
-        let fits = (3..=SCREEN_LINES).take_while(|room| size(*room).sum::<usize>() <= SCREEN_LINES).last();
-        let room = if most == SHOWN { Room::Lines(fits.unwrap_or(3)) } else { Room::Unlimited };
+        let mut lines =
+            Vec::from_iter(self.repeats.iter().map(|line| screen::cut(&screen::printable(line), screen::WIDTH)));
+        lines.push(format!("{} (~ changed, > did, ! went wrong):", self.heading(shown.len())));
+        let laid_out = |step: &Step, room: Room| screen::lines(step, &report.failing, &self.subject, room);
+        let size = |usual: usize| shown.iter().map(|step| laid_out(step, self.room(step, usual)).len()).sum::<usize>();
+        let usual = (1..=SCREEN_LINES).take_while(|usual| size(*usual) <= SCREEN_LINES).last().unwrap_or(1);
         let mut ends = Vec::new();
         for step in &shown {
-            lines.extend(screen::lines(step, &report.failing, room));
+            lines.extend(laid_out(step, if most == SHOWN { self.room(step, usual) } else { Room::Unlimited }));
             ends.push((step.event, lines.len()));
         }
+        lines.extend(self.last_seen.clone());
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
         lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
         if most == SHOWN && self.waits.len() > WAITS_SHOWN {
@@ -189,6 +232,18 @@ impl Story {
         lines.extend(self.unsimulated.iter().map(|gap| screen::printable(&format!("Not simulated: {gap}"))));
         lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
         (lines, ends)
+    }
+
+    /// The room of a step if an ordinary one has `usual` lines.
+    fn room(&self, step: &Step, usual: usize) -> Room {
+        let mut texts = step.changes.iter().chain([&step.what]).chain(step.actions.iter().map(|action| &action.text));
+        Room::Lines(match step.is_program {
+            true if self.trail.steps.contains(&step.event) => usual.min(screen::PROGRAM_LINES) + SUBJECT_LINES,
+            true if self.trail.steps.is_empty() => usual.clamp(3, screen::PROGRAM_LINES),
+            true => usual.min(2),
+            false if texts.any(|text| self.subject.is_in(text)) => usual + SUBJECT_LINES,
+            false => usual,
+        })
     }
 
     fn heading(&self, shown: usize) -> String {
@@ -225,8 +280,10 @@ impl Story {
             })
         };
         json!({
-            "shown": SHOWN,
+            "shown": self.shown.unwrap_or(SHOWN),
             "waits": self.waits,
+        "repeats": self.repeats.iter().skip(1).map(|line| line.trim()).collect::<Vec<_>>(),
+        "last_seen": self.last_seen,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
             "ranked": self.ranked.iter().map(|event| run.events[*event].number).collect::<Vec<_>>(),
             "since": self.since.as_ref().map(|(commit, divergence)| json!({"commit": commit, "divergence": divergence})),
@@ -241,6 +298,7 @@ impl Story {
             json!({
                 "event": step.event, "events": self.episodes.events(step.event), "rank": step.rank, "who": step.who, "what": step.what, "changes": step.changes,
                 "actions": step.actions, "place": step.place.as_ref().map(place),
+                "details": step.actions.iter().map(|it| it.weight == words::Weight::Detail).collect::<Vec<_>>(),
                 "places": step.places.iter().map(|it| it.as_ref().map(|it| format!("{}:{}", it.file, it.line))).collect::<Vec<_>>(),
                 "state": state.map(|state| shortened(&debug_text::indented(&state, 48), STATE_CHARS)),
             })
@@ -248,7 +306,7 @@ impl Story {
         let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
         let differs = differs.map(|event| self.episodes.first(event));
         json!({
-            "shown": SHOWN, "count": self.ranked.len(), "notes": ([self.waits.clone(), self.comparison()].concat()), "differs": differs,
+            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeats.clone(), Vec::from_iter(self.last_seen.clone()), self.waits.clone(), self.comparison()].concat()), "differs": differs,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
         })
     }

@@ -1,7 +1,8 @@
 //! What a hosted program did in an episode, and how much each part of that tells a reader.
 
 use super::case::{Case, TypedEffect};
-use super::events::is_warning;
+use super::events::Said;
+use super::output::{is_detail, is_warning, raised_at};
 use super::words::{self, Action, Topic, Weight};
 use crate::model::{Deed, Effect};
 use contract::Open;
@@ -28,6 +29,7 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
                 files.insert(&call.target);
             }
         }
+        files.extend(case.effects(index).filter(|it| it.writes_subject).filter_map(|it| Some(&it.call?.target)));
         for call in watched.typed.lost.iter().map(|lost| &lost.call) {
             if read.contains(&call.target) || !matches!(call.operation, Operation::Write(_) | Operation::Truncate(_)) {
                 files.insert(&call.target);
@@ -39,8 +41,13 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
 
 /// The actions of the episode that begins with `first`, in order.
 pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&Target>) -> Vec<Action> {
-    let mut all = Actions::default();
+    let mut all = Actions { is_application: case.is_application, ..Actions::default() };
     for &index in case.episodes.events(first) {
+        if let Some(reply) =
+            case.watched[index].typed.heard.as_ref().filter(|said| index != first && !said.text.is_empty())
+        {
+            all.add_reply(&reply.text);
+        }
         let mut inner = case.watched[index].typed.inner.iter().peekable();
         for (nth, it) in case.effects(index).enumerate() {
             while let Some((_, event)) = inner.next_if(|(effects_before, _)| *effects_before <= nth) {
@@ -49,11 +56,13 @@ pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&Target
             if let Some(weight) = weight(case, index, it, suspects) {
                 all.add_effect(case, index, it, weight);
             }
+            all.is_cut |= it.effect.taken_back;
         }
         for (_, event) in inner {
             all.add_event(event, None);
         }
     }
+    all.flush_output();
     all.list
 }
 
@@ -63,41 +72,86 @@ struct Actions<'r> {
     list: Vec<Action>,
     /// The first of the effects that the last action stands for, and their number.
     series: Option<(TypedEffect<'r>, usize)>,
+    /// The output since the last action. A traceback takes many writes.
+    output: Vec<u8>,
+    /// Whether a crash has undone the rest of the episode.
+    is_cut: bool,
+    is_application: bool,
 }
 
 impl<'r> Actions<'r> {
     fn add_event(&mut self, event: &ProcessEvent, next: Option<&Effect>) {
         self.series = None;
-        let essential = || Action { weight: Weight::Essential, ..Action::plain(event.to_string()) };
-        match event {
-            ProcessEvent::Output(bytes) => {
-                for line in String::from_utf8_lossy(bytes).lines() {
-                    let weight = if is_warning(line) { Weight::Essential } else { Weight::Routine };
-                    self.list.push(Action { weight, ..Action::plain(format!("prints {line:?}")) });
+        if let ProcessEvent::Output(bytes) = event {
+            return self.output.extend(bytes.iter().filter(|_| !self.is_cut));
+        }
+        self.flush_output();
+        let essential = Action { weight: Weight::Essential, ..Action::plain(event.to_string()) };
+        self.list.push(match event {
+            ProcessEvent::Step { .. } => Action { topic: Topic::Step, ..essential },
+            // Each start of a large runtime has many of these, and the story ends with the gaps among them.
+            ProcessEvent::Executed(_) | ProcessEvent::Remark(_) if self.is_application => {
+                Action { weight: Weight::Detail, ..essential }
+            }
+            // A mark follows each preemption, and has its origin.
+            ProcessEvent::Preempted(_) => Action {
+                is_trouble: true,
+                origin: next.map(|mark| mark.origin.clone()).unwrap_or_default(),
+                ..essential
+            },
+            _ => essential,
+        });
+    }
+
+    fn flush_output(&mut self) {
+        let text = String::from_utf8_lossy(&std::mem::take(&mut self.output)).into_owned();
+        let lines = Vec::from_iter(text.lines());
+        for (at, line) in lines.iter().enumerate() {
+            let (text, weight) = match (!is_detail(line)).then(|| raised_at(&lines, at)) {
+                None => (format!("prints {line:?}"), Weight::Detail),
+                Some(Some(place)) => (format!("raises at {place}: {line}"), Weight::Essential),
+                Some(None) => {
+                    (format!("prints {line:?}"), if is_warning(line) { Weight::Essential } else { Weight::Routine })
                 }
+            };
+            self.list.push(Action { weight, ..Action::plain(text) });
+        }
+    }
+
+    /// Puts a reply behind its request, if nothing has come between them.
+    fn add_reply(&mut self, reply: &str) {
+        self.flush_output();
+        match (self.series.take(), self.list.last_mut()) {
+            (Some((TypedEffect { said: Some(Said { is_reply: false, .. }), .. }, _)), Some(request)) => {
+                request.text += &format!(" => {reply}");
             }
-            ProcessEvent::Step { .. } => self.list.push(Action { topic: Topic::Step, ..essential() }),
-            ProcessEvent::Preempted(_) => {
-                // A mark follows each preemption, and has its origin.
-                let origin = next.map(|mark| mark.origin.clone()).unwrap_or_default();
-                self.list.push(Action { is_trouble: true, origin, ..essential() });
-            }
-            _ => self.list.push(essential()),
+            _ => self.list.push(Action {
+                weight: Weight::Essential,
+                topic: Topic::Reply,
+                ..Action::plain(format!("gets the reply {reply}"))
+            }),
         }
     }
 
     fn add_effect(&mut self, case: &Case<'_>, event: usize, it: TypedEffect<'r>, weight: Weight) {
+        self.flush_output();
         let action = Action { weight, ..words::action(case, event, it, 1) };
         match (&mut self.series, self.list.last_mut()) {
-            (Some((first, count)), Some(last)) if !action.is_trouble && is_repetition(case, *first, it) => {
+            (Some((first, count)), Some(last))
+                if (!action.is_trouble || first.effect.taken_back) && is_repetition(case, *first, it) =>
+            {
                 *count += 1;
+                first.writes_subject |= it.writes_subject;
+                let cut = if first.effect.taken_back { words::CUT_OFF } else { "" };
                 last.text = match it.call.map(in_own_terms) {
-                    Some(DiskNote { call, path, .. }) => format!("{call} {path} ({count} times)"),
+                    Some(DiskNote { call, path, .. }) => {
+                        words::with_subject(case, format!("{cut}{call} {path} ({count} times)"), first.writes_subject)
+                    }
                     None => words::action(case, event, *first, *count).text,
                 };
             }
             _ => {
-                self.series = (!action.is_trouble).then_some((it, 1));
+                self.series = (!action.is_trouble || it.effect.taken_back).then_some((it, 1));
                 self.list.push(action);
             }
         }
@@ -114,15 +168,19 @@ fn is_repetition(case: &Case<'_>, first: TypedEffect<'_>, next: TypedEffect<'_>)
         let Deed::Send { to, fate, .. } = effect.deed else { return None };
         to.zip(case.watched[fate?].typed.packet.filter(|kind| matches!(kind, PacketKind::Stream { .. })))
     };
-    stream(first.effect).is_some_and(|first| Some(first) == stream(next.effect))
+    first.said.or(next.said).is_none() && stream(first.effect).is_some_and(|first| Some(first) == stream(next.effect))
 }
 
 /// `None` for an effect that tells nothing.
 fn weight(case: &Case<'_>, index: usize, it: TypedEffect<'_>, suspects: &BTreeSet<&Target>) -> Option<Weight> {
     let Some(call) = it.call else {
         return it.is_notable().then(|| match &it.effect.deed {
+            Deed::Mark { kind, .. } if is_bookkeeping(case, kind) => Weight::Detail,
+            Deed::Mark { kind, .. } if kind == scenario::internal::CHECKED => Weight::Essential,
+            Deed::Send { .. } if it.said.is_some_and(|said| said.is_repeated) => Weight::Suspect,
+            Deed::Send { .. } if it.said.is_some() => Weight::Essential,
             Deed::Mark { text, .. } if case.is_cited(index, text) => Weight::Essential,
-            Deed::Send { fate: Some(fate), .. } if case.watched[*fate].typed.is_handshake() => Weight::Routine,
+            Deed::Send { fate: Some(fate), .. } if case.watched[*fate].typed.is_handshake() => Weight::Detail,
             _ => Weight::Ordinary,
         });
     };
@@ -143,6 +201,13 @@ fn weight(case: &Case<'_>, index: usize, it: TypedEffect<'_>, suspects: &BTreeSe
         _ if call.operation.is_change() => Weight::Ordinary,
         _ => Weight::Routine,
     })
+}
+
+/// Whether a fact only repeats that a step has begun or ended, in a failure that is not about such facts.
+fn is_bookkeeping(case: &Case<'_>, kind: &str) -> bool {
+    let is_about_effects =
+        matches!(case.run.verdict.oracle.as_deref(), Some("delivery" | "at_least_once" | "assertions"));
+    is_about_effects && (kind == "delivery.sent" || kind.starts_with("history.") || kind.starts_with("workload."))
 }
 
 /// The call with the paths that the program would use.
@@ -168,10 +233,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn padding_is_abbreviated_and_levels_are_recognised() {
+    fn padding_is_abbreviated() {
         assert_eq!(path("wal/00000000000000000012.wal"), "/wal/0..012.wal");
         assert_eq!(path("key0001"), "/key0001");
-        assert!(is_warning("2026-01-01T00:00:00Z  WARN db: slow") && is_warning("Error: no space"));
-        assert!(!is_warning("INFO db: 0 errors"));
     }
 }

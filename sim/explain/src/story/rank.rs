@@ -9,6 +9,7 @@ use super::stall;
 use super::watch::is_handler;
 use crate::causes::Because;
 use crate::model::{Deed, Event};
+use contract::machine::Notice;
 use kernel::internal::{Operation, Target};
 use kernel::{FaultKind, What};
 use scenario::legible;
@@ -107,7 +108,7 @@ impl Case<'_> {
         Some(self.episodes.first(*sender))
     }
 
-    fn has_preemption(&self, first: usize) -> bool {
+    pub(super) fn has_preemption(&self, first: usize) -> bool {
         self.episodes.events(first).iter().any(|event| self.watched[*event].typed.is_preempted())
     }
 
@@ -120,11 +121,12 @@ impl Case<'_> {
             return 1.0;
         }
         let has = |wanted: fn(&Deed) -> bool| self.effects(index).any(|it| wanted(&it.effect.deed) && it.is_notable());
-        let is_client = event.process.is_some_and(|process| run.processes[process].client);
+        let is_client = self.is_client(index);
         match event.what {
             What::Crash | What::Halt | What::Refuse => 1.0,
             What::Strike => f64::from(u8::from(self.is_fault_to_tell(event) || !watched.typed.lost.is_empty())),
             What::Drop | What::Relief => 0.0,
+            _ if watched.typed.notice == Some(Notice::FinalCheck) => 0.0,
             _ if watched.typed.begins_step() || !watched.typed.warnings().is_empty() => 1.0,
             _ if watched.typed.is_preempted() || watched.typed.notice.is_some() => 1.0,
             What::Boot if watched.is_program && event.tag > 1 => 1.0,
@@ -193,13 +195,20 @@ impl Case<'_> {
     }
 
     /// Steps of one kind have the same role and input, change the same fields, and have the same kinds of effects.
-    fn kind(&self, index: usize) -> String {
+    pub(super) fn kind(&self, index: usize) -> String {
         let event = &self.run.events[index];
         let watched = &self.watched[index];
         let mut parts: BTreeSet<String> = watched.changes.iter().map(super::state::Change::field).collect();
         let events = self.episodes.events(index);
         let warnings = events.iter().flat_map(|event| self.watched[*event].typed.warnings());
         parts.extend(warnings.map(|line| line.chars().filter(|c| !c.is_ascii_digit()).take(WARNING_CHARS).collect()));
+        let requests = events.iter().flat_map(|event| self.watched[*event].typed.said.values());
+        parts.extend(
+            requests
+                .filter(|said| said.is_decoded && !said.is_reply)
+                .filter_map(|said| said.text.split_whitespace().next())
+                .map(str::to_owned),
+        );
         for effect in events.iter().flat_map(|event| &self.run.events[*event].effects) {
             parts.insert(match &effect.deed {
                 Deed::Send { kind, .. } => kind.to_string(),

@@ -1,6 +1,7 @@
 //! Lays steps out as lines of text.
 
 use super::step::Step;
+use super::subject::Subject;
 use super::words::Weight;
 use crate::model::Run;
 use std::cmp::Reverse;
@@ -9,9 +10,12 @@ use std::cmp::Reverse;
 pub(super) const WIDTH: usize = 120;
 const INDENT: &str = "         ";
 /// The most lines for a step of a program, which would fill any room with routine calls.
-const PROGRAM_LINES: usize = 4;
+pub(super) const PROGRAM_LINES: usize = 4;
 /// The room for the number of items that are left out.
 const MORE: usize = " (+999)".len();
+const ITEM_WIDTH: usize = WIDTH - INDENT.len() - 2 - MORE;
+/// A step with more lines than this may take two for a message with the subject.
+const WRAP_ABOVE: usize = 3;
 
 /// How much of a step is shown.
 #[derive(Clone, Copy)]
@@ -23,16 +27,15 @@ pub(super) enum Room {
 }
 
 /// The lines of a step. Users' text may hold anything, so control characters are escaped.
-pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
+pub(super) fn lines(step: &Step, run: &Run, subject: &Subject, room: Room) -> Vec<String> {
     let event = &run.events[step.event];
     let head =
         format!("{:>7}  {:.3}s {}", event.number, event.at as f64 / 1e9, [&*step.who, &step.what].join(" ").trim());
     let head = printable(&head);
     let place = step.place.as_ref().map(|place| format!("{}:{}", short_path(&place.file), place.line));
-    let changes: Vec<String> = step.changes.iter().map(|change| printable(change)).collect();
     let Room::Lines(most) = room else {
         let mut lines = vec![place.map_or(head.clone(), |place| format!("{head}  {place}"))];
-        lines.extend(changes.iter().map(|change| format!("{INDENT}~ {change}")));
+        lines.extend(step.changes.iter().map(|change| format!("{INDENT}~ {}", printable(change))));
         for (action, place) in step.actions.iter().zip(&step.places) {
             let sign = if action.is_trouble { '!' } else { '>' };
             let place = place.as_ref().map(|place| format!("  {}:{}", short_path(&place.file), place.line));
@@ -40,32 +43,42 @@ pub(super) fn lines(step: &Step, run: &Run, room: Room) -> Vec<String> {
         }
         return lines;
     };
-    let most = match (step.is_program, step.is_evidence) {
-        (false, _) => most,
-        (true, false) => most.min(PROGRAM_LINES),
-        // It is often a whole recovery.
-        (true, true) => 2 * most.min(PROGRAM_LINES),
-    };
-    let mut lines = match place {
-        Some(place) => {
-            let place = tail_of(&place);
-            let width = WIDTH.saturating_sub(place.chars().count() + 2).max(WIDTH / 2);
-            vec![format!("{:<width$}  {place}", cut(&head, width))]
-        }
-        None => vec![cut(&head, WIDTH)],
+    // The evidence is often a whole recovery.
+    let most = if step.is_program && step.is_evidence { 2 * most.min(PROGRAM_LINES) } else { most };
+    let place = place.as_deref().map(tail_of);
+    let width = place.map_or(WIDTH, |place| WIDTH.saturating_sub(place.chars().count() + 2).max(WIDTH / 2));
+    let mut lines = wrapped(&head, width, if subject.is_in(&step.what) && most > WRAP_ABOVE { 2 } else { 1 }, subject);
+    if let Some(place) = place {
+        lines[0] = format!("{:<width$}  {place}", lines[0]);
+    }
+    for rest in &mut lines[1..] {
+        rest.insert_str(0, &format!("{INDENT}  "));
+    }
+    let item = |text: &str, weight| Item {
+        text: printable(text),
+        weight: if subject.is_in(text) { Weight::Essential } else { weight },
     };
     let items = |is_trouble: bool| {
-        let actions = step.actions.iter().filter(|action| action.is_trouble == is_trouble);
-        actions.map(|action| Item { text: printable(&action.text), weight: action.weight }).collect::<Vec<_>>()
+        let actions = step.actions.iter().filter(|it| it.is_trouble == is_trouble && it.weight > Weight::Detail);
+        actions.map(|action| item(&action.text, action.weight)).collect::<Vec<_>>()
     };
-    let changes = changes.into_iter().map(|text| Item { text, weight: Weight::Ordinary }).collect();
+    let changes = step.changes.iter().map(|text| item(text, Weight::Ordinary)).collect();
     let groups = [('~', changes), ('>', items(false)), ('!', items(true))];
     let groups: Vec<_> = groups.into_iter().filter(|(_, items)| !items.is_empty()).collect();
     for (nth, (sign, items)) in groups.iter().enumerate() {
         let share = (most.saturating_sub(lines.len()) / (groups.len() - nth)).max(1);
-        lines.extend(heaviest(items, share).iter().map(|line| format!("{INDENT}{sign} {line}")));
+        lines.extend(heaviest(items, share, subject).iter().map(|line| format!("{INDENT}{sign} {line}")));
     }
     lines
+}
+
+/// A text on one line of this width, or on two if there are as many.
+fn wrapped(text: &str, width: usize, lines: usize, subject: &Subject) -> Vec<String> {
+    let Some((full, _)) = text.char_indices().nth(width).filter(|_| lines > 1) else {
+        return vec![subject.excerpt(text, width)];
+    };
+    let (first, rest) = text.split_at(text[..full].rfind(' ').filter(|at| *at > full / 2).unwrap_or(full));
+    vec![first.to_owned(), subject.excerpt(rest.trim_start(), ITEM_WIDTH)]
 }
 
 struct Item {
@@ -74,20 +87,22 @@ struct Item {
 }
 
 /// As many of the heaviest items as fit into `most` lines, in their order.
-fn heaviest(items: &[Item], most: usize) -> Vec<String> {
+fn heaviest(items: &[Item], most: usize, subject: &Subject) -> Vec<String> {
     /// No line holds more items.
     const ON_A_LINE: usize = 8;
-    if items.iter().all(|item| item.weight == items[0].weight) {
+    if items.iter().all(|item| item.weight == items[0].weight && !subject.is_in(&item.text)) {
         return packed(&items.iter().map(|item| item.text.clone()).collect::<Vec<_>>(), most);
     }
     let mut chosen: Vec<usize> = (0..items.len()).collect();
-    chosen.sort_by_key(|index| Reverse(items[*index].weight));
+    chosen.sort_by_key(|index| Reverse((items[*index].weight, subject.is_in(&items[*index].text))));
     chosen.truncate(most * ON_A_LINE);
-    let room = WIDTH - INDENT.len() - 2 - MORE;
+    let essentials = items.iter().filter(|item| item.weight == Weight::Essential).count();
+    let lines_of = |item: &Item| if essentials < most && subject.is_in(&item.text) { 2 } else { 1 };
     loop {
         let mut in_order = chosen.clone();
         in_order.sort_unstable();
-        let mut texts: Vec<String> = in_order.iter().map(|index| cut(&items[*index].text, room)).collect();
+        let shown = in_order.iter().map(|index| &items[*index]);
+        let mut texts = Vec::from_iter(shown.flat_map(|item| wrapped(&item.text, ITEM_WIDTH, lines_of(item), subject)));
         if let Some(last) = texts.last_mut().filter(|_| chosen.len() < items.len()) {
             *last += &format!(" (+{})", items.len() - chosen.len());
         }
@@ -165,6 +180,6 @@ mod tests {
     fn the_lightest_items_are_left_out() {
         let item = |letter: &str, weight| Item { text: letter.repeat(50), weight };
         let items = [item("a", Weight::Routine), item("b", Weight::Ordinary), item("c", Weight::Essential)];
-        assert_eq!(heaviest(&items, 1), [format!("{}; {} (+1)", items[1].text, items[2].text)]);
+        assert_eq!(heaviest(&items, 1, &Subject::default()), [format!("{}; {} (+1)", items[1].text, items[2].text)]);
     }
 }

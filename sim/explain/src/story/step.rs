@@ -2,7 +2,7 @@
 
 use super::case::Case;
 use super::program;
-use super::words::{self, Action, Topic};
+use super::words::{self, Action, Topic, Weight};
 use crate::model::Event;
 use kernel::internal::Target;
 use kernel::{Origin, What};
@@ -50,12 +50,25 @@ impl Step {
         if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.topic == Topic::Step) {
             what = format!("takes {}", actions.remove(nth).text);
         }
+        if watched.typed.is_handshake() && actions.first().is_some_and(|action| action.topic == Topic::Reply) {
+            what = actions.remove(0).text;
+        }
+        if case.is_final_check(event) {
+            "runs `finally`".clone_into(&mut what);
+            // The fact has its output.
+            for action in actions.iter_mut().filter(|action| action.topic != Topic::Mark) {
+                action.weight = Weight::Detail;
+            }
+        }
         actions.extend(words::losses(case, event, suspects));
         let is_idle = it.effects.is_empty() && watched.changes.is_empty() && watched.timers_set.is_empty();
         if is_idle && watched.state.is_some() && it.what != What::Boot {
             actions.push(Action::plain("nothing".to_owned()));
         }
-        let places: Vec<_> = actions.iter().map(|action| symbols.of(&action.origin).into_iter().next()).collect();
+        // A line of an interpreter says nothing about its script, and its source is rarely on this machine.
+        let is_telling = |place: &Place| !case.is_application || !place.around(0).is_empty();
+        let places: Vec<_> =
+            actions.iter().map(|action| symbols.of(&action.origin).into_iter().find(is_telling)).collect();
         let place = match watched.handler {
             Some(handler) => handler_line(it, handler, symbols),
             None => telling_line(&actions, &places),

@@ -1,7 +1,9 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
+use super::conversations;
 use super::events::{self, Typed};
 use super::state::{self, Change};
+use super::subject::Subject;
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
@@ -86,6 +88,7 @@ pub(super) fn watch(
     let mut pasts = vec![Past::default(); run.processes.len()];
     let mut all = Vec::new();
     let mut typed = Vec::new();
+    let subject = Subject::of(run);
     for event in &run.events {
         let is_program = is_hosted(&drawn.plan, event);
         let actor = event.process.filter(|_| is_handler(event) && event.number >= first && !is_program);
@@ -95,7 +98,7 @@ pub(super) fn watch(
         }
         engine.follow(course.check(), event.number);
         if engine.world().events() >= event.number {
-            events::push(&mut typed, run, &drawn.plan, take_narration(engine.world_mut(), event.number));
+            events::push(&mut typed, run, &drawn.plan, &subject, take_narration(engine.world_mut(), event.number));
         }
         let watched = actor.map(|process| pasts[process].advance(event, view(engine.world(), process)));
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
@@ -107,8 +110,9 @@ pub(super) fn watch(
             // If a handler panics there, the record ends with it.
             _ = scenario::panics::caught(|| world.step_until(Time(event.at)));
         }
-        events::push(&mut typed, run, &drawn.plan, take_narration(world, event.number));
+        events::push(&mut typed, run, &drawn.plan, &subject, take_narration(world, event.number));
     }
+    conversations::annotate(&mut typed, run, &subject);
     put_rare_changes_first(&mut all);
     events::drop_routine_preemptions(&mut typed);
     all.into_iter().zip(typed).map(|(watched, typed)| Watched { typed, ..watched }).collect()

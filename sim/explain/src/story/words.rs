@@ -1,7 +1,7 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
 use super::case::{Case, TypedEffect};
-use super::events::LostCall;
+use super::events::{LostCall, Said};
 use super::program;
 use super::watch::Watched;
 use crate::changes::shortened;
@@ -15,6 +15,7 @@ use kernel::{DiskNote, Family, Origin, What};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
+pub(super) const CUT_OFF: &str = "cut off by the crash: ";
 /// Characters kept of a value.
 const VALUE_CHARS: usize = 240;
 
@@ -32,10 +33,11 @@ pub(super) struct Action {
     pub topic: Topic,
 }
 
-/// A workload's step becomes a heading, and the line of a mark is the last choice for a step's place.
+/// A workload's step or a reply becomes a heading, and the line of a mark is the last choice for a step's place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Topic {
     Step,
+    Reply,
     Mark,
     Other,
 }
@@ -43,6 +45,8 @@ pub(super) enum Topic {
 /// Which actions of a step are shown if the screen has no room for all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Weight {
+    /// Only the page and the full text show it.
+    Detail,
     Routine,
     Ordinary,
     Suspect,
@@ -69,12 +73,18 @@ pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
         return describe_notice(notice).to_owned();
     }
     match (event.what, &event.message, watched.timer.as_ref().map(|timer| &timer.name)) {
+        (What::Deliver, ..) if watched.typed.is_handshake() => "goes on".to_owned(),
         (What::Deliver, Some(message), _) => {
             let copy = if message.copy { "a copy of " } else { "" };
             let took = event.at.saturating_sub(message.sent);
             let is_delayed = event.met.iter().any(|window| run.windows[*window].kind.family() == Family::Network);
             let late = if is_delayed { format!(" after {}", rounded(took)) } else { String::new() };
-            format!("hears from {}{late}: {copy}{}", name(run, message.from), content(run, event, watched))
+            let text = match &watched.typed.heard {
+                Some(Said { text, request, is_reply: true, .. }) => format!("{text} (reply to {request})"),
+                Some(Said { text, .. }) => text.clone(),
+                None => content(run, event, watched),
+            };
+            format!("hears from {}{late}: {copy}{text}", name(run, message.from))
         }
         (What::Timer, ..) if watched.typed.has_expired() => ProcessEvent::RequestExpired.to_string(),
         (What::Timer, _, Some(None)) if event.effects.is_empty() => "finds no request due".to_owned(),
@@ -118,6 +128,10 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
             continue;
         }
         let mut action = action(case, event, it, 1);
+        // A log's own housekeeping makes room for what the actor has decided.
+        if !action.is_trouble && !it.writes_subject && it.call.is_some_and(is_housekeeping) {
+            action.weight = Weight::Routine;
+        }
         // Names are long, and most calls use the file of the call before.
         let repeated = it.call.filter(|call| Some(&call.target) == last_target && !action.is_trouble);
         if let Some(note) = repeated.map(|call| call.to_note(str::to_owned)).filter(|note| note.path.len() > 2) {
@@ -129,6 +143,18 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
     let own_timers = case.watched[event].timers_set.iter().filter_map(|timer| timer.name.as_ref());
     actions.extend(own_timers.map(|timer| Action::plain(format!("sets {}", timer_name(timer, case.run)))));
     actions
+}
+
+fn is_housekeeping(call: &DiskCall) -> bool {
+    matches!(call.operation, Operation::Create | Operation::Rename(_) | Operation::SyncDir | Operation::Mkdir)
+}
+
+/// Adds to a write that it has the subject.
+pub(super) fn with_subject(case: &Case<'_>, write: String, has_subject: bool) -> String {
+    match case.subject.name().filter(|_| has_subject) {
+        Some(subject) => format!("{write} with {subject}"),
+        None => write,
+    }
 }
 
 /// What a power loss discarded, latest first. Only the latest call of each kind on a suspect file has full weight.
@@ -145,7 +171,10 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
         };
         let number = case.run.events[case.episodes.first(*event)].number;
         let torn = if change.is_torn { " (torn)" } else { "" };
-        let text = format!("{why}: {}, of event {number}{torn}", call_words(case, *event, call));
+        let has_subject =
+            case.watched[*event].is_program && case.watched[*event].typed.subject_writes.contains_key(effect);
+        let call = with_subject(case, call_words(case, *event, call).to_string(), has_subject);
+        let text = format!("{why}: {call}, of event {number}{torn}");
         let origin = case.run.events[*event].effects.get(*effect).map(|it| it.origin.clone()).unwrap_or_default();
         actions.push(Action { is_trouble: true, origin, weight, ..Action::plain(text) });
     }
@@ -164,7 +193,8 @@ pub(super) fn action(case: &Case<'_>, event: usize, it: TypedEffect<'_>, packets
     let mut is_trouble = effect.error().is_some() || effect.missing() > 0;
     let text = match &effect.deed {
         Deed::Send { to, kind, fate, .. } => {
-            let message = fate.map(|end| content(run, &run.events[end], &case.watched[end]));
+            let message = it.said.map(|said| said.text.clone());
+            let message = message.or_else(|| fate.map(|end| content(run, &run.events[end], &case.watched[end])));
             is_trouble = fate.is_some_and(|end| run.events[end].what == What::Drop);
             let lost = if is_trouble && !effect.taken_back { "lost: " } else { "" };
             let count = if packets > 1 { format!("{packets} packets ") } else { String::new() };
@@ -173,7 +203,8 @@ pub(super) fn action(case: &Case<'_>, event: usize, it: TypedEffect<'_>, packets
         Deed::Disk(note) => it.call.map_or_else(|| note.clone(), |call| call_words(case, event, call)).to_string(),
         Deed::Mark { text, .. } => format!("states {text}"),
     };
-    let text = if effect.taken_back { format!("cut off by the crash: {text}") } else { text };
+    let text = with_subject(case, text, it.writes_subject && case.watched[event].is_program);
+    let text = if effect.taken_back { format!("{CUT_OFF}{text}") } else { text };
     let topic = if matches!(effect.deed, Deed::Mark { .. }) { Topic::Mark } else { Topic::Other };
     Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), topic, ..Action::plain(text) }
 }

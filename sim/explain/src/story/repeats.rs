@@ -1,0 +1,86 @@
+//! Finds what a stalled system keeps doing. A stall is often a refusal that repeats, and the ranking favours what is rare.
+
+use super::output::is_warning;
+use crate::debug_text::without_main;
+use crate::model::{Deed, Run};
+use contract::internal::ProcessEvent;
+use contract::{DiskError, Duration};
+use kernel::internal::{Narrated, keep_narration, take_narration};
+use kernel::{Note, World};
+use scenario::legible;
+use scenario::panics::{self, without_numbers};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// The stalled world runs on for this long, or for this many events.
+const WATCHED: Duration = Duration::from_secs(10);
+const EVENTS_MAX: u64 = 20_000;
+const LINES_MAX: usize = 5;
+
+struct Repeat {
+    who: String,
+    example: String,
+    count: usize,
+}
+
+/// The facts, failed calls, warnings and exits that recur in the system's roles, the kind that began last first.
+pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
+    let (first, until) = (world.events() + 1, world.now() + WATCHED);
+    keep_narration(world, first..first + EVENTS_MAX);
+    let mut all = BTreeMap::<(String, String), Repeat>::new();
+    while world.events() < first + EVENTS_MAX {
+        let before = world.events();
+        let is_over = !matches!(panics::caught(|| world.step_until(until)), Ok(None));
+        for line in world.last_events((world.events() - before) as usize) {
+            let is_system = run.processes.iter().any(|process| process.name == line.process && !process.client);
+            let is_exit = line.what == kernel::What::Halt.word();
+            for (kind, example) in
+                take_narration(world, line.event).iter().filter(|_| is_system).flat_map(|it| traits(it, is_exit))
+            {
+                let new = Repeat { who: without_main(&line.process).to_owned(), example, count: 0 };
+                all.entry((without_numbers(&line.process), kind)).or_insert(new).count += 1;
+            }
+        }
+        if is_over {
+            break;
+        }
+    }
+    let mut all = Vec::from_iter(all.into_iter().filter(|(_, repeat)| repeat.count > 1));
+    all.sort_by_cached_key(|((_, kind), _)| Reverse(first_stated(run, kind)));
+    let lines = all
+        .into_iter()
+        .take(LINES_MAX)
+        .map(|(_, Repeat { who, example, count })| format!("  {who}, {count} times: {example}"));
+    let lines = Vec::from_iter(lines);
+    let heading =
+        if lines.is_empty() { "No fact, error or exit repeats at the end." } else { "What still repeats at the end:" };
+    [vec![heading.to_owned()], lines].concat()
+}
+
+/// What a reader would notice, each as its kind and in full.
+fn traits(narrated: &Narrated, is_exit: bool) -> Vec<(String, String)> {
+    let by_text = |text: String| (without_numbers(&text), text);
+    match narrated {
+        Narrated::Effect(Note::Mark { mark, .. }) if !mark.kind.starts_with("system.") => {
+            vec![(mark.kind.to_string(), format!("states {}", legible::short(&mark.to_string())))]
+        }
+        Narrated::Disk(call) if !matches!(call.outcome, Ok(()) | Err(DiskError::NotFound | DiskError::Exists)) => {
+            vec![by_text(call.to_note(str::to_owned).to_string())]
+        }
+        Narrated::Process(ProcessEvent::Remark(why)) if is_exit => {
+            vec![by_text(format!("halts: {}", why.lines().next().unwrap_or_default()))]
+        }
+        Narrated::Process(ProcessEvent::Output(bytes)) => String::from_utf8_lossy(bytes)
+            .lines()
+            .filter(|line| is_warning(line))
+            .map(|line| by_text(format!("prints {line:?}")))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The first event with this kind of fact. Errors and exits count as the latest.
+fn first_stated(run: &Run, wanted: &str) -> usize {
+    let states = |deed: &Deed| matches!(deed, Deed::Mark { kind, .. } if kind == wanted);
+    run.events.iter().position(|event| event.effects.iter().any(|effect| states(&effect.deed))).unwrap_or(usize::MAX)
+}

@@ -1,0 +1,42 @@
+//! Redis's protocol, in its versions 2 and 3.
+
+use super::{Conversation, frames, shown, take_line};
+
+const DEPTH_MAX: usize = 16;
+/// Client libraries send these on each new connection.
+const GREETINGS: [&str; 5] = ["AUTH", "CLIENT", "COMMAND", "HELLO", "INFO"];
+
+pub(super) fn decode(requests: &[u8], replies: &[u8]) -> Option<Conversation> {
+    let requests = frames(requests, |rest| {
+        let count = take_line(rest)?.strip_prefix('*')?.parse().ok()?;
+        let words = take_values(rest, count, DEPTH_MAX)?;
+        Some(if GREETINGS.contains(&&*words.first()?.to_ascii_uppercase()) { String::new() } else { words.join(" ") })
+    });
+    let mut replies = frames(replies, |rest| take_value(rest, DEPTH_MAX));
+    for (_, reply) in requests.iter().zip(&mut replies).filter(|(request, _)| request.text.is_empty()) {
+        reply.text.clear();
+    }
+    (!requests.is_empty()).then_some(Conversation { requests, replies, is_database: true })
+}
+
+fn take_values(rest: &mut &[u8], count: usize, depth: usize) -> Option<Vec<String>> {
+    (0..count).map(|_| take_value(rest, depth.checked_sub(1)?)).collect()
+}
+
+fn take_value(rest: &mut &[u8], depth: usize) -> Option<String> {
+    Some(match take_line(rest)?.split_at_checked(1)? {
+        ("_", _) | ("$" | "*", "-1") => "nil".to_owned(),
+        ("+" | "-" | ":" | "," | "(" | "#", text) => text.to_owned(),
+        ("$" | "=" | "!", length) => {
+            let bytes = rest.split_off(..length.parse().ok()?)?;
+            take_line(rest)?;
+            if bytes.is_empty() { "\"\"".to_owned() } else { shown(bytes) }
+        }
+        ("*" | "~" | ">", count) => format!("[{}]", take_values(rest, count.parse().ok()?, depth)?.join(", ")),
+        ("%", count) => {
+            let values = take_values(rest, count.parse::<usize>().ok()?.checked_mul(2)?, depth)?;
+            format!("{{{}}}", Vec::from_iter(values.chunks(2).map(|pair| pair.join(": "))).join(", "))
+        }
+        _ => return None,
+    })
+}
