@@ -67,6 +67,10 @@ impl<'a> Controls<'a> {
         if unhurried != original && !self.is_ample(&unhurried) {
             return false;
         }
+        // Each control would start a whole application, and one that serves fewer steps is evidence enough.
+        if work == unhurried && candidate.has_shell_commands() {
+            return true;
+        }
         // A bug that needs no fault may fail the control too. Then the smaller controls of `is_ample` have to do.
         self.passes(&work) || (work == unhurried && !self.passes(&original))
     }

@@ -95,6 +95,13 @@ impl<'a> Failure<'a> {
         Some((failure, failing))
     }
 
+    /// Whether the verdict names an id from the description of this step.
+    pub fn is_about(&self, step: &kernel::Step) -> bool {
+        const ID_DIGITS: usize = 7;
+        let mut numbers = self.verdict.facts.iter().take(1).flat_map(|fact| fact.split(|c: char| !c.is_ascii_digit()));
+        numbers.any(|number| number.len() >= ID_DIGITS && step.words.contains(number))
+    }
+
     /// Whether the time for convergence ran out.
     pub fn is_stall(&self) -> bool {
         self.stall.is_some()

@@ -21,7 +21,8 @@ const PASSING_MAX: usize = 4;
 
 /// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
 pub fn choose(limit: &RunLimit, origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) -> Vec<String> {
-    let mut kinds = lead_up(shrunk, registry, seed);
+    // Every run of an application has the facts that the simulator reports for it, and its runs are costly.
+    let mut kinds = if shrunk.has_shell_commands() { Vec::new() } else { lead_up(shrunk, registry, seed) };
     if kinds.is_empty() {
         return Vec::new();
     }

@@ -138,6 +138,9 @@ impl<'a> Search<'a> {
 
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
+        if self.current.has_shell_commands() {
+            self.reduce_application();
+        }
         // Faults that came after the failure must not take over when its own are removed.
         self.restrict(|fault| !fault.scripted, |_| false);
         self.drop_liveness_checks();
@@ -160,6 +163,18 @@ impl<'a> Search<'a> {
         let last = unconfirmed[..stuck].last().filter(|it| self.trials.failure.confirms(&it.scenario));
         self.resume(last.unwrap_or(start));
         self.first_result(start)
+    }
+
+    /// A run of an application takes seconds, mostly for restarts. So it gets bold guesses, and occurrences go first.
+    fn reduce_application(&mut self) {
+        self.reported_step("timeline", events, Search::cut_after_culprit);
+        self.restrict(|fault| !fault.scripted, |_| false);
+        if self.failing.injections.iter().filter(|it| !it.decision.message).count() > 1 {
+            self.reduce(&dimension::OCCURRENCES);
+        }
+        self.reported_step("script", unscripted, script::script);
+        self.reported_step("steps", |search| search.failing.steps.len(), Search::keep_culprit);
+        self.reduce(&dimension::STEPS);
     }
 
     /// Reduces what makes all later runs cheaper.

@@ -5,11 +5,10 @@
 
 use super::dimension::STEPS;
 use super::search::Search;
-use super::step_list::{LISTED_MAX, is_same, is_same_process, time};
+use super::step_list::{LISTED_MAX, is_same, is_same_process, time, with_steps};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{Span, Step};
-use scenario::internal::Model;
 
 /// Draws and times are simplified only if at most so many steps remain. Each costs several runs.
 const SIMPLIFIED_MAX: usize = 24;
@@ -43,12 +42,6 @@ impl Search<'_> {
         changed |= edit(self, round_times);
         changed
     }
-}
-
-fn with_steps(base: &Model, steps: &[Step]) -> Model {
-    let mut scenario = base.clone();
-    scenario.set_steps(Some(steps));
-    scenario
 }
 
 /// Adopts a change of the list, if the failure remains and its run gets no longer.

@@ -3,7 +3,8 @@
 //! Neither goes well alone. Without its crash a workload gets further, and without its step a crash meets other work.
 
 use super::search::Search;
-use super::step_list::time;
+use super::step_list::{LISTED_MAX, time, with_steps};
+use super::trial::Failing;
 use scenario::internal::Model;
 
 #[derive(Clone, Copy)]
@@ -44,6 +45,48 @@ impl Search<'_> {
         changed
     }
 
+    /// Guesses that the failure needs only the steps up to the one that its verdict names, and one fault near that step.
+    /// Otherwise it keeps all earlier faults, which gives the same run up to there.
+    pub fn cut_after_culprit(&mut self) -> bool {
+        const TRIED_MAX: usize = 3;
+        /// A worker may get to the step after this many nanoseconds.
+        const AFTERMATH: u64 = 200_000_000;
+        let steps = &self.failing.steps;
+        let Some(culprit) = self.culprit() else { return false };
+        let end = steps.get(culprit + 1).map_or(u64::MAX, |next| time(next) + AFTERMATH);
+        let mut base = self.current.clone();
+        base.swarm.liveness = false;
+        base.set_steps(Some(steps));
+        for (slot, fault) in base.faults.iter_mut().enumerate().filter(|(_, fault)| !fault.scripted) {
+            let own = self.failing.injections.iter().filter(|it| it.slot() == slot && !it.decision.message);
+            fault.occurrences = Some(own.map(|it| it.decision.key as u32).collect());
+        }
+        let (mut faults, tail): (Vec<Moment>, Vec<Moment>) =
+            moments_of(&base, &self.failing).into_iter().partition(|it| it.at <= end);
+        faults.retain(|moment| matches!(moment.item, Item::Occurrence { .. }));
+        faults.sort_by_key(|fault| fault.at.abs_diff(time(&steps[culprit])));
+        let only = |kept: usize| without(&base, &[&faults[..kept], &faults[kept + 1..], &tail].concat());
+        let candidates = (0..faults.len().min(TRIED_MAX)).map(only).chain([without(&base, &tail)]);
+        self.adopt_first(u64::MAX, candidates)
+    }
+
+    /// Tries the step that the verdict names alone, and then with its neighbours.
+    pub fn keep_culprit(&mut self) -> bool {
+        let (Some(culprit), steps) = (self.culprit(), &self.failing.steps) else { return false };
+        let choices =
+            [0, 1].map(|around| &steps[culprit.saturating_sub(around)..steps.len().min(culprit + around + 1)]);
+        let fewer = choices.into_iter().filter(|kept| kept.len() < steps.len());
+        let candidates = Vec::from_iter(fewer.map(|kept| with_steps(&self.current, kept)));
+        self.adopt_first(u64::MAX, candidates)
+    }
+
+    /// The step that the verdict names, or else the last one.
+    fn culprit(&self) -> Option<usize> {
+        let steps = &self.failing.steps;
+        let named = steps.iter().position(|step| self.trials.failure.is_about(step));
+        named.or(steps.len().checked_sub(1)).filter(|_| steps.len() <= LISTED_MAX)
+    }
+
     /// The number of steps and occurrences that could be removed.
     pub fn timeline_len(&self) -> usize {
         moments(self).len()
@@ -51,13 +94,17 @@ impl Search<'_> {
 }
 
 fn moments(search: &Search<'_>) -> Vec<Moment> {
+    moments_of(&search.current, &search.failing)
+}
+
+fn moments_of(scenario: &Model, failing: &Failing) -> Vec<Moment> {
     let mut moments = Vec::new();
-    for (index, step) in search.current.steps().unwrap_or_default().iter().enumerate() {
+    for (index, step) in scenario.steps().unwrap_or_default().iter().enumerate() {
         moments.push(Moment { at: time(step), item: Item::Step { index } });
     }
-    for injection in search.failing.injections.iter().filter(|it| !it.decision.message) {
+    for injection in failing.injections.iter().filter(|it| !it.decision.message) {
         let slot = injection.slot();
-        let fault = &search.current.faults[slot];
+        let fault = &scenario.faults[slot];
         if fault.scripted || fault.occurrences.is_some() {
             let item = Item::Occurrence { slot, number: injection.decision.key as u32 };
             moments.push(Moment { at: injection.decision.at, item });
