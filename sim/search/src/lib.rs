@@ -21,6 +21,7 @@ pub mod internal {
     pub use crate::crash_points::base::{BaseRun, CrashTarget};
     pub use crate::run_limit::RunLimit;
     pub use crate::sweep::digest::{Detail, Digest};
+    pub use crate::sweep::nodes::INPUTS;
 }
 #[doc(hidden)]
 pub mod prove;

@@ -1,7 +1,8 @@
-//! Compiles and lints the project that `stormproof new --async` writes, and follows the guide.
+//! Compiles and lints the project that `stormproof new --async` writes, follows the guide, and tries the Antithesis SDKs.
 
 extern crate self as service;
 
+mod antithesis;
 mod guide;
 
 #[path = "../../../sim/runner/src/cli/new/async/service/src/lib.rs"]

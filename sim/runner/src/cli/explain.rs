@@ -128,7 +128,8 @@ fn report(
     };
     let mut report = Report::of_run(scenario, session.registry, drawn, tick);
     let guesses = args.guess || locate::is_requested();
-    if guesses || args.text || args.json {
+    // That search takes hundreds of runs, each of which would start an application anew.
+    if guesses || (args.text || args.json) && !scenario.has_shell_commands() {
         report = report.with_deciding_event(scenario, session.registry, drawn);
     }
     if !guesses {

@@ -20,6 +20,7 @@ mod history;
 mod instrumented;
 mod list;
 mod new;
+mod new_scenario;
 pub(crate) mod omitted;
 mod overview;
 mod progress;
@@ -282,6 +283,7 @@ impl Session<'_, '_> {
 
     /// The scenario and the seed that the command line selects.
     fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Model, u64), Error> {
+        let file_or_token = &stored_run(file_or_token);
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
             return Ok((scenario.sized(token.run.seed).into_owned(), token.run.seed));
@@ -353,6 +355,15 @@ impl Session<'_, '_> {
 
 fn listen_for_interrupt() -> Result<Interrupt, Error> {
     Interrupt::listen().map_err(|error| Error::Infrastructure(format!("cannot listen for Ctrl-C: {error}")))
+}
+
+/// The folder of a failure stands for its smallest scenario, or else for its token. Any other text stays as it is.
+fn stored_run(what: &str) -> String {
+    let minimal = Path::new(what).join(search::sweep::findings::MINIMAL);
+    if minimal.is_file() {
+        return minimal.to_string_lossy().into_owned();
+    }
+    input::read(Path::new(what).join("token")).map_or_else(|_| what.to_owned(), |token| token.trim().to_owned())
 }
 
 /// The file itself, or a folder's scenario files, sorted by name.

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
 use super::dependency::{COPY, Dependency, DependencyArgs};
+use super::new_scenario::{ExistingArgs, new_scenario};
 use super::{Error, Outcome, Session, write_file};
 use clap::Args;
 use scenario::exit::Exit;
@@ -60,27 +61,37 @@ const NAME: &str = "starter";
 
 #[derive(Args)]
 pub struct NewArgs {
-    /// The folder of the project, new or empty. Its last part is the name.
+    /// A new or empty folder for a Rust project, whose last part is the name; or an existing project to test.
+    #[arg(default_value = ".")]
     path: PathBuf,
     /// Makes an ordinary axum service in place of an actor. Simulating it needs Linux with glibc on x86-64.
     #[arg(long = "async")]
     is_async: bool,
     #[command(flatten)]
     dependency: DependencyArgs,
+    #[command(flatten)]
+    existing: ExistingArgs,
 }
 
 /// Writes the project and says what to do next.
 pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
+    if args.existing.applies_to(&args.path) && !args.is_async {
+        return new_scenario(session, &args.path, &args.existing);
+    }
+    let is_empty = args.path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
+    if args.path.exists() && !is_empty {
+        let help = "to test what is in it, add a Procfile, or pass --command NAME=COMMAND for each server";
+        return Err(Error::usage(format!(
+            "{} exists already: name a new or empty folder\nhelp: {help}",
+            args.path.display()
+        )));
+    }
     let whole_path = std::path::absolute(&args.path).unwrap_or_default();
     let name = whole_path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '-';
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_plain) || name == "stormproof" {
         let why = format!("`{name}` cannot be the name of a project: use lowercase letters, digits, `_` and `-`");
         return Err(Error::usage(why));
-    }
-    let is_empty = args.path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
-    if args.path.exists() && !is_empty {
-        return Err(Error::usage(format!("{} exists already: name a new or empty folder", args.path.display())));
     }
     let Dependency { keys, about, files } = Dependency::choose(&args.dependency)?;
     let template = if args.is_async { ASYNC } else { ACTOR };

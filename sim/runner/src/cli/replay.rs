@@ -1,19 +1,25 @@
 //! `stormproof replay`: repeats a run, says whether it still fails the same way, and compares it with a recording.
 
-use super::{Error, Outcome, Session, run};
+use super::{Error, Outcome, Session, run, stored_run};
 use crate::console::Tone;
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
-use scenario::internal::{Blame, Model, RunResult};
+use scenario::host_files::HostFiles;
+use scenario::internal::{Blame, FinishedRun, Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
+use search::internal::INPUTS;
+use search::sweep::findings::MINIMAL;
 use serde_json::json;
 use std::io::Read;
+use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// Another machine has other versions of most libraries, so only this many changed files are named.
+const CHANGED_MAX: usize = 10;
 /// Room for the largest scenario and its samples.
 const RECORDING_BYTES_MAX: usize = 64 << 20;
 /// How the recording of a real node begins, in every version.
@@ -21,7 +27,8 @@ const OF_NODE: &[u8] = b"stormproof inputs";
 
 #[derive(Args)]
 pub struct ReplayArgs {
-    /// The token that a failed run printed, a scenario file with `seed` and `expect.signature`, or a recording.
+    /// The token that a failed run printed, a scenario file with `seed` and `expect.signature`, the folder of a failure,
+    /// or a recording.
     token_or_file: String,
     /// Prints one JSON object and nothing else.
     #[arg(long)]
@@ -46,8 +53,10 @@ struct Earlier {
     /// The digest of its signature; `None` for a run that passed.
     signature: Option<u32>,
     fingerprint: Option<u64>,
-    /// The digests of this machine's files, if a token has them.
+    /// The digests of this machine's files, if a token or the folder of a failure has them.
     host_files: Option<String>,
+    /// The one digest that a token has in place of many.
+    inputs: Option<u32>,
 }
 
 /// Repeats a run and compares the results; for a recording, event by event.
@@ -74,10 +83,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &args.limit.start())?;
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
-    let changed = earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests));
-    for path in changed.unwrap_or_default() {
-        session.console.note(format!("warning: {path} has changed since the token was made, or was not read then"));
-    }
+    warn_of_changed_files(session, &earlier, &finished);
     let (word, sentence) = compare(&earlier, verdict);
     if args.json {
         let mut object = verdict.object();
@@ -116,6 +122,22 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
             .say(format!("an unrelated change can also make one run pass: confirm the fix with a sweep of {origin}"));
     }
     Ok(verdict.exit)
+}
+
+fn warn_of_changed_files(session: &mut Session<'_, '_>, earlier: &Earlier, finished: &FinishedRun) {
+    let mut changed =
+        earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests)).unwrap_or_default();
+    // Bytecode follows its source, and differs between any two installations.
+    changed.retain(|path| !path.contains("/__pycache__/"));
+    for path in changed.iter().take(CHANGED_MAX) {
+        session.console.note(format!("warning: {path} has changed since the token was made, or was not read then"));
+    }
+    if changed.len() > CHANGED_MAX {
+        session.console.note(format!("warning: so have {}", counted(changed.len() - CHANGED_MAX, "other file")));
+    }
+    if earlier.inputs.is_some() && earlier.inputs != finished.verdict.token().inputs {
+        session.console.note("warning: the files that the programs read have changed since the token was made; a replay of the folder from `sweep --out` names them");
+    }
 }
 
 /// Enough of a file to tell its kind.
@@ -159,24 +181,36 @@ fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earl
         None => session.console.note(format!("{path} has changed or is missing; running the text in the recording")),
     }
     let signature = signature.as_deref().map(Token::digest);
-    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint), host_files: None })
+    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint), host_files: None, inputs: None })
 }
 
 fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
+    let what = &stored_run(what);
     if !Token::is_one(what) {
         let scenario = session.load(what)?;
+        let list = Some(Path::new(what))
+            .filter(|it| it.ends_with(MINIMAL))
+            .and_then(|it| input::read(it.with_file_name(INPUTS)).ok());
         let signature = scenario.expect.signature.as_deref().map(Token::digest);
         return Ok(Earlier {
             seed: scenario.seed.unwrap_or(0),
             scenario,
             signature,
             fingerprint: None,
-            host_files: None,
+            host_files: list.map(|list| HostFiles::digests_in(&list)),
+            inputs: None,
         });
     }
     let (scenario, token) = session.named(what)?;
     let Token { seed, signature, fingerprint, .. } = token.run;
-    Ok(Earlier { scenario, seed, signature, fingerprint: Some(fingerprint), host_files: token.host_files })
+    Ok(Earlier {
+        scenario,
+        seed,
+        signature,
+        fingerprint: Some(fingerprint),
+        host_files: token.host_files,
+        inputs: token.inputs,
+    })
 }
 
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's

@@ -9,10 +9,10 @@ use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
 use scenario::exit::Exit;
-use scenario::internal::Model;
+use scenario::internal::{Model, Rehearsal};
 use scenario::program;
 use scenario::units::counted;
-use search::internal::Detail;
+use search::internal::{Detail, RunLimit};
 use search::shrink;
 use search::sweep::findings::{self, FINDINGS_MAX, FirstFailure};
 use search::sweep::interrupt::Interrupt;
@@ -32,8 +32,8 @@ pub struct SweepArgs {
     #[command(flatten)]
     options: Options,
     /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
-    /// signature that holds its smallest scenario, report, token and facts. Replaces the results of an earlier sweep
-    /// there, and no other files.
+    /// signature that holds its smallest scenario, report, token and facts, and the logs and disks of its nodes.
+    /// Replaces the results of an earlier sweep there, and no other files.
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Resumes the sweep whose results are in --out, or starts it if there is none. --time starts from zero again.
@@ -71,6 +71,9 @@ pub struct SweepArgs {
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut scenarios = prepare(session, args)?;
+    for scenario in scenarios.iter().filter(|it| it.has_shell_commands() && it.saved_seed().is_none()) {
+        rehearse(session, scenario, args.options.run_limit)?;
+    }
     let interrupt = listen_for_interrupt()?;
     let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
     if let Some(files) = &options.changed {
@@ -154,6 +157,26 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Model>
         }
     }
     Ok(scenarios)
+}
+
+/// Refuses to sweep an application that does not work even without faults.
+fn rehearse(session: &mut Session<'_, '_>, scenario: &Model, run_limit: Duration) -> Result<(), Error> {
+    let rehearsal = RunLimit::new(run_limit)
+        .watch(scenario, 2, "a run without faults", |alarm| scenario.rehearse(session.registry, alarm));
+    match rehearsal.map_err(Error::usage)? {
+        Rehearsal::Passed => {}
+        Rehearsal::Failed(lines) => {
+            session.console.note(format!("{} fails even without faults: {}", scenario.path, lines.join("\n  ")));
+        }
+        Rehearsal::Broken(lines) => {
+            return Err(Error::usage(format!(
+                "{} does not work even without faults\n  {}",
+                scenario.path,
+                lines.join("\n  ")
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {

@@ -34,8 +34,11 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     assert!(name.starts_with("promise_k1_"), "{name}");
     let files: Vec<_> = entries(found[0].to_str().unwrap());
     let names: Vec<_> = files.iter().map(|file| file.file_name().unwrap().to_str().unwrap()).collect();
-    assert_eq!(names, ["facts.txt", "minimal.toml", "report.html", "token"]);
-    let (facts, page, token) = (read(&files[0]), read(&files[2]), read(&files[3]));
+    assert_eq!(
+        names,
+        ["burst-0", "facts.txt", "minimal.toml", "nodes.txt", "report.html", "teller-0", "teller-1", "token"]
+    );
+    let (facts, page, token) = (read(&files[1]), read(&files[4]), read(&files[7]));
     assert!(
         facts.starts_with("promise/K1") && facts.contains(&format!("stormproof replay {}", token.trim())),
         "{facts}"

@@ -1,4 +1,4 @@
-//! Saves the failures of a sweep: for each signature a folder with its smallest scenario, page, token and facts, and a
+//! Saves the failures of a sweep: for each signature a folder with its smallest scenario, page, token, facts and nodes, and a
 //! regression scenario if requested.
 
 #![allow(clippy::disallowed_methods, reason = "the folders belong to whoever starts the sweep")]
@@ -12,7 +12,7 @@ use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Story, Tracee, locate, page, story};
 use scenario::Registry;
-use scenario::internal::{Blame, Model, RunResult};
+use scenario::internal::{Blame, Model, RunResult, RunSetup};
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
@@ -141,7 +141,16 @@ impl FirstFailure<'_> {
             if let Ok(text) = minimal {
                 std::fs::write(temporary.join(MINIMAL), text)?;
             }
-            let report = self.report(&path, &temporary, minimal.as_ref().ok(), registry, tracee);
+            let subject = match minimal {
+                Ok(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
+                Err(_) => self.verdict.token().to_string(),
+            };
+            let mut report = None;
+            if let Some((scenario, mut drawn)) = self.shown_run(&path, minimal.as_ref().ok(), registry) {
+                report = Some(explain(&scenario, registry, &drawn, || tracee(subject)));
+                drawn.settings.narrate = false;
+                super::nodes::write(&temporary, &scenario, registry, &drawn)?;
+            }
             let facts = self.facts(minimal.as_ref().err(), report.as_ref());
             let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
             std::fs::write(temporary.join(FACTS), text)?;
@@ -176,6 +185,8 @@ impl FirstFailure<'_> {
         if let Some((report, story)) = report {
             if not_shrunk.is_none() {
                 lines.push(format!("The smallest run has {}.", counted(report.failing.verdict.events, "event")));
+                // Its story may be about another value than the original run's.
+                lines.extend(report.failing.verdict.facts.first().filter(|own| !facts.contains(own)).cloned());
             }
             lines.extend(story.screen(report));
             lines.extend(story::places(report));
@@ -183,37 +194,23 @@ impl FirstFailure<'_> {
         lines
     }
 
-    /// Explains the shrunk run, whose scenario is in the folder `temporary` and will be moved to `path`. If there is none,
-    /// explains the original run.
-    fn report(
-        &self,
-        path: &Path,
-        temporary: &Path,
-        minimal: Option<&String>,
-        registry: &Registry,
-        tracee: &dyn Fn(String) -> Option<Tracee>,
-    ) -> Option<(Report, Story)> {
+    /// The shrunk run, whose scenario will be in the folder `path`. If there is none, the original run.
+    fn shown_run(&self, path: &Path, minimal: Option<&String>, registry: &Registry) -> Option<(Model, RunSetup)> {
         if !self.repeats() {
             return None;
         }
-        let file = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
-        let read = minimal.and_then(|text| Model::parse(&file, text, registry).ok());
-        let planned = self.planned(registry).ok()?;
-        let planned = planned.sized(self.verdict.seed);
-        let scenario = read.as_ref().unwrap_or(&planned);
-        let seed = read.as_ref().and_then(|read| read.seed).unwrap_or(self.verdict.seed);
-        let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
-        let subject = match read {
-            Some(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
-            None => self.verdict.token().to_string(),
+        let (scenario, seed) = match minimal {
+            Some(text) => {
+                // The folder does not exist yet, so the paths in the text are resolved as they were while shrinking.
+                let mut shrunk = Model::parse(&self.scenario.path, text, registry).ok()?;
+                shrunk.path = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
+                let seed = shrunk.seed.unwrap_or(self.verdict.seed);
+                (shrunk, seed)
+            }
+            None => (self.planned(registry).ok()?.sized(self.verdict.seed).into_owned(), self.verdict.seed),
         };
-        let mut report = Report::of_run(scenario, registry, &drawn, |_| {});
-        if guesses() {
-            report = report.with_deciding_event(scenario, registry, &drawn).with_spots(tracee(subject).as_ref());
-        }
-        let story = Story::of_run(&report, scenario, registry, &drawn);
-        report.diagnose_disk(scenario, registry);
-        Some((report, story))
+        let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
+        Some((scenario, drawn))
     }
 
     /// Saves the smallest scenario among the regressions, never over another; `None` if this failure is already there.
@@ -246,4 +243,19 @@ impl FirstFailure<'_> {
             self.signature
         ))
     }
+}
+
+fn explain(
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+    tracee: impl FnOnce() -> Option<Tracee>,
+) -> (Report, Story) {
+    let mut report = Report::of_run(scenario, registry, drawn, |_| {});
+    if guesses() {
+        report = report.with_deciding_event(scenario, registry, drawn).with_spots(tracee().as_ref());
+    }
+    let story = Story::of_run(&report, scenario, registry, drawn);
+    report.diagnose_disk(scenario, registry);
+    (report, story)
 }

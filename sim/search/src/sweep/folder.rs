@@ -2,6 +2,7 @@
 
 use super::findings::{FACTS, MINIMAL, REPORT, TOKEN};
 use super::journal::{FAILURES, HEADER, INDEX, RESULTS, SUMMARY, ignore_missing};
+use super::nodes::{self, INPUTS, NODES};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,8 +40,9 @@ pub fn would_remove(folder: &Path, scenario: &Path) -> bool {
 pub fn clear_failures(folder: &Path) -> io::Result<()> {
     for failure in failures(folder) {
         keep_edited_scenario(&failure)?;
+        nodes::clear(&failure)?;
         // The token identifies the folder, so it goes last in case this process is killed.
-        for name in [MINIMAL, REPORT, FACTS, TOKEN] {
+        for name in [NODES, INPUTS, MINIMAL, REPORT, FACTS, TOKEN] {
             ignore_missing(fs::remove_file(failure.join(name)))?;
         }
         remove_if_empty(&failure)?;
@@ -76,8 +78,12 @@ pub fn publish(temporary: &Path, path: &Path) -> io::Result<()> {
     if !path.exists() {
         return fs::rename(temporary, path);
     }
+    for name in nodes::names(temporary) {
+        ignore_missing(nodes::set_aside(path, &name))?;
+        fs::rename(temporary.join(&name), path.join(name))?;
+    }
     // The facts mark the folder as complete, so they go last.
-    for name in [TOKEN, MINIMAL, REPORT, FACTS] {
+    for name in [TOKEN, NODES, INPUTS, MINIMAL, REPORT, FACTS] {
         ignore_missing(fs::rename(temporary.join(name), path.join(name)))?;
     }
     fs::remove_dir(temporary)

@@ -23,6 +23,7 @@ mod inputs;
 pub mod interrupt;
 pub mod journal;
 pub mod night;
+pub(crate) mod nodes;
 mod notices;
 pub mod novelty;
 pub mod options;

@@ -98,6 +98,8 @@ pub struct Tally {
     triggers: BTreeSet<String>,
     obstacle: Obstacle,
     is_about_crashes: bool,
+    /// Whether it starts a whole application, so that only the first failure of each signature is rerun.
+    is_costly: bool,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
@@ -231,6 +233,7 @@ impl Tally {
             triggers: demanded::triggers(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
+            is_costly: scenario.has_shell_commands(),
             is_regression: options.is_regression(scenario),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
@@ -424,7 +427,8 @@ impl Tally {
     /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
     pub(super) fn samples_disk_of(&self, run: &RunResult) -> bool {
         let earlier = run.signature.as_ref().and_then(|signature| self.groups.get(signature));
-        let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE);
+        let has_room =
+            earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE && !self.is_costly);
         run.failed() && has_room && !self.is_negative()
     }
 

@@ -1,5 +1,7 @@
 //! Executables as nodes. The programs are in C, and are built here.
 
+mod applications;
+mod assertions;
 mod gaps;
 mod ipc;
 pub mod linux;

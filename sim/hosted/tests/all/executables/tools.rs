@@ -42,6 +42,23 @@ impl Project {
         project
     }
 
+    /// Adds a file, and its folder.
+    pub fn with(self, path: &str, text: &str) -> Project {
+        let path = self.0.path().join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+        self
+    }
+
+    /// Requires the exit code, and these phrases in the output.
+    #[track_caller]
+    pub fn says(&self, exit: Exit, line: &str, phrases: &[&str]) {
+        let said = self.expect(exit, line);
+        for phrase in phrases {
+            assert!(said.contains(phrase), "{phrase:?} is not in: {said}");
+        }
+    }
+
     /// Returns all output. `@` stands for the folder.
     #[track_caller]
     pub fn expect(&self, exit: Exit, line: &str) -> String {
