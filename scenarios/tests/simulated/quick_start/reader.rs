@@ -19,10 +19,11 @@ use std::process::Command;
 use std::{env, fs};
 
 /// The pages, each with the example that it belongs to. The pages of one example share a folder, in this order.
-pub const CHAPTERS: [(&str, &str); 13] = [
+pub const CHAPTERS: [(&str, &str); 14] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
     ("redis", "book/src/guide/how-a-run-works.md"),
+    ("application", "book/src/guide/applications.md"),
     ("orders", "book/src/guide/executables.md"),
     ("shop", "book/src/guide/tokio.md"),
     ("store", "book/src/guide/stores.md"),

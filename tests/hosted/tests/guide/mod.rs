@@ -44,3 +44,8 @@ fn the_store_example_prints_what_its_pages_show() {
 fn the_counter_example_prints_what_its_pages_show() {
     follow("counter");
 }
+
+#[test]
+fn the_application_example_prints_what_its_pages_show() {
+    follow("application");
+}
