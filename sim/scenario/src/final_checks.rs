@@ -31,6 +31,8 @@ pub(crate) struct FinalChecks {
     due: Option<Time>,
     /// After the decision, a sign that the command for `received` is wrong, and not the application.
     pub complaint: Option<&'static str>,
+    /// After the decision, whether it has passed lists of ids to the oracles.
+    pub has_listed: bool,
     settle: Duration,
     timeout: Duration,
 }
@@ -152,7 +154,11 @@ impl FinalChecks {
         if self.last_done.is_none() {
             state(self.checkers.values().next()?, Mark::new("workload.done"));
         }
-        *self = FinalChecks { complaint: self.complaint(&listing), ..FinalChecks::default() };
+        *self = FinalChecks {
+            complaint: self.complaint(&listing),
+            has_listed: !listing.is_empty(),
+            ..FinalChecks::default()
+        };
         Some(facts)
     }
 

@@ -201,6 +201,10 @@ impl Verdict {
         self.invariant = Some(violation.invariant.to_owned());
         self.facts = vec![violation.facts.clone()];
         self.facts.extend(judge.misnamed().map(|slip| format!("the client may be the cause, because {slip}")));
+        if violation.loss && judge.final_checks.has_listed {
+            let advice = "raise `limits.liveness` if the application is only slow";
+            self.facts.push(format!("that is, `finally.received` never printed it; {advice}"));
+        }
         self.evidence.clone_from(&violation.events);
     }
 

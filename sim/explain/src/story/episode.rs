@@ -14,7 +14,7 @@ const ROUND_TRIP_MAX: u64 = 50_000_000;
 const LENGTH_MAX: u64 = 100_000_000;
 
 /// An episode begins with a start, a packet, a signal or a step of the workload, and lasts while the program stays busy.
-/// In a known protocol it includes prompt replies, except the one that brings the subject.
+/// It includes the prompt replies of a database, except the one that brings the subject.
 #[derive(Default)]
 pub(super) struct Episodes {
     /// For each event, the first one of its episode.
@@ -54,7 +54,10 @@ impl Episodes {
         let gap_max = match &typed.heard {
             _ if !watched[index].is_program || typed.begins_step() || typed.notice.is_some() => return false,
             None if event.what == What::Timer => GAP_MAX,
-            Some(said) if said.text.is_empty() || said.is_reply && (!said.has_subject || knows_subject()) => {
+            Some(said)
+                if said.text.is_empty()
+                    || said.is_reply && said.is_database && (!said.has_subject || knows_subject()) =>
+            {
                 ROUND_TRIP_MAX
             }
             _ => return false,

@@ -63,7 +63,11 @@ pub(super) fn lines(step: &Step, run: &Run, subject: &Subject, room: Room) -> Ve
         actions.map(|action| item(&action.text, action.weight)).collect::<Vec<_>>()
     };
     let changes = step.changes.iter().map(|text| item(text, Weight::Ordinary)).collect();
-    let groups = [('~', changes), ('>', items(false)), ('!', items(true))];
+    let mut groups = [('~', changes), ('>', items(false)), ('!', items(true))];
+    // What a program did after an error is its reaction.
+    if step.is_program && step.actions.first().is_some_and(|action| action.is_trouble) {
+        groups.swap(1, 2);
+    }
     let groups: Vec<_> = groups.into_iter().filter(|(_, items)| !items.is_empty()).collect();
     for (nth, (sign, items)) in groups.iter().enumerate() {
         let share = (most.saturating_sub(lines.len()) / (groups.len() - nth)).max(1);

@@ -80,7 +80,14 @@ impl Trail {
 
     /// Says where the system last had the subject.
     pub fn last_seen(&self, case: &Case<'_>) -> Option<String> {
-        let last = &case.run.events[*self.sightings.iter().rfind(|step| !case.is_client(**step))?];
+        // The node that has passed it on may still log it afterwards, so the last one to get it counts.
+        let gets = |event: &usize| case.watched[*event].typed.heard.as_ref().is_some_and(|said| said.has_subject);
+        let receipt = self
+            .sightings
+            .iter()
+            .rfind(|step| !case.is_client(**step) && case.episodes.events(**step).iter().any(gets))?;
+        let mut events = self.sightings.iter().map(|step| &case.run.events[*step]);
+        let last = events.rfind(|event| event.process == case.run.events[*receipt].process)?;
         let (node, seconds) = (name(case.run, last.process), last.at as f64 / 1e9);
         Some(format!("{} was last seen on {node}, in event {} at {seconds:.3}s.", case.subject.name()?, last.number))
     }

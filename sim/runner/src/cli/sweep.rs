@@ -233,6 +233,9 @@ fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &First
     let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
     let minimal = finding.minimal(failures.as_deref(), session.registry, &options, args.options.run_limit);
     if let Some(folder) = &failures {
+        if finding.scenario.has_shell_commands() {
+            session.console.note("explaining it, which takes about ten more runs");
+        }
         let tracee = |subject| Tracee::of_this(vec![subject]);
         finding.write(folder, &minimal, session.registry, &tracee).map_err(Error::infrastructure)?;
         session.console.note(format!("kept in {}", folder.join(finding.name()).display()));

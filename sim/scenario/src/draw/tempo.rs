@@ -51,7 +51,7 @@ const TEMPOS: [Tempo; 4] = [
 
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
 const FAULTLESS: u64 = 128;
-/// The longest outage of an application that a seed draws, in nanoseconds.
+/// The longest downtime of an application that a seed draws, in nanoseconds.
 const STEP_OUTAGE: u64 = 600_000_000;
 /// A network fault parts its targets from one role only in one seed of this many.
 const ONE_ROLE: u64 = 4;
@@ -132,7 +132,9 @@ impl Tempo {
         let is_crash = matches!(kind, Some(FaultKind::ProcessCrash | FaultKind::PowerLoss));
         let is_delay = kind.is_some_and(|kind| kind == FaultKind::Pause || kind.family() == Family::Network);
         if ask.lasts.is_none() && !is_delay {
-            spec.lasts = ending_at(spec.lasts, STEP_OUTAGE / self.brevity.pow(2));
+            // A fault of the disk must last until the next step writes.
+            spec.lasts =
+                ending_at(spec.lasts, if is_crash { STEP_OUTAGE / self.brevity.pow(2) } else { 2 * STEP_OUTAGE });
         }
         let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none() && ask.every.is_none()) else {
             return false;
