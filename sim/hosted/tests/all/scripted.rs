@@ -50,8 +50,8 @@ impl Cell for Scripted {
     fn inspect(&self) -> String {
         "Scripted".to_owned()
     }
-    fn wants(&self, _: Notice) -> bool {
-        true
+    fn wants(&self, notice: Notice) -> bool {
+        notice != Notice::Healed
     }
     fn notify(&mut self, notice: Notice, host: &mut dyn Host) -> Result<(), Stop> {
         Ok(self.0(Input::Notice(notice), host)?)

@@ -45,7 +45,7 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     );
     assert!(page.starts_with("<!doctype html>") || page.starts_with("<!DOCTYPE html>"), "{}", &page[..40]);
     assert_eq!(command(&registry(), &["replay", token.trim()]).exit, Exit::Violated);
-    assert_eq!(command(&registry(), &["replay", files[1].to_str().unwrap()]).exit, Exit::Violated);
+    assert_eq!(command(&registry(), &["replay", files[2].to_str().unwrap()]).exit, Exit::Violated);
     assert!(!std::path::Path::new(&saved).exists(), "what a negative scenario looks for is no regression");
 }
 

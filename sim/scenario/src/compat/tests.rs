@@ -69,6 +69,7 @@ fn a_declared_key_of_a_repeated_table_is_read_written_and_converted() {
         for key in keys.iter().filter(|key| rows.iter().any(|(name, _)| *name == key.name)) {
             let text = written(&match key.name {
                 "setup_needs" => format!("program.client.setup = ':'\nprogram.client.setup_needs = 'server'\n{CLIENT}"),
+                "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
                 name => format!("{table}{name} = {}", key.expected().1),
             });
             assert!(text.contains(&format!("\n{} = ", key.name)), "no `{}` in\n{text}", key.name);
