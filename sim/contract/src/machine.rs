@@ -72,6 +72,14 @@ pub struct Conditions {
     pub has_quirks: bool,
     /// `swarm.overlap`: other threads run while one waits for the disk.
     pub overlaps_disk_calls: bool,
+    /// `swarm.rests`: the client of an executable may have to wait for its next step.
+    /// Internal.
+    #[doc(hidden)]
+    pub has_rests: bool,
+    /// `swarm.omit`: the steps of an executable may never draw some of their values.
+    /// Internal.
+    #[doc(hidden)]
+    pub omits_values: bool,
     /// These hold for actors too.
     pub disk: DiskGuarantees,
     /// The scenario's key `behaviour`, if it has one.

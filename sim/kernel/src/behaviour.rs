@@ -22,8 +22,10 @@ impl Behaviour {
     pub const SERVERS: Behaviour = Behaviour(5);
     /// Executables report the assertions of the Antithesis SDKs, and keep no bytecode in mounts. Their errors enter signatures.
     pub const APPLICATIONS: Behaviour = Behaviour(6);
+    /// The processes of an executable are paused at accesses to shared memory, and seeds vary the pace and the mix of its steps.
+    pub const RACES: Behaviour = Behaviour(7);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::APPLICATIONS;
+    pub const LATEST: Behaviour = Behaviour::RACES;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {

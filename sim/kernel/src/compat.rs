@@ -101,6 +101,7 @@ impl FaultSpec {
             variant: self.variant(),
             after,
             operations: self.operations(),
+            before: None,
             peers,
             chance_ppm,
             amount,

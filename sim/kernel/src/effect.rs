@@ -34,6 +34,16 @@ impl EffectKind {
     }
 }
 
+/// One of the next effects of a process, just before which it crashes.
+/// Internal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NextEffect {
+    /// Only effects of this kind count.
+    pub kind: EffectKind,
+    /// The effects of that kind that still happen.
+    pub skipped: u8,
+}
+
 /// One effect and when it happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {

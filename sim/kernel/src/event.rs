@@ -1,6 +1,7 @@
 //! The events that a world schedules.
 
 use crate::draw::Identity;
+use crate::effect::EffectKind;
 use crate::queue::Touch;
 use contract::machine::Notice;
 use contract::timer::Alarm;
@@ -31,7 +32,11 @@ pub(crate) struct DeferredCrash {
     /// The fault slot that scheduled it.
     pub slot: u32,
     /// Effects that still happen before the crash.
-    pub effects_left: u32,
+    pub effects_left: u8,
+    /// If given, only effects of this kind count. Once the crash is due, it is the kind of the effect that it cuts off.
+    pub kind: Option<EffectKind>,
+    /// The effects of each kind that have happened while it waited.
+    pub passed: [u8; EffectKind::ALL.len()],
     /// How long the victim stays down.
     pub down_for: u64,
     /// Whether the whole node loses power.

@@ -7,6 +7,7 @@ pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
 pub use crate::disk::discarded::{Discarded, Exposure};
 pub use crate::disk::profile::DiskProfile;
 pub use crate::disk::weakness::{Weakness, Weaknesses};
+pub use crate::effect::NextEffect;
 pub use crate::narration::{Narrated, describe_notice};
 pub use crate::narrator::{keep_narration, take_narration};
 pub use crate::server_starts::{
@@ -16,7 +17,7 @@ pub use crate::servers::DiskTemplates;
 pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 
-use crate::{Settings, World};
+use crate::{Decision, Settings, World};
 use contract::ProcessId;
 use contract::machine::Notice;
 use contract::plan::Plan;
@@ -50,6 +51,11 @@ pub fn hold_faults(world: &mut World) {
 /// Lets nearly all crashes wait until their victim is at work, because each restart is costly.
 pub fn aim_crashes(world: &mut World) {
     world.work.aims_crashes = true;
+}
+
+/// The effect before which the crash of this decision came, if it waited for one.
+pub fn cut_effect(world: &World, decision: &Decision) -> Option<NextEffect> {
+    world.work.cut_effects.get(&(decision.slot, decision.key)).copied()
 }
 
 /// Asks a program to run its final check, unless it is down or has one under way.

@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "`FaultSpec` documents the fields")]
 
+use crate::effect::NextEffect;
 use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::span::Span;
 use contract::NodeId;
@@ -44,6 +45,8 @@ pub struct Fault {
     pub after: Option<Arc<str>>,
     /// An occurrence comes early once the clients have begun this many operations since the previous one ended.
     pub operations: Option<RangeInclusive<u64>>,
+    /// The effect that a crash waits for. Otherwise each occurrence draws that.
+    pub before: Option<NextEffect>,
     pub peers: Vec<NodeId>,
     pub chance_ppm: u32,
     pub amount: Span,

@@ -160,7 +160,7 @@ impl<'w> ProcessHost<'w> {
     #[inline]
     pub(crate) fn effect(&mut self, what: EffectKind, stamp: u64) {
         if self.deferred_crash.is_some() {
-            self.count_down(stamp);
+            self.count_down(what, stamp);
         }
         if self.world.effects.is_some() {
             self.list(what, stamp);
@@ -175,15 +175,18 @@ impl<'w> ProcessHost<'w> {
     }
 
     #[cold]
-    fn count_down(&mut self, stamp: u64) {
-        let Some(mut crash) = self.deferred_crash.take() else { return };
+    fn count_down(&mut self, what: EffectKind, stamp: u64) {
+        let counts = |crash: &mut DeferredCrash| crash.kind.is_none_or(|kind| kind == what);
+        let Some(mut crash) = self.deferred_crash.take_if(counts) else { return };
         let incarnation = self.world.processes[self.process].incarnation;
         if crash.effects_left == 0 {
+            crash.kind = Some(what);
             // A crash one nanosecond earlier undoes this effect and all later ones.
             let at = stamp.saturating_sub(1).max(self.world.now);
             self.world.queue.push(at, Event::DeferredCrash { process: self.process, incarnation, crash });
         } else {
             crash.effects_left -= 1;
+            crash.passed[what as usize] += 1;
             self.deferred_crash = Some(crash);
         }
         self.world.processes[self.process].deferred_crash = self.deferred_crash;

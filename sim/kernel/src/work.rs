@@ -1,8 +1,9 @@
 //! The state of the clients' work. `inject/pace.rs` drives it.
 
+use crate::effect::NextEffect;
 use contract::history::{COMPLETE, Outcome};
 use contract::{Mark, NodeId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the clients have done so far.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +22,8 @@ pub(crate) struct Work {
     pub is_healed: bool,
     /// Whether nearly all crashes wait for their victim to be at work.
     pub aims_crashes: bool,
+    /// The effect that each crash has cut off, by the slot and the key of its decision.
+    pub cut_effects: BTreeMap<(u32, u64), NextEffect>,
 }
 
 /// Whether a mark shows that the system has served a request.

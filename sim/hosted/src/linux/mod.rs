@@ -18,6 +18,7 @@ mod job_control;
 mod jobs;
 mod lifecycle;
 pub mod net;
+pub mod pauses;
 mod pending;
 mod poll;
 mod prctl;
@@ -28,6 +29,7 @@ mod reports;
 mod sigio;
 mod signalfd;
 pub mod signals;
+mod step_mix;
 mod steps;
 mod strace;
 mod system;
@@ -95,6 +97,7 @@ pub struct Os {
     pub waits: Vec<contract::internal::Wait>,
     pub tasks: tasks::Tasks,
     pub preemption: preemption::Preemption,
+    pub pauses: pauses::Pauses,
     pub busy: busy_wait::BusyWaits,
     /// Whether a planned stop has begun.
     pub is_terminating: bool,
@@ -126,8 +129,9 @@ pub struct Os {
     /// The descriptions of `/dev/healed`, until the faults have ended.
     awaiting_healing: BTreeSet<Handle>,
     facts_read: u64,
-    /// A step from `/dev/steps`, until its first fact says what it does.
-    undescribed_step: Option<u64>,
+    /// A step from `/dev/steps` and the process that took it, until its first fact says what it does.
+    undescribed_step: Option<(u64, u32)>,
+    step_mix: step_mix::StepMix,
     steps_begun: u64,
     /// Random bits that follow from the latest step alone.
     step_label: Option<u64>,
@@ -152,10 +156,14 @@ impl Os {
         let is_minimal = !setup.capabilities.has_full_linux || !outside.behaves_as(Behaviour::SERVERS);
         let first_id = if is_minimal { crate::abi::MAIN_THREAD } else { process::draw_first_id(&mut seeds) };
         threads.first_number = first_id;
+        let can_pause = setup.capabilities.has_processes && outside.behaves_as(Behaviour::RACES);
+        let pauses =
+            pauses::Pauses::new(Random(seeds.bits()), if can_pause { outside.conditions.preemptions } else { 0 });
         let mut os = Os {
             setup: Arc::clone(setup),
             threads,
             preemption,
+            pauses,
             busy: busy_wait::BusyWaits::default(),
             is_terminating: false,
             is_minimal,
@@ -186,6 +194,7 @@ impl Os {
             awaiting_healing: BTreeSet::new(),
             facts_read: 0,
             undescribed_step: None,
+            step_mix: step_mix::StepMix::new(outside.conditions, Random(seeds.bits())),
             steps_begun: 0,
             step_label: None,
             idle_calls: 0,

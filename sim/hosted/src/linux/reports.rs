@@ -3,7 +3,7 @@
 use super::Os;
 use super::descriptors::{Dialect, Object};
 use crate::setup::Command;
-use contract::history::INVOKE;
+use contract::history::{COMPLETE, INVOKE};
 use oracles::internal::{parse_fact, parse_sdk_record};
 use scenario::internal::Blame;
 use std::ffi::CString;
@@ -58,12 +58,15 @@ impl Os {
         match parsed {
             Ok(None) => {}
             Ok(Some(mark)) => {
-                if let Some(step) = self.undescribed_step.take() {
+                if let Some((step, _)) = self.undescribed_step.take() {
                     let words = match (mark.text("action"), mark.get("input")) {
                         (Some(action), Some(input)) if mark.kind == INVOKE => format!("{action} {input}"),
                         _ => mark.to_string(),
                     };
                     self.outside.describe_step(step, &words[..words.floor_char_boundary(SHOWN_BYTES)]);
+                }
+                if mark.kind == COMPLETE {
+                    self.note_operation();
                 }
                 self.outside.mark(mark);
             }

@@ -7,6 +7,7 @@ use crate::outside::Random;
 use contract::Duration;
 use contract::step::NextStep;
 use contract::time::nanos;
+use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
 /// The result of [`StepCall::Next`] if no step is left.
@@ -52,16 +53,22 @@ impl Os {
 
     /// Begins the next step of an executable. Its line is empty if there is none.
     pub(super) fn step_line(&mut self, call: &Call) -> Result<Vec<u8>, Stop> {
-        self.undescribed_step = None;
-        match self.wait_for_step(Duration::ZERO) {
+        let reader = self.process().id;
+        self.undescribed_step.take_if(|(_, taker)| *taker == reader);
+        // Rests end with the faults, so that they cannot make a run miss its deadline.
+        let rests = self.step_mix.has_rests() && self.outside.ask_machine(|machine| (!machine.is_healed()).into()) != 0;
+        let rest = if rests { self.step_mix.rest(self.outside.now) } else { Duration::ZERO };
+        // Another process may have taken the step that this one has waited for.
+        let may_wait = !call.has_waited || self.outside.behaves_as(Behaviour::RACES);
+        match self.wait_for_step(rest) {
             None => return Ok(Vec::new()),
-            Some(wait) if !wait.is_zero() && !call.has_waited => {
+            Some(wait) if !wait.is_zero() && may_wait => {
                 return Err(Stop::Wait { on: Wait::Stall, until: Some(self.outside.now + wait) });
             }
             _ => {}
         }
         let Drawn { step, id, draws } = self.draw_step();
-        self.undescribed_step = Some(step);
+        self.undescribed_step = Some((step, reader));
         let mut line = format!("{{\"id\": {id}");
         for (name, drawn) in draws {
             line += &format!(", {}: {drawn}", serde_json::json!(name));
@@ -79,21 +86,26 @@ impl Os {
     pub(super) fn draw_step(&mut self) -> Drawn {
         let setup = std::sync::Arc::clone(&self.setup);
         let step = self.begin_step();
+        self.step_mix.begin_step();
         if self.reseed(step) {
             self.outside.owed += OWN_EVENT;
         }
         let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
         let draws = setup.draws().map(|(name, bound)| {
-            let drawn = self.entropy.below(*bound as usize) as u64;
+            let drawn = self.step_mix.draw(name, *bound, &mut self.entropy);
             (name.clone(), self.draw(drawn, *bound))
         });
         Drawn { step, id, draws: draws.collect() }
     }
 
     fn time_to_step(&mut self, has_more: bool, usual: u64) -> u64 {
+        // The step that another process has just taken stays open for its description.
+        let ends_step = self.undescribed_step.is_none();
         self.outside.ask_steps(|steps| {
             let Some(steps) = steps else { return if has_more { usual } else { NONE_LEFT } };
-            steps.end();
+            if ends_step {
+                steps.end();
+            }
             match steps.next_step() {
                 NextStep::Any if has_more => usual,
                 NextStep::Listed { wait, .. } => wait.map_or(usual, nanos).min(isize::MAX as u64),
@@ -127,6 +139,7 @@ impl Os {
         self.preemption.begin_step(Random(seeds.bits()));
         self.quirks.random = Random(seeds.bits());
         self.threads.draw_priorities(Random(seeds.bits()));
+        self.pauses.random = Random(seeds.bits());
         true
     }
 }

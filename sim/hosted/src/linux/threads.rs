@@ -197,6 +197,14 @@ impl Threads {
         }
     }
 
+    /// Ends the stall that would last until this time. The thread may have ended, and its id may be another's.
+    pub fn end_stall(&mut self, thread: ThreadId, until: Time) {
+        if self[thread].state == (State::Waiting { on: Wait::Stall, until: Some(until) }) {
+            self[thread].state = State::Ready;
+            self.ready.push(thread);
+        }
+    }
+
     /// As after `SIGSTOP` and `SIGCONT`.
     pub fn continue_all(&mut self) {
         for thread in (0..self.all.len()).map(ThreadId) {

@@ -5,6 +5,7 @@
 //! If the victim ends for another reason first, the crash hits its next incarnation.
 
 use super::Occurrence;
+use crate::effect::NextEffect;
 use crate::event::{DeferredCrash, Event};
 use crate::fault::{FaultKind, FaultVariant, Scope};
 use crate::process::PendingCrash;
@@ -27,15 +28,22 @@ impl World {
         let Some(victim) = self.draw_victim(occurrence) else { return };
         // A fault on many nodes must hit them all in the same instant, and one that waited for a mark right after it.
         let may_defer = self.slots[slot].scope == Scope::Node && fault.after.is_none() && !self.is_sigterm(slot);
-        let is_deferred = (0..if self.work.aims_crashes { 3 } else { 1 }).any(|_| occurrence.coin()) && may_defer;
-        let effects_left = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u32;
-        let power = fault.kind == FaultKind::PowerLoss;
-        let crash = DeferredCrash { slot: slot as u32, effects_left, down_for: lasts, power };
+        let is_drawn = (0..if self.work.aims_crashes { 3 } else { 1 }).any(|_| occurrence.coin());
+        let is_deferred = is_drawn && may_defer || fault.before.is_some();
+        let drawn_effects = (occurrence.rng.next_u64() % DEFERRED_EFFECTS_MAX) as u8;
+        let crash = DeferredCrash {
+            slot: slot as u32,
+            effects_left: fault.before.map_or(drawn_effects, |effect| effect.skipped),
+            kind: fault.before.map(|effect| effect.kind),
+            passed: Default::default(),
+            down_for: lasts,
+            power: fault.kind == FaultKind::PowerLoss,
+        };
         // A fault that occurs once gets no second chance, so it waits for a victim that is down.
         let awaits_restart =
             self.slots[slot].limit == 1 && self.faults.victims(slot).len() == 1 && !self.can_hit(victim, crash);
         if self.has_faithful_faults() && (is_deferred || awaits_restart) {
-            self.defer(victim, crash, self.deferral_max(occurrence));
+            self.defer(victim, crash, self.deferral_max(fault, occurrence));
         } else if is_deferred {
             self.processes[victim].deferred_crash = Some(crash);
         } else {
@@ -47,6 +55,10 @@ impl World {
     pub(crate) fn run_deferred_crash(&mut self, victim: ProcessId, incarnation: u32, crash: DeferredCrash) {
         if !self.faults.is_active() || self.processes[victim].incarnation != incarnation {
             return;
+        }
+        let occurrence = self.decisions().iter().rfind(|it| it.slot == crash.slot).map(|it| (it.slot, it.key));
+        if let Some((occurrence, kind)) = occurrence.zip(crash.kind) {
+            self.work.cut_effects.insert(occurrence, NextEffect { kind, skipped: crash.passed[kind as usize] });
         }
         if self.has_faithful_faults() {
             self.run_pending_crashes(victim, |pending| pending.crash.slot == crash.slot);
@@ -94,9 +106,9 @@ impl World {
         Some(self.faults.triggered_by(occurrence.slot).filter(|process| on_node.contains(process)).unwrap_or(drawn))
     }
 
-    fn deferral_max(&self, occurrence: &Occurrence) -> u64 {
+    fn deferral_max(&self, fault: &Fault, occurrence: &Occurrence) -> u64 {
         if self.slots[occurrence.slot].is_timed() {
-            TIMED_DEFERRAL_MAX
+            if fault.before.is_some() { DEFERRAL_MAX } else { TIMED_DEFERRAL_MAX }
         } else {
             // The victim must be back when the slot's next occurrence begins.
             DEFERRAL_MAX.min(occurrence.gap.saturating_sub(1))

@@ -14,8 +14,9 @@ use crate::file::parse_fault::takes_peers;
 use crate::file::sizes::spare_nodes;
 use crate::file::{FaultEntry, Model};
 use contract::time::{Duration, nanos};
-use kernel::internal::Slot;
+use kernel::internal::{Behaviour, Slot};
 use kernel::{Family, FaultKind, Scope, Span};
+use std::ops::RangeInclusive;
 
 /// How hard the faults of one seed come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +50,13 @@ const TEMPOS: [Tempo; 4] = [
     Tempo { name: "frantic", share: 3, haste: 12, brevity: 4, crowd: 3, occurrences: 10, all: 16, copies: 2, early: 1 },
 ];
 
+/// Executables also have this tempo. Their clients wait during an outage, and a loss needs a write before the crash and a
+/// read after it. So its crashes are short, and each follows a few operations.
+const BRIEF: Tempo =
+    Tempo { name: "brief", share: 6, haste: 3, brevity: 8, crowd: 3, occurrences: 2, all: 16, copies: 1, early: 0 };
+const BRIEF_OUTAGE: Span = Span { least: Duration::from_millis(5), most: Duration::from_millis(50) };
+const BRIEF_OPERATIONS_MAX: u64 = 24;
+
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.
 const FAULTLESS: u64 = 128;
 /// The longest downtime of an application that a seed draws, in nanoseconds.
@@ -61,6 +69,10 @@ impl Model {
     pub fn tempo(&self, seed: u64) -> Option<Tempo> {
         if !self.draws_tempo() {
             return None;
+        }
+        let may_be_brief = self.has_executables() && !self.has_step_command() && self.behaviour() >= Behaviour::RACES;
+        if may_be_brief && below(&mut Draws { seed }.stream("tempo/brief"), 16) < BRIEF.share {
+            return Some(BRIEF);
         }
         let mut left = below(&mut Draws { seed }.stream("tempo"), 16);
         for tempo in TEMPOS {
@@ -110,6 +122,9 @@ impl Tempo {
         if scenario.has_step_command() && self.fit_to_steps(scenario, ask, spec) {
             return;
         }
+        if self == BRIEF && is_crash(ask) && shorten_crash(scenario, ask, spec) {
+            return;
+        }
         if let Some(Span { least, most }) = ask.every {
             spec.every = Span { least, most: least + (most - least) / self.haste as u32 };
             spec.every.most = spec.every.most.max(Duration::from_nanos(1));
@@ -129,21 +144,37 @@ impl Tempo {
     /// Only delays must be long enough for timeouts.
     fn fit_to_steps(self, scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
         let kind = ask.fault_kind();
-        let is_crash = matches!(kind, Some(FaultKind::ProcessCrash | FaultKind::PowerLoss));
+        let is_crash = is_crash(ask);
         let is_delay = kind.is_some_and(|kind| kind == FaultKind::Pause || kind.family() == Family::Network);
         if ask.lasts.is_none() && !is_delay {
             // A fault of the disk must last until the next step writes.
             spec.lasts =
                 ending_at(spec.lasts, if is_crash { STEP_OUTAGE / self.brevity.pow(2) } else { 2 * STEP_OUTAGE });
         }
-        let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none() && ask.every.is_none()) else {
-            return false;
-        };
-        fault.operations.get_or_insert(1..=scenario.limits.requests.div_ceil(if is_crash { 3 } else { 1 }));
-        spec.every =
-            Span { least: scenario.limits.safety / 4, most: scenario.limits.safety / 2 + Duration::from_nanos(1) };
-        true
+        follow_operations(scenario, ask, spec, 1..=scenario.limits.requests.div_ceil(if is_crash { 3 } else { 1 }))
     }
+}
+
+fn is_crash(ask: &FaultEntry) -> bool {
+    matches!(ask.fault_kind(), Some(FaultKind::ProcessCrash | FaultKind::PowerLoss))
+}
+
+/// Gives a crash the tempo [`BRIEF`]. Returns whether that has completed the schedule.
+fn shorten_crash(scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
+    if ask.lasts.is_none() {
+        spec.lasts = BRIEF_OUTAGE;
+    }
+    follow_operations(scenario, ask, spec, 2..=(scenario.limits.requests / 2).clamp(2, BRIEF_OPERATIONS_MAX))
+}
+
+/// Lets the clients' operations pace a fault, and the clock only if they stop. Returns `false` if the file paces it.
+fn follow_operations(scenario: &Model, ask: &FaultEntry, spec: &mut Slot, operations: RangeInclusive<u64>) -> bool {
+    let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none() && ask.every.is_none()) else {
+        return false;
+    };
+    fault.operations.get_or_insert(operations);
+    spec.every = Span { least: scenario.limits.safety / 4, most: scenario.limits.safety / 2 + Duration::from_nanos(1) };
+    true
 }
 
 /// Whether a tempo sets this fault's schedule. An operator's procedures take the time that they take.

@@ -127,6 +127,7 @@ impl Key {
         let (words, example) = self.form.expected();
         match self.name {
             "date" => (words, "\"2027-03-01\"".to_owned()),
+            "before" => (words, "\"sync\"".to_owned()),
             "behaviour" => (words, "1".to_owned()),
             _ => (words, example),
         }

@@ -4,6 +4,7 @@
 pub mod action;
 
 mod application;
+mod call;
 mod date;
 #[doc(hidden)]
 pub mod executable;

@@ -24,6 +24,7 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Model) -> Option<Faul
     refuse(section, kind, "messages", meets_messages, "leave it out", "faults that affect single messages:");
     refuse(section, kind, "peers", takes_peers, "not a link fault", "leave it out; faults of links have peers:");
     let variant = read_variant(section, kind);
+    check_before(section, kind, variant);
     let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.usual_targets(variant));
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
@@ -52,6 +53,20 @@ fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> 
         section.push("variant `dns_failure` has no `peers`".to_owned(), place, "leave it out", help);
     }
     variant
+}
+
+fn check_before(section: &Section<'_>, kind: FaultKind, variant: Option<FaultVariant>) {
+    let is_crash = |kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss);
+    refuse(section, kind, "before", is_crash, "leave it out", "faults that cut off a call:");
+    let Some(place) = section.key_place("before").filter(|_| is_crash(kind)) else { return };
+    let why = if variant == Some(FaultVariant::Sigterm) {
+        "a SIGTERM cuts off no call"
+    } else if section.name("scope").is_some_and(|(scope, _)| scope != "node") {
+        "a fault on several nodes hits them all at once"
+    } else {
+        return;
+    };
+    section.push("this fault has no `before`".to_owned(), place, "leave it out", Some(why.to_owned()));
 }
 
 /// Adds the keys that say when a fault or an action occurs.

@@ -8,6 +8,7 @@
 //! | `name: form => field, "about";` | The key sets a field that the released structs have too. |
 //! | `name: form, "about";` | Code of its own reads and writes the key. |
 
+use super::call::Call;
 use super::date::Date;
 use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
@@ -195,6 +196,10 @@ settings! {
          `knobs` is.";
     overlap as bool: Form::Switch,
         "Lets a program's other threads run while one waits for the disk. On by default if `faults` or `knobs` is.";
+    rests as bool: Form::Switch,
+        "Delays each line of /dev/steps by up to 16 ms in some seeds. On by default if `faults` or `knobs` is.";
+    omit as bool: Form::Switch,
+        "Leaves out some values of an executable's `draws` in some seeds. On by default if `faults` or `knobs` is.";
 
     [budget: BudgetOptions, BUDGET]
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
@@ -268,6 +273,9 @@ repeated! {
     every: Form::Span, "The time from the end of one occurrence to the start of the next.";
     operations as Count: Form::Numbers(1, MANY),
         "Starts an occurrence early, once the clients have begun this many operations since the last one ended.";
+    before as Call: Form::Text,
+        "Lets a crash or power loss wait up to 1 s, and come just before its victim's next `send`, `write`, \
+         `truncate`, `name` (a change of a directory) or `sync`. `sync 3` is the third one.";
     at: Form::Span,
         "When a single occurrence is due, in every seed. A crash or power loss may then wait for the node's next \
          sends or writes, and so miss an idle node, unless `scope` is `zone` or `all`.";

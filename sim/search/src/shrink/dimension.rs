@@ -87,7 +87,7 @@ pub const STEPS: Axis = list(
     },
 );
 
-/// Those of `swarm.quirks`, `swarm.overlap` and `swarm.preempt` that are on.
+/// The keys of `[swarm]` for programs that are on.
 pub(super) const CONDITIONS: Axis = list(
     "conditions",
     |scenario| switch_offs(scenario.conditions()).len(),
@@ -175,8 +175,13 @@ pub const MESSAGES: Axis = list(
 
 /// For each condition that is on, a function that switches it off.
 fn switch_offs(conditions: Conditions) -> Vec<fn(&mut Conditions)> {
-    let all: [fn(&mut Conditions); 3] =
-        [|it| it.has_quirks = false, |it| it.overlaps_disk_calls = false, |it| it.preemptions = 0];
+    let all: [fn(&mut Conditions); 4] = [
+        // Listed steps have their own times and draws, so these two go together.
+        |it| (it.has_rests, it.omits_values) = (false, false),
+        |it| it.has_quirks = false,
+        |it| it.overlaps_disk_calls = false,
+        |it| it.preemptions = 0,
+    ];
     let has_effect = |switch_off: &fn(&mut Conditions)| {
         let mut without = conditions;
         switch_off(&mut without);

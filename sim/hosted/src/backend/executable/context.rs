@@ -13,6 +13,8 @@ pub const END: usize = 54;
 /// Bits of `rflags`.
 pub const SINGLE_STEP: usize = 1 << 8;
 pub const DIRECTION: usize = 1 << 10;
+/// `SEGV_ACCERR`: the page is mapped, but does not allow the access.
+pub const NOT_ALLOWED: i32 = 2;
 const FIRST_FLAGS: usize = 0x202;
 
 /// A copy of the frame that Linux has written for a signal. Index it with the constants `REG_*`.

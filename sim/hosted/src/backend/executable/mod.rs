@@ -4,6 +4,7 @@
 //! loads the program. Linux traps every system call, and the stub hands the registers over. So the program's threads are
 //! only sets of registers, and all decisions are made here and in `linux`.
 
+mod accesses;
 mod calls;
 mod context;
 mod cpuid;

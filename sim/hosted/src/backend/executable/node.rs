@@ -1,6 +1,7 @@
 //! One incarnation of a node that runs an executable: its threads, and what happens when one of them stops.
 
-use super::context::{Cause, Context};
+use super::accesses::Accesses;
+use super::context::{Cause, Context, NOT_ALLOWED};
 use super::segments::Segments;
 use super::signals::Interrupted;
 use super::space::Space;
@@ -26,8 +27,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Measuring the memory in use is slow, so this many ticks pass between measurements.
 const COUNT_EVERY: u32 = 16;
-/// `SEGV_ACCERR`: the page is mapped, but does not allow the access.
-const NOT_ALLOWED: i32 = 2;
 
 pub(crate) struct Node {
     pub(super) os: Os,
@@ -223,6 +222,7 @@ impl Node {
             Event::Call => return self.attempt(thread, Call::of(&thread.context.system_call())),
             Event::Fault(cause) => return self.take_fault(thread, cause),
             Event::Preempted => _ = self.os.attempt(&mut Call::new(private::PREEMPT), &Syscall::Other),
+            Event::Pause(pause) => self.os.pause(pause),
             Event::BusyWait => _ = self.os.attempt(&mut Call::new(private::BUSY_WAIT), &Syscall::Other),
             Event::Cycle(cycle) => {
                 thread.cycle = Some(cycle);
@@ -257,26 +257,52 @@ impl Node {
         let wall = wall.unwrap_or_else(|| nanos(self.os.clock(libc::CLOCK_REALTIME)));
         self.wall = Some((now, wall));
         let readings = self.os.free_readings();
+        let countdown = self.take_countdown(thread);
         let link = &self.spaces[&thread.space].link;
         link.control().wall.store(wall as usize, Relaxed);
         link.control().monotonic.store(nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize, Relaxed);
         link.control().readings.store(readings as usize, Relaxed);
-        let mut slice = TimeSlice::new(link, self.os.preemption.take_countdown(), thread.cycle.take());
+        let mut slice = TimeSlice::new(link, countdown, thread.cycle.take());
         self.os.begin_slice(thread.context[REG_RSP]);
         if self.os.busy.is_stepping() {
             slice = TimeSlice::stepped(link);
         }
+        let mut accesses = if slice.is_free() { self.plan_pause(thread) } else { None };
         let event = loop {
             let space = self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads");
-            match slice.run(&mut space.link, &mut thread.context, &mut self.os.busy) {
+            let mut event = slice.run(&mut space.link, &mut thread.context, &mut self.os.busy);
+            if let Some(accesses) = &mut accesses {
+                let Some(other) = accesses.filter(event, space, &mut slice) else { continue };
+                event = other;
+            }
+            match event {
                 Event::Fault(cause) if is_routine(&mut self.os, space, &mut thread.context, cause) => {}
                 Event::Tick if self.has_memory_left() => {}
                 event => break event,
             }
         };
+        if let Some(accesses) = accesses {
+            accesses.finish(self.space(thread));
+        }
         let left = self.space(thread).link.control().readings.load(Relaxed) as isize;
         self.os.count_readings(readings - left.clamp(0, readings as isize) as u32);
         event
+    }
+
+    /// Single steps are slow. A process with one thread meets others only in shared memory, where pauses do better.
+    /// The incarnations without pauses still let a signal arrive at any instruction.
+    fn take_countdown(&mut self, thread: &Thread) -> u32 {
+        let countdown = self.os.preemption.take_countdown();
+        let has_siblings = || self.threads.values().any(|other| other.space == thread.space);
+        if countdown > 0 && self.os.pauses.are_drawn() && !has_siblings() { 0 } else { countdown }
+    }
+
+    fn plan_pause(&mut self, thread: &Thread) -> Option<Accesses> {
+        if !self.os.pauses.are_possible() || self.spaces.len() < 2 || !self.space(thread).has_shared() {
+            return None;
+        }
+        let pause = self.os.pauses.plan(self.os.outside.now)?;
+        Some(Accesses::count(pause, self.space(thread)))
     }
 
     fn has_memory_left(&mut self) -> bool {

@@ -206,6 +206,30 @@ impl Space {
         }
     }
 
+    /// The mappings that other processes may have too, with their starts.
+    fn shared(&self) -> impl Iterator<Item = (usize, Mapping)> {
+        let files = self.layout.iter().filter(|(_, it)| it.shared().is_some()).map(|(start, it)| (*start, it.clone()));
+        files.chain(self.shared_memory.iter().flat_map(|(start, it)| self.layout.parts(&(*start..start + it.len))))
+    }
+
+    pub fn has_shared(&self) -> bool {
+        self.shared().next().is_some()
+    }
+
+    pub fn is_shared(&self, address: usize) -> bool {
+        self.shared().any(|(start, mapping)| (start..start + mapping.len).contains(&address))
+    }
+
+    /// Makes every access to shared memory fault, or undoes that. A dirty page then faults once more, which does no harm.
+    pub fn hide_shared(&mut self, is_hidden: bool) {
+        let protect = |(start, mapping): (usize, Mapping)| {
+            let protection = if is_hidden { libc::PROT_NONE } else { mapping.real_protection() };
+            call(SYS_mprotect, [start, mapping.len, protection as usize])
+        };
+        let calls = Vec::from_iter(self.shared().map(protect));
+        crate::backend::region::needed(self.link.make(&calls));
+    }
+
     /// Makes the pages of files in a range dirty, if the program may write to them. Returns whether there are any.
     pub fn allow_stores(&mut self, at: usize, len: usize) -> bool {
         let mut pages = at / PAGE * PAGE..at.saturating_add(len).min(USABLE.end).next_multiple_of(PAGE);

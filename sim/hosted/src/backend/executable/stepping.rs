@@ -8,6 +8,7 @@ use crate::abi::remote::Remote;
 use crate::backend::endless::{self, Memory};
 use crate::backend::spin::{Detector, Finding, State};
 use crate::linux::busy_wait::{BusyWaits, Snapshot};
+use crate::linux::pauses::PlannedPause;
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
@@ -30,6 +31,8 @@ pub(super) enum Event {
     /// The thread has faulted, possibly at an emulated instruction or at the first store to a mapped page.
     Fault(Cause),
     Preempted,
+    /// It is about to access shared memory, and must pause first.
+    Pause(PlannedPause),
     /// It is in a loop that only another thread can end.
     Cycle(Cycle),
     /// It has gone round a loop that is known to wait.
@@ -91,6 +94,22 @@ impl TimeSlice {
     /// A slice that begins with the single steps that [`BusyWaits`] has asked for.
     pub fn stepped(link: &Link) -> TimeSlice {
         TimeSlice { mode: Mode::Stepped, ..TimeSlice::new(link, 0, None) }
+    }
+
+    /// Whether nothing steps through it.
+    pub fn is_free(&self) -> bool {
+        self.mode == Mode::Free
+    }
+
+    /// Ends the slice with [`Event::Preempted`] after the next instruction.
+    pub fn step_once(&mut self, link: &Link) {
+        link.control().steps.store(0, Relaxed);
+        self.mode = Mode::Counting;
+    }
+
+    /// Goes on at full speed after [`TimeSlice::step_once`].
+    pub fn resume(&mut self) {
+        self.mode = Mode::Free;
     }
 
     pub fn run(&mut self, link: &mut Link, context: &mut Context, busy: &mut BusyWaits) -> Event {

@@ -310,7 +310,9 @@ impl Os {
         }
         let is_blocking = self.is_blocking(handle, flags);
         let outcome = match self.net[id].kind {
-            Kind::Connection(_) => self.write_tcp(target, from, call.progress, is_blocking),
+            Kind::Connection(_) => {
+                self.write_tcp(target, from, call.progress, is_blocking).inspect(|_| self.note_operation())
+            }
             Kind::Udp(_) => {
                 let to = to.map(|address| self.address(id, address)).transpose()?;
                 return self.net.send_udp(id, from, to, control, &mut self.outside);

@@ -6,6 +6,7 @@ mod gaps;
 mod ipc;
 pub mod linux;
 mod loops;
+mod races;
 mod servers;
 mod slips;
 mod tools;

@@ -180,6 +180,7 @@ impl FaultEntry {
                 fault.variant = *variant;
                 fault.after = after.as_deref().map(Into::into);
                 fault.operations = self.options.operations.map(|Count(it)| it.least..=it.most);
+                fault.before = self.options.before.map(|call| call.0);
                 fault.peers.clone_from(peers);
             }
             _ => slot.kind = SlotKind::Action { name: self.name().into() },

@@ -56,7 +56,7 @@ impl Model {
         format!("behaviour = {}\n{}", self.behaviour().number(), source.trim_start_matches('\u{feff}'))
     }
 
-    /// `behaviour`, `swarm.preempt`, `swarm.quirks`, `swarm.overlap` and the guarantees of `[disk]`, without a seed.
+    /// `behaviour`, the keys of `[swarm]` that concern programs, and the guarantees of `[disk]`, without a seed.
     pub fn conditions(&self) -> Conditions {
         let swarm = &self.options.swarm;
         let mut conditions = self.usual_conditions();
@@ -64,19 +64,22 @@ impl Model {
         conditions.preemptions = if swarm.threads == Some(false) { 0 } else { listed };
         conditions.has_quirks = swarm.quirks.unwrap_or(conditions.has_quirks);
         conditions.overlaps_disk_calls = swarm.overlap.unwrap_or(conditions.overlaps_disk_calls);
-        conditions.behaviour = Some(self.options.top.behaviour.map_or(Behaviour::LATEST.number(), |Version(it)| it));
+        conditions.has_rests = swarm.rests.unwrap_or(conditions.has_rests);
+        conditions.omits_values = swarm.omit.unwrap_or(conditions.omits_values);
         conditions.disk.syncs_new_names = self.options.disk.sync_new_names == Some(true);
         conditions.disk.has_atomic_sectors = self.options.disk.atomic_sectors == Some(true);
         conditions
     }
 
-    /// Sets those of the three keys of `[swarm]` that differ from their defaults, and removes the others.
+    /// Sets those keys of `[swarm]` for programs that differ from their defaults, and removes the others.
     pub fn set_conditions(&mut self, conditions: Conditions) {
         let usual = self.usual_conditions();
         let swarm = &mut self.options.swarm;
         swarm.preempt = Some(conditions.preemptions).filter(|it| *it != usual.preemptions).map(Preemptions);
         swarm.quirks = Some(conditions.has_quirks).filter(|it| *it != usual.has_quirks);
         swarm.overlap = Some(conditions.overlaps_disk_calls).filter(|it| *it != usual.overlaps_disk_calls);
+        swarm.rests = Some(conditions.has_rests).filter(|it| *it != usual.has_rests);
+        swarm.omit = Some(conditions.omits_values).filter(|it| *it != usual.omits_values);
     }
 
     /// Replaces a list of preemptions, which suits only the seed that it was shrunk for.
@@ -104,10 +107,13 @@ impl Model {
     /// The defaults of the conditions, which are all off in a shrunk file of any release.
     fn usual_conditions(&self) -> Conditions {
         let mut conditions = Conditions::default();
+        conditions.behaviour = Some(self.options.top.behaviour.map_or(Behaviour::LATEST.number(), |Version(it)| it));
         if self.swarm.faults || self.swarm.knobs {
             conditions.preemptions = u32::MAX;
             conditions.has_quirks = true;
             conditions.overlaps_disk_calls = true;
+            let varies_steps = Behaviour::of(conditions) >= Behaviour::RACES && self.has_executables();
+            (conditions.has_rests, conditions.omits_values) = (varies_steps, varies_steps);
         }
         conditions
     }

@@ -1,0 +1,50 @@
+//! The key `before` of a crash: the call that it cuts off.
+
+use super::keys::Key;
+use super::value::{Bad, Value, quoted};
+use crate::diagnostic::listed;
+use kernel::EffectKind;
+use kernel::internal::NextEffect;
+use serde::{Deserialize, Serialize};
+use toml::de::DeValue;
+
+/// A value such as `sync` or `sync 3`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Call(pub(crate) NextEffect);
+
+impl From<NextEffect> for Call {
+    fn from(effect: NextEffect) -> Call {
+        Call(effect)
+    }
+}
+
+impl From<Call> for String {
+    fn from(Call(NextEffect { kind, skipped }): Call) -> String {
+        if skipped == 0 { kind.word().to_owned() } else { format!("{} {}", kind.word(), u32::from(skipped) + 1) }
+    }
+}
+
+impl TryFrom<String> for Call {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Call, String> {
+        let (word, nth) = text.trim().split_once(' ').unwrap_or((text.trim(), "1"));
+        let kind = EffectKind::ALL.into_iter().find(|kind| kind.word() == word).ok_or_else(|| {
+            format!("`{word}` is no kind of call; the kinds are {}", listed(EffectKind::ALL.map(EffectKind::word)))
+        })?;
+        let skipped = nth.trim().parse::<u8>().ok().and_then(|nth| nth.checked_sub(1));
+        let skipped = skipped.ok_or_else(|| format!("the number after `{word}` must lie in 1..={}", u8::MAX))?;
+        Ok(Call(NextEffect { kind, skipped }))
+    }
+}
+
+impl Value for Call {
+    fn read(_: &Key, value: &DeValue<'_>) -> Result<Call, Bad> {
+        value.as_str().ok_or(Bad::Type)?.to_owned().try_into().map_err(Bad::Content)
+    }
+
+    fn write(&self, _: &Key) -> String {
+        quoted(&String::from(*self))
+    }
+}
