@@ -10,6 +10,7 @@ mod copies;
 mod excuses;
 mod final_checks;
 mod overtime;
+mod patience;
 mod servers;
 mod steps;
 
@@ -30,6 +31,7 @@ use excuses::Suspect;
 use kernel::internal::Behaviour;
 use kernel::{Progress, World};
 use oracles::Panel;
+use patience::Patience;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -74,6 +76,7 @@ pub struct Engine {
     #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
+    patience: Option<Patience>,
     /// The oracles at a moment of rest in overtime, and the number of clients that were at work then.
     rested: Option<(Panel, usize)>,
     /// The knob that the seed has set to a far end of its range, if any.
@@ -195,6 +198,7 @@ impl Engine {
             explains: true,
             rested: None,
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
+            patience: None,
             warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
@@ -417,7 +421,7 @@ impl Engine {
         // `is_at_rest` ends the run if the lists of files break an invariant.
         if self.is_at_rest() && !self.needs_overtime() {
             self.phase = self.finish();
-        } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget()) {
+        } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget() || self.is_out_of_patience()) {
             self.phase = self.end_overtime().unwrap_or_else(|| self.give_up());
         }
     }

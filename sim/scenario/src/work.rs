@@ -70,6 +70,10 @@ impl Work {
         self.actions.iter().map(|action| &*action.name)
     }
 
+    pub(crate) fn successes(&self) -> u64 {
+        self.actions.iter().map(|action| action.succeeded).sum()
+    }
+
     /// A sentence, if many operations were invoked and none succeeded.
     pub(crate) fn never_done(&self) -> Option<String> {
         let invoked: u64 = self.actions.iter().map(|action| action.invoked).sum();

@@ -21,22 +21,33 @@ pub struct RunLimit {
     limit: Duration,
     watchdog: Watchdog,
     was_exceeded: Arc<AtomicBool>,
+    deadline: Option<Instant>,
 }
 
 impl RunLimit {
     /// Zero allows any time.
     pub fn new(limit: Duration) -> RunLimit {
-        RunLimit { limit, watchdog: Watchdog::start(limit), was_exceeded: Arc::default() }
+        RunLimit { limit, watchdog: Watchdog::start(limit), was_exceeded: Arc::default(), deadline: None }
+    }
+
+    /// The same limit, which also gives up every run at this time.
+    pub(crate) fn until(&self, deadline: Option<Instant>) -> RunLimit {
+        RunLimit { was_exceeded: Arc::default(), deadline, ..self.clone() }
+    }
+
+    /// Whether that time has come.
+    pub(crate) fn is_due(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
     /// Calls `work` with the alarm for a run that starts now. If a handler never returns, the process names `what` and
     /// exits with code 3, once the time of `runs` runs is up.
     pub fn watch<T>(&self, scenario: &Model, runs: u32, what: &str, work: impl FnOnce(Option<Alarm>) -> T) -> T {
-        if self.limit.is_zero() {
-            return work(None);
-        }
-        let guard = self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path));
-        work(Some(alarm(self.limit, &guard)))
+        let guard = (!self.limit.is_zero())
+            .then(|| self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path)));
+        let own = guard.as_ref().map(|guard| alarm(self.limit, guard));
+        let Some(deadline) = self.deadline else { return work(own) };
+        work(Some(Arc::new(move || own.as_ref().is_some_and(|alarm| alarm()) || Instant::now() >= deadline)))
     }
 
     /// Takes a run to its end, or gives it up.

@@ -5,11 +5,12 @@ use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
 use scenario::internal::{DiskNeeds, Model};
+use scenario::token::Token;
 use scenario::units::counted;
 use scenario::{Exit, parallel, units};
 use search::shrink::{self, Options, Progress, Reduction};
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 #[derive(Args)]
@@ -75,7 +76,8 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     if let Some(file) = &args.record {
         record::shrunk(session, file, &shrunk, args.out.as_deref())?;
     }
-    report(session, args, &scenario, &shrunk, started.elapsed());
+    let others = keep_others(session, &shrunk, args.out.as_deref());
+    report(session, args, &scenario, &shrunk, started.elapsed(), &others);
     Ok(Exit::Passed)
 }
 
@@ -88,6 +90,24 @@ fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Model, u6
         session.protect(&scenario)?;
     }
     Ok((scenario, seed))
+}
+
+/// Writes each other failure beside `out`, but over no file. Returns their entries for `--json`.
+fn keep_others(session: &mut Session<'_, '_>, shrunk: &Reduction, out: Option<&Path>) -> Vec<serde_json::Value> {
+    let mut entries = Vec::new();
+    for other in &shrunk.others {
+        let text = other.text();
+        let path = out.map(|out| out.with_extension(format!("{:08x}.toml", Token::digest(&other.signature))));
+        let file = path.filter(|path| path.symlink_metadata().is_ok() || write_file(path, text.as_bytes()).is_ok());
+        let place = match (&file, out) {
+            (Some(file), _) => format!("see {}", file.display()),
+            (None, Some(_)) => "its file could not be written".to_owned(),
+            (None, None) => "--out would keep it".to_owned(),
+        };
+        session.console.note(format!("the search met another failure, `{}`: {place}", other.signature));
+        entries.push(json!({ "signature": other.signature, "file": file, "text": text }));
+    }
+    entries
 }
 
 fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
@@ -105,14 +125,21 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
     console.note(format!("{seconds:>7.1} s  {:>12}  {unit:<12} {before:>6} -> {after}", counted(runs, "run")));
 }
 
-fn report(session: &mut Session<'_, '_>, args: &ShrinkArgs, origin: &Model, shrunk: &Reduction, elapsed: Duration) {
+fn report(
+    session: &mut Session<'_, '_>,
+    args: &ShrinkArgs,
+    origin: &Model,
+    shrunk: &Reduction,
+    elapsed: Duration,
+    others: &[serde_json::Value],
+) {
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
         let Reduction { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
         let mut object = json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
-            "steps": steps, "minimal": minimal, "file": file, "text": text,
+            "steps": steps, "minimal": minimal, "file": file, "text": text, "others": others,
         });
         if let Some(disk) = &shrunk.disk {
             object["disk"] = json!(disk);

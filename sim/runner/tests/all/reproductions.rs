@@ -141,6 +141,59 @@ fn a_run_that_is_only_slow_is_called_so() {
     assert!(!verdict(&scenario, &registry, scenario.seed.unwrap()).failed(), "{text}");
 }
 
+/// Waits for all numbers, and for ever once a teller has restarted. Its reason does not show the progress.
+#[derive(Clone, Default)]
+struct Grudge {
+    kept: u64,
+    starts: u64,
+}
+
+impl Oracle for Grudge {
+    fn name(&self) -> &'static str {
+        "quota"
+    }
+    fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
+        self.kept += u64::from(seen.mark.kind == "fixture.kept");
+        self.starts += u64::from(seen.mark.kind == "fixture.found");
+        Ok(())
+    }
+    fn pending(&self) -> Option<String> {
+        (self.kept < 80 || self.starts > 2).then(|| "more marks".to_owned())
+    }
+    fn judged(&self) -> u64 {
+        self.kept
+    }
+    fn clone_box(&self) -> Box<dyn Oracle> {
+        Box::new(self.clone())
+    }
+}
+
+#[test]
+fn a_candidate_that_works_for_long_without_showing_progress_is_not_taken_for_the_stall() {
+    let registry = with_quota(|| Box::<Grudge>::default());
+    let text = planted("T06", "").replace("\"answered\"", "\"quota\"").replace("count = 2", "count = 2\nrate = 1");
+    let text = text.replace("\"20s\"", "\"3s\"").replace("\"30s\"", "\"200s\"");
+    let scenario = parse(&text.replace("[swarm]", "[swarm]\nliveness = false"), &registry);
+    let Shrunk { after, text, .. } = shrunk(&scenario, &registry, 0);
+    assert!(after.occurrences == 1 && text.contains("# Stuck, not slow"), "{text}");
+}
+
+#[test]
+fn a_stalled_run_with_patience_ends_soon_after_its_last_progress() {
+    let registry = registry();
+    let text = planted("T04", "").replace("\"30s\"", "\"300s\"");
+    let seed = failures(&parse(&text, &registry), &registry, 1)[0].seed;
+    let scenario = scenario::internal::Model::parse("a.toml", &text, &registry).ok().unwrap();
+    let waits = [None, Some(Duration::from_secs(20))].map(|patience| {
+        let mut engine = scenario.engine(&scenario.draw(seed, 1, false).unwrap(), &registry);
+        engine.set_patience(patience);
+        let ended = engine.run();
+        assert_eq!(ended.end, scenario::engine::End::NotConverged);
+        ended.world.now().since(ended.healed_at.unwrap()).as_secs()
+    });
+    assert!(waits[0] == 300 && (20..30).contains(&waits[1]), "{waits:?}");
+}
+
 #[test]
 fn a_failure_in_a_healed_copy_is_shrunk() {
     let open = needs_the_first().replace("every = \"200ms..2s\"\n", "");

@@ -140,6 +140,7 @@ impl Envelope<'_> {
                 && among(&fault.targets, &source.targets)
                 && has_peers_of(source)
                 && source.chance_ppm.is_none_or(|chance| fault.chance_ppm == Some(chance))
+                && source.options.before.is_none_or(|call| fault.options.before == Some(call))
                 && source.amount.is_none_or(|amount| fault.amount == Some(amount))
                 && self.timing(source).allows(fault)
         };

@@ -2,30 +2,36 @@
 
 use super::control::Controls;
 use super::envelope::Envelope;
+use super::others::OtherFailure;
+use super::schedule::Schedule;
 use super::stall::Stall;
 use super::trial::{Failing, Injection};
 use crate::run_limit::RunLimit;
 use contract::NodeId;
+use contract::time::Duration;
+use kernel::internal::cut_effect;
 use scenario::engine::{Alarm, End, Phase};
-use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
+use scenario::internal::{Blame, FinishedRun, Model, RunResult, RunSetup};
 use scenario::run::{self, Keep};
 use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.
 pub const STALL_FACTOR: u32 = 10;
+/// At first, a candidate counts as stalled after this long without progress.
+const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A failure, with the scenario that it must stay within.
 pub struct Failure<'a> {
     pub envelope: Envelope<'a>,
     registry: &'a Registry,
-    limit: &'a RunLimit,
+    /// The limit of the runs that confirm a result.
+    checks: &'a RunLimit,
     controls: Controls<'a>,
     verdict: &'a RunResult,
     stall: Option<Stall>,
-    /// Whether the original run is a stall that outlasts the longer limit. Other stalls are only slow.
-    /// It is `None` if finding that out exceeded the run limit.
-    pub is_stuck: Option<bool>,
+    /// How long a candidate may make no progress; `None` if it runs to the end of `limits.liveness`.
+    pub patience: Option<Duration>,
     /// Whether any process is a hosted program.
     pub has_programs: bool,
     /// Whether any of those is a function, which runs in the memory of the simulator.
@@ -39,6 +45,8 @@ pub struct Failure<'a> {
 pub struct Outcome {
     /// Its run, if that shows the failure.
     pub failing: Option<Failing>,
+    /// Its failure, if that is another one.
+    pub other: Option<OtherFailure>,
     /// The events that it took to find out.
     pub spent: u64,
     /// Whether the alarm ended it.
@@ -60,38 +68,39 @@ impl<'a> Failure<'a> {
         origin: &'a Model,
         start: &Model,
         registry: &'a Registry,
-        limit: &'a RunLimit,
+        schedule: &'a Schedule,
         verdict: &'a RunResult,
     ) -> Option<(Self, Failing)> {
         let drawn = drawn(start)?;
-        let Observed { finished, failing, stalled, .. } = observe(start, registry, &drawn, None);
-        if finished.verdict.signature != verdict.signature {
-            return None;
-        }
+        let mut patience = (verdict.exit == Exit::NotConverged).then(|| within(PATIENCE, start)).flatten();
+        let Observed { finished, failing, stalled, .. } = loop {
+            let observed = observe(start, registry, &drawn, patience, None);
+            if observed.finished.verdict.signature == verdict.signature {
+                break observed;
+            }
+            patience = within(2 * patience?, start);
+        };
         let mut events = verdict.events;
         if failing.copied_at.is_some() {
             // A copy runs only after the run itself has passed, which may take far more events.
             let mut alone = start.clone();
             alone.swarm.liveness = false;
-            events += observe(&alone, registry, &drawn, None).finished.verdict.events;
+            events += observe(&alone, registry, &drawn, None, None).finished.verdict.events;
         }
         let executables = start.nodes_where(|group, _| group.executable().is_some());
         let programs = || drawn.plan.processes.iter().filter(|process| explain::model::is_program(process));
-        let mut failure = Failure {
+        let failure = Failure {
             envelope: Envelope(origin),
             registry,
-            limit,
-            controls: Controls::new(origin, start, registry, limit),
+            checks: &schedule.checks,
+            controls: Controls::new(origin, start, registry, &schedule.search),
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
-            is_stuck: Some(false),
+            patience,
             has_programs: programs().next().is_some(),
             has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
         };
-        if failure.is_stall() {
-            failure.is_stuck = failure.outlasts(start);
-        }
         Some((failure, failing))
     }
 
@@ -108,7 +117,7 @@ impl<'a> Failure<'a> {
     }
 
     /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
-    pub fn test(&self, candidate: &Model, events_max: u64, alarm: Alarm) -> Outcome {
+    pub fn test(&self, candidate: &Model, events_max: u64, alarm: Option<Alarm>) -> Outcome {
         let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
             return Outcome::default();
         };
@@ -116,7 +125,8 @@ impl<'a> Failure<'a> {
         let runs_on = self.verdict.exit == Exit::NotConverged || candidate.swarm.liveness;
         let cut = if runs_on { self.events_max } else { with_slack(events_max).min(self.events_max) };
         drawn.settings.events_max = drawn.settings.events_max.min(cut);
-        let Observed { finished, failing, stalled, is_late } = observe(candidate, self.registry, &drawn, Some(alarm));
+        let Observed { finished, failing, stalled, is_late } =
+            observe(candidate, self.registry, &drawn, self.patience, alarm);
         let stalls_alike = |original: &Stall| {
             stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
         };
@@ -126,24 +136,55 @@ impl<'a> Failure<'a> {
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.stall.as_ref().is_none_or(stalls_alike)
             && self.controls.vouch_for(candidate);
-        Outcome { failing: is_same.then_some(failing), spent: finished.verdict.events, is_late }
+        let other = self.other(candidate, &finished.verdict, &failing);
+        Outcome { failing: is_same.then_some(failing), other, spent: finished.verdict.events, is_late }
     }
 
-    /// Whether a failing candidate is as stuck as the original run. Costs as much as [`STALL_FACTOR`] candidates.
+    /// A stall does not count, because the search cuts runs short.
+    fn other(&self, candidate: &Model, verdict: &RunResult, failing: &Failing) -> Option<OtherFailure> {
+        let signature = verdict.signature.as_ref().filter(|it| Some(*it) != self.verdict.signature.as_ref())?;
+        let is_bug = matches!(verdict.exit, Exit::Violated | Exit::Panicked)
+            && verdict.is_reproducible()
+            && verdict.blame.is_none_or(|blame| blame == Blame::Program)
+            && self.envelope.allows_injections(candidate, &failing.injections)
+            && self.controls.vouch_for(candidate);
+        is_bug.then(|| OtherFailure::new(signature.clone(), candidate, verdict.events))
+    }
+
+    /// Doubles the patience, after it has taken a run that was still at work for a stall.
+    pub fn wait_longer(&mut self) {
+        self.patience = self.patience.and_then(|patience| within(2 * patience, self.envelope.0));
+    }
+
+    /// Whether a failing candidate also fails that way if it gets all of `limits.liveness`.
+    ///
+    /// The file must reproduce the failure, so this run is made even if the time is up.
     pub fn confirms(&self, candidate: &Model) -> bool {
-        self.is_stuck != Some(true) || self.outlasts(candidate) == Some(true)
+        self.patience.is_none()
+            || self
+                .verdict_of(candidate, &self.checks.until(None))
+                .is_some_and(|it| it.signature == self.verdict.signature)
     }
 
     /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge; `None` if that run is given up.
-    fn outlasts(&self, stalled: &Model) -> Option<bool> {
+    pub fn is_stuck(&self, stalled: &Model) -> Option<bool> {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
-        let drawn = drawn(&extended)?;
-        let mut engine = extended.checked_engine(self.registry, &drawn);
-        engine.explains = false;
-        let ended = run::memoizing(drawn.seed, || self.limit.run(&extended, "a longer run", engine));
-        (ended.end != End::Late).then(|| extended.finish(drawn.seed, ended).verdict.failed())
+        self.verdict_of(&extended, self.checks).map(|verdict| verdict.failed())
     }
+
+    fn verdict_of(&self, scenario: &Model, limit: &RunLimit) -> Option<RunResult> {
+        let drawn = drawn(scenario)?;
+        let mut engine = scenario.checked_engine(self.registry, &drawn);
+        engine.explains = false;
+        let ended = run::memoizing(drawn.seed, || limit.run(scenario, "a longer run", engine));
+        (ended.end != End::Late).then(|| scenario.finish(drawn.seed, ended).verdict)
+    }
+}
+
+/// A patience that is shorter than `limits.liveness`.
+fn within(patience: Duration, scenario: &Model) -> Option<Duration> {
+    Some(patience).filter(|patience| *patience < scenario.limits.liveness)
 }
 
 /// The event limit for a run that should take `events`: a failing run continues to the end of its time slice.
@@ -155,17 +196,26 @@ fn drawn(scenario: &Model) -> Option<RunSetup> {
     scenario.draw(scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
 }
 
-fn observe(scenario: &Model, registry: &Registry, drawn: &RunSetup, alarm: Option<Alarm>) -> Observed {
+fn observe(
+    scenario: &Model,
+    registry: &Registry,
+    drawn: &RunSetup,
+    patience: Option<Duration>,
+    alarm: Option<Alarm>,
+) -> Observed {
     let mut engine = scenario.checked_engine(registry, drawn);
     engine.explains = false;
     engine.alarm = alarm;
+    engine.set_patience(patience);
     engine.world_mut().record_steps();
     run::memoizing(drawn.seed, || engine.run_out());
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
     let is_late = *engine.phase() == Phase::Over(End::Late);
     let world = engine.world();
+    let injection =
+        |it: &kernel::Decision| Injection { decision: *it, lasts: world.lasting(it), before: cut_effect(world, it) };
     let failing = Failing {
-        injections: world.decisions().iter().map(|it| Injection { decision: *it, lasts: world.lasting(it) }).collect(),
+        injections: world.decisions().iter().map(injection).collect(),
         events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),
         copied_at: engine.check.as_ref().map(|check| check.at),
         steps: world.taken_steps().into(),

@@ -13,6 +13,7 @@
 //! | tune | `knobs` | knob values that shorten the run |
 //! | strengthen the disk | `disk` | the strongest file system on which it still fails |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
+//! | confirm a stall | `search`, `failure` | candidates end soon after their last progress, so the result gets longer runs |
 //! | write the file | `reached`, `comment` | a commented scenario with the marks that it must reach, checked by running it |
 //!
 //! The result must fail with the bug and pass with the fix, although the search never sees the fix. So a candidate counts
@@ -28,9 +29,11 @@ mod envelope;
 pub(crate) mod explicit;
 mod failure;
 mod knobs;
+mod others;
 mod reached;
 mod redraw;
 mod restart;
+mod schedule;
 mod script;
 mod search;
 mod size;
@@ -42,6 +45,8 @@ mod trial;
 
 pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, measure, shrink, until, with_step_counts};
 pub use dimension::Shape;
+#[doc(hidden)]
+pub use others::OtherFailure;
 pub use size::Size;
 
 use crate::run_limit::RunLimit;
@@ -52,6 +57,7 @@ use failure::Failure;
 use scenario::internal::{Blame, DiskNeeds, FinishedRun, Model, RunSetup};
 use scenario::run::Keep;
 use scenario::{Exit, Registry};
+use schedule::Schedule;
 use search::Search;
 use std::sync::atomic::AtomicBool;
 use trial::Trials;
@@ -117,6 +123,8 @@ pub struct Reduction {
     pub steps: StepCounts,
     /// What the shrunk run needs from its disk.
     pub disk: Option<DiskNeeds>,
+    /// The failures with other signatures that the search has met.
+    pub others: Vec<OtherFailure>,
 }
 
 impl Reduction {
@@ -183,7 +191,8 @@ pub fn reduce_within(
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(|error| usage(error.to_string()))?;
-    let first = first_run(limit, scenario, registry, &drawn)?;
+    let (first, run_time) = Schedule::time(|| first_run(limit, scenario, registry, &drawn));
+    let first = first?;
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
@@ -193,8 +202,9 @@ pub fn reduce_within(
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());
+    let schedule = Schedule::start(limit, options.time, scenario, run_time, first.verdict.exit == Exit::NotConverged);
     let (failure, failing) =
-        Failure::new(scenario, &start, registry, limit, &first.verdict).ok_or_else(|| Refusal {
+        Failure::new(scenario, &start, registry, &schedule, &first.verdict).ok_or_else(|| Refusal {
             exit: Exit::NotDeterministic,
             why: format!(
                 "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
@@ -202,13 +212,18 @@ pub fn reduce_within(
                 path = scenario.path
             ),
         })?;
-    let stall = failure.is_stall().then(|| comment::stall(scenario, failure.is_stuck));
+    let is_stall = failure.is_stall();
     // The idle tail of a stall costs a reader nothing.
-    let before = Size { events: if stall.is_some() { failing.events } else { size.events }, ..size };
+    let before = Size { events: if is_stall { failing.events } else { size.events }, ..size };
     let steps_before = failing.steps.len() as u64;
-    let mut search =
-        Search::new(Trials::new(failure, &failing, options, limit, stop), start, failing, options.effort, on_progress);
-    let minimal = search.run() && !search.trials.has_given_up && !limit.was_exceeded();
+    let mut search = Search::new(
+        Trials::new(failure, &failing, options, &schedule.search, stop),
+        start,
+        failing,
+        options.effort,
+        on_progress,
+    );
+    let minimal = search.run() && !search.trials.has_given_up && !schedule.search.was_exceeded();
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
     let found = Reduction {
@@ -221,11 +236,12 @@ pub fn reduce_within(
         after: Size { events: search.failing.events, ..before },
         runs: search.trials.runs,
         minimal,
-        stall,
+        stall: is_stall.then(|| comment::stall(scenario, search.is_stuck)),
         steps,
         disk: None,
+        others: search.trials.others.into_list(),
     };
-    finish(limit, scenario, registry, found, &taken)
+    finish(&schedule.checks, scenario, registry, found, &taken, search.trials.failure.patience)
 }
 
 /// Makes the run that is to be shrunk. Refuses a failure that its seed does not decide.
@@ -253,6 +269,7 @@ fn finish(
     registry: &Registry,
     mut shrunk: Reduction,
     taken: &[kernel::Step],
+    patience: Option<Duration>,
 ) -> Result<Reduction, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not reproduce the failure: {why}");
@@ -260,7 +277,7 @@ fn finish(
     };
     let unbuilt = |error: PlanError| lost(error.to_string());
     let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
-    shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed);
+    shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed, patience);
     // The comments say when each crash came, so they need the events.
     let drawn = shrunk.scenario.draw(seed, Keep::ALL.trace, false).map_err(unbuilt)?;
     let mut last = shrunk.scenario.run_with_details(registry, &drawn);

@@ -6,8 +6,9 @@
 use crate::run_limit::RunLimit;
 use contract::Observed;
 use contract::mark::Name;
+use contract::time::Duration;
 use scenario::Registry;
-use scenario::engine::End;
+use scenario::engine::{End, Engine};
 use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use std::cmp::Reverse;
@@ -20,15 +21,25 @@ const SEEDS: u64 = 16;
 const PASSING_MAX: usize = 4;
 
 /// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
-pub fn choose(limit: &RunLimit, origin: &Model, shrunk: &Model, registry: &Registry, seed: u64) -> Vec<String> {
+///
+/// `patience` is that of the search, which has ended the run of `shrunk` with the right failure.
+pub fn choose(
+    limit: &RunLimit,
+    origin: &Model,
+    shrunk: &Model,
+    registry: &Registry,
+    seed: u64,
+    patience: Option<Duration>,
+) -> Vec<String> {
+    let runs = Runs { limit, registry, patience };
     // Every run of an application has the facts that the simulator reports for it, and its runs are costly.
-    let mut kinds = if shrunk.has_shell_commands() { Vec::new() } else { lead_up(shrunk, registry, seed) };
+    let mut kinds = if shrunk.has_shell_commands() { Vec::new() } else { lead_up(&runs, shrunk, seed) };
     if kinds.is_empty() {
         return Vec::new();
     }
-    let mut passing = passing_runs(limit, shrunk, registry, seed);
+    let mut passing = passing_runs(&runs, shrunk, seed);
     if passing.is_empty() {
-        passing = passing_runs(limit, origin, registry, seed);
+        passing = passing_runs(&runs, origin, seed);
     }
     if passing.is_empty() {
         // Any later mark may be a consequence of the bug.
@@ -37,7 +48,7 @@ pub fn choose(limit: &RunLimit, origin: &Model, shrunk: &Model, registry: &Regis
     kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
 
     let fault_free = shrunk.fault_free();
-    let ordinary = verdict(limit, &fault_free, registry, seed).map(|run| run.coverage.clone()).unwrap_or_default();
+    let ordinary = runs.verdict(&fault_free, seed).map(|run| run.coverage.clone()).unwrap_or_default();
     // Marks that only faults bring about say most about the situation, and then those nearest to the failure.
     let mut ranked: Vec<usize> = (0..kinds.len()).collect();
     ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
@@ -47,11 +58,9 @@ pub fn choose(limit: &RunLimit, origin: &Model, shrunk: &Model, registry: &Regis
 }
 
 /// The kinds of marks that the run reaches before it goes wrong, in the order of their first appearance.
-fn lead_up(shrunk: &Model, registry: &Registry, seed: u64) -> Vec<Name> {
-    let Ok(drawn) = shrunk.draw(seed, Keep::LITTLE.trace, false) else { return Vec::new() };
-    let mut engine = shrunk.checked_engine(registry, &drawn).recording();
-    engine.explains = false;
-    let ended = engine.run();
+fn lead_up(runs: &Runs<'_>, shrunk: &Model, seed: u64) -> Vec<Name> {
+    let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
+    let ended = engine.recording().run();
     // A run goes on for a while after a violation, but its judge counts no more marks.
     let counts = ended.judge.coverage();
     let judged = usize::try_from(counts.values().sum::<u64>()).unwrap_or(usize::MAX);
@@ -88,16 +97,30 @@ fn is_general(kind: &str) -> bool {
 }
 
 /// Runs with the seeds after `seed` that do not fail. A run in which no fault took effect has avoided the situation.
-fn passing_runs(limit: &RunLimit, scenario: &Model, registry: &Registry, seed: u64) -> Vec<RunResult> {
-    let runs = (1..=SEEDS).filter_map(|nth| verdict(limit, scenario, registry, seed.wrapping_add(nth)));
+fn passing_runs(runs: &Runs<'_>, scenario: &Model, seed: u64) -> Vec<RunResult> {
+    let runs = (1..=SEEDS).filter_map(|nth| runs.verdict(scenario, seed.wrapping_add(nth)));
     let had_faults =
         |run: &RunResult| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
     runs.filter(|run| !run.failed() && had_faults(run)).take(PASSING_MAX).collect()
 }
 
-fn verdict(limit: &RunLimit, scenario: &Model, registry: &Registry, seed: u64) -> Option<RunResult> {
-    let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;
-    let mut engine = scenario.checked_engine(registry, &drawn);
-    engine.explains = false;
-    Some(scenario.finish(seed, limit.run(scenario, &format!("seed {seed}"), engine)).verdict)
+struct Runs<'a> {
+    limit: &'a RunLimit,
+    registry: &'a Registry,
+    patience: Option<Duration>,
+}
+
+impl Runs<'_> {
+    fn engine(&self, scenario: &Model, seed: u64) -> Option<Engine> {
+        let mut engine = scenario.checked_engine(self.registry, &scenario.draw(seed, Keep::LITTLE.trace, false).ok()?);
+        engine.explains = false;
+        engine.set_patience(self.patience);
+        Some(engine)
+    }
+
+    /// `None` once the time is up.
+    fn verdict(&self, scenario: &Model, seed: u64) -> Option<RunResult> {
+        let engine = self.engine(scenario, seed).filter(|_| !self.limit.is_due())?;
+        Some(scenario.finish(seed, self.limit.run(scenario, &format!("seed {seed}"), engine)).verdict)
+    }
 }

@@ -3,11 +3,14 @@
 use super::search::Search;
 use super::trial::Injection;
 use contract::time::{Duration, nanos};
+use kernel::internal::NextEffect;
 use kernel::{Decision, Scope, Span};
 use scenario::internal::{FaultEntry, Model};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;
+/// The same for a crash that is tied to its call, whose key still decides what a power loss discards.
+const TIED_KEYS: usize = 16;
 /// Times are rounded to the coarsest of these units that keeps the failure.
 const UNITS: [u64; 4] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000];
 
@@ -15,7 +18,7 @@ const UNITS: [u64; 4] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000];
 pub fn script(search: &mut Search<'_>) -> bool {
     let mut changed = false;
     let mut at = 0;
-    while let Some(&Injection { decision, lasts }) = search.failing.injections.get(at) {
+    while let Some(&Injection { decision, lasts, before }) = search.failing.injections.get(at) {
         at += 1;
         let slot = decision.slot as usize;
         let fault = &search.current.faults[slot];
@@ -26,7 +29,11 @@ pub fn script(search: &mut Search<'_>) -> bool {
         let base = search.current.clone();
         let old_key = fault.key;
         let keys = old_key.into_iter().chain((0..KEYS).filter(|key| Some(*key) != old_key));
-        if search.adopt_first(u64::MAX, keys.map(|key| scripted(&base, &decision, lasts, key))) {
+        // Few keys would draw the same call again, and each try is costly with executables.
+        let before = before.filter(|_| base.has_executables());
+        let tied = keys.clone().take(before.map_or(0, |_| TIED_KEYS)).map(|key| (key, before));
+        let choices = tied.chain(keys.map(|key| (key, None)));
+        if search.adopt_first(u64::MAX, choices.map(|(key, before)| scripted(&base, &decision, lasts, key, before))) {
             changed = true;
             // The new run has another list of injections.
             at = 0;
@@ -36,7 +43,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario with one occurrence moved out of its fault into a fault of its own.
-fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32) -> Model {
+fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32, before: Option<NextEffect>) -> Model {
     let mut scenario = base.clone();
     let slot = decision.slot as usize;
     let old = &mut scenario.faults[slot];
@@ -51,6 +58,7 @@ fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32) -> Mod
     moved.key = Some(key);
     moved.occurrences = None;
     moved.options.operations = None;
+    moved.options.before = moved.options.before.or(before.map(Into::into));
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
     }

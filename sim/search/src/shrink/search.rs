@@ -6,6 +6,7 @@
 
 use super::dimension::{self, AXES, Axis, Shape};
 use super::envelope::Envelope;
+use super::failure::Failure;
 use super::trial::{Failing, Found, Injection, Trials};
 use super::{Progress, disk, knobs, redraw, restart, script, size, step_list};
 use contract::time::Duration;
@@ -43,8 +44,11 @@ const STAGES: [Stage; 4] = [
 const FRUITLESS_MAX: u32 = 2;
 /// A run of one request and so few events is read at a glance. Other routes would try tens of thousands more.
 const SHORT_ENOUGH: u64 = 12;
+/// The first pass over the steps of executables divides them into this many parts at most.
+const COARSE_PARTS: usize = 4;
 
 /// A state of the search that it can return to.
+#[derive(Clone)]
 struct Snapshot {
     cost: u64,
     minimal: bool,
@@ -73,8 +77,11 @@ pub struct Search<'a> {
     effort: u32,
     /// The least time between two steps of a process in the original run, in nanoseconds.
     pub(super) least_gap: u64,
-    /// The results since the last one that was confirmed as stuck, oldest first. Only the first route keeps them.
-    unconfirmed: Option<Vec<Snapshot>>,
+    /// The results of the first route of a stall, oldest first. The search returns to one if a later one is not confirmed.
+    trail: Vec<Snapshot>,
+    extends_trail: bool,
+    /// Whether the result is a stall that outlasts the longer limit; `None` if there was no time to find that out.
+    pub(super) is_stuck: Option<bool>,
     on_progress: &'a mut dyn FnMut(Progress),
 }
 
@@ -88,7 +95,6 @@ impl<'a> Search<'a> {
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Search<'a> {
         let least_gap = step_list::least_gap(&failing.steps);
-        let unconfirmed = (trials.failure.is_stuck == Some(true)).then(Vec::new);
         Search {
             trials,
             current,
@@ -98,15 +104,50 @@ impl<'a> Search<'a> {
             tuned: false,
             effort,
             least_gap,
-            unconfirmed,
+            trail: Vec::new(),
+            extends_trail: false,
+            is_stuck: None,
             on_progress,
         }
     }
 
-    /// Tries every route and keeps the smallest result. Returns whether no single removal from it still fails.
+    /// Searches for the smallest result. Returns whether no single removal from it still fails.
     pub fn run(&mut self) -> bool {
-        let mut start = self.snapshot(false);
-        let mut best = self.first_result(&start);
+        let start = self.snapshot(false);
+        let minimal = self.try_routes(&start);
+        if !self.trials.failure.is_stall() {
+            return minimal;
+        }
+        // The longer run is costly, so only the result gets one, unless that turns out to be merely slow.
+        self.is_stuck = self.trials.failure.is_stuck(&self.current);
+        if self.is_stuck != Some(false) {
+            return minimal;
+        }
+        self.is_stuck = self.trials.failure.is_stuck(&start.scenario);
+        if self.is_stuck != Some(true) {
+            return minimal;
+        }
+        // Somewhere on the way, the stall became a run that is only slow. What was gained before that is kept.
+        self.return_to_last(&start, |failure, scenario| {
+            failure.is_stuck(scenario) == Some(true) && failure.confirms(scenario)
+        });
+        self.trials.demands_stuck = true;
+        self.try_routes(&start)
+    }
+
+    /// Resumes from the last result of the trail that passes a test, given that all earlier ones do.
+    fn return_to_last(&mut self, start: &Snapshot, passes: fn(&Failure<'_>, &Model) -> bool) {
+        // A binary search ends just after a result that it has seen pass.
+        let kept = self.trail.partition_point(|it| passes(&self.trials.failure, &it.scenario));
+        self.trail.truncate(kept);
+        let last = self.trail.last().unwrap_or(start).clone();
+        self.resume(&last);
+    }
+
+    /// Tries every route and keeps the smallest result.
+    fn try_routes(&mut self, start: &Snapshot) -> bool {
+        let mut best = self.first_result(start);
+        let mut start = start.clone();
         // A run that needs another kind of fault probably shows another bug with the same signature.
         let needed = best.scenario.faults.iter().filter(|fault| !fault.is_disabled());
         start.scenario.faults.retain(|fault| fault.is_disabled() || needed.clone().any(|it| it.name() == fault.name()));
@@ -138,8 +179,9 @@ impl<'a> Search<'a> {
 
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
-        if self.current.has_shell_commands() {
-            self.reduce_application();
+        self.extends_trail = self.trials.failure.is_stall();
+        if self.current.has_executables() {
+            self.reduce_boldly();
         }
         // Faults that came after the failure must not take over when its own are removed.
         self.restrict(|fault| !fault.scripted, |_| false);
@@ -153,20 +195,17 @@ impl<'a> Search<'a> {
         if self.adopt_first(u64::MAX, disk::stronger(&self.current, disk::DRAWS)) {
             minimal = self.minimise();
         }
-        let unconfirmed = self.unconfirmed.take().unwrap_or_default();
-        if unconfirmed.is_empty() || self.trials.failure.confirms(&self.current) {
+        self.extends_trail = false;
+        if self.trail.is_empty() || self.trials.failure.confirms(&self.current) {
             return self.snapshot(minimal);
         }
-        // Somewhere on the way, the stall became a run that is only slow. What was gained before that is kept.
-        self.trials.confirms_each = true;
-        let stuck = unconfirmed.partition_point(|it| self.trials.failure.confirms(&it.scenario));
-        let last = unconfirmed[..stuck].last().filter(|it| self.trials.failure.confirms(&it.scenario));
-        self.resume(last.unwrap_or(start));
+        self.return_to_last(start, |failure, scenario| failure.confirms(scenario));
+        self.trials.failure.wait_longer();
         self.first_result(start)
     }
 
-    /// A run of an application takes seconds, mostly for restarts. So it gets bold guesses, and occurrences go first.
-    fn reduce_application(&mut self) {
+    /// A run of executables is slow, mostly because of its restarts. So it gets bold guesses, and occurrences go first.
+    fn reduce_boldly(&mut self) {
         self.reported_step("timeline", events, Search::cut_after_culprit);
         self.restrict(|fault| !fault.scripted, |_| false);
         if self.failing.injections.iter().filter(|it| !it.decision.message).count() > 1 {
@@ -174,7 +213,12 @@ impl<'a> Search<'a> {
         }
         self.reported_step("script", unscripted, script::script);
         self.reported_step("steps", |search| search.failing.steps.len(), Search::keep_culprit);
-        self.reduce(&dimension::STEPS);
+        while self.reduce_in_chunks(&dimension::STEPS, (dimension::STEPS.count)(&self.current) / COARSE_PARTS) {}
+        // Single steps take many runs, and a story shows the preemptions only once few are left.
+        self.reduce(&dimension::FAULTS);
+        self.simplify_threads();
+        self.reduce(&dimension::CONDITIONS);
+        self.reduce(&dimension::PREEMPTIONS);
     }
 
     /// Reduces what makes all later runs cheaper.
@@ -298,10 +342,15 @@ impl<'a> Search<'a> {
     /// Delta debugging along one dimension: tries to remove all items, then halves, quarters and so on down to single
     /// ones. Returns whether it removed anything.
     fn reduce(&mut self, dimension: &Axis) -> bool {
+        self.reduce_in_chunks(dimension, 1)
+    }
+
+    /// The same, but only down to chunks of this size.
+    fn reduce_in_chunks(&mut self, dimension: &Axis, least: usize) -> bool {
         let before = (dimension.count)(&self.current);
         let mut progressed = false;
         let mut chunk = before;
-        while chunk > 0 {
+        while chunk >= least.max(1) {
             let mut from = 0;
             while let Some(found) = self.attempt(dimension, from, chunk) {
                 from += found.index * chunk;
@@ -368,9 +417,8 @@ impl<'a> Search<'a> {
         self.current = found.scenario;
         self.failing = found.failing;
         self.restrict(|fault| fault.occurrences.is_some(), |fault| fault.messages.is_some());
-        if let Some(mut unconfirmed) = self.unconfirmed.take() {
-            unconfirmed.push(self.snapshot(false));
-            self.unconfirmed = Some(unconfirmed);
+        if self.extends_trail {
+            self.trail.push(self.snapshot(false));
         }
     }
 

@@ -97,7 +97,7 @@ fn close_gap(search: &mut Search<'_>, index: usize, least_gap: u64) -> bool {
     search.adopt_first(search.failing.events.saturating_sub(1), candidates)
 }
 
-/// Lowers each draw of a step as Hypothesis does: to zero, or else by halves.
+/// Lowers each draw of a step as Hypothesis does: to zero, by halves, and then by bisection.
 fn lower_draws(search: &mut Search<'_>, index: usize) -> bool {
     let draws = |search: &Search<'_>| search.current.steps().and_then(|it| Some(it.get(index)?.draws.clone()));
     if draws(search).is_some_and(|draws| !draws.is_empty()) && edit(search, |steps| steps[index].draws.clear()) {
@@ -106,14 +106,44 @@ fn lower_draws(search: &mut Search<'_>, index: usize) -> bool {
     let mut changed = false;
     let mut nth = 0;
     while let Some(draw) = draws(search).and_then(|draws| draws.get(nth).copied()) {
-        let mut lower = [0, draw / 16, draw / 2].into_iter().filter(|lower| *lower < draw);
-        if lower.any(|lower| edit(search, |steps| steps[index].draws[nth] = lower)) {
-            changed = true;
-        } else if search.trials.is_stopped {
-            break;
-        } else {
-            nth += 1;
-        }
+        let least = lowest(draw, |lower| edit(search, |steps| steps[index].draws[nth] = lower));
+        changed |= least < draw;
+        nth += 1;
     }
     changed
+}
+
+/// The lowest number that `adopts` takes, if it takes all from some threshold on. Each one that it takes is lower than the last.
+fn lowest(mut best: u64, mut adopts: impl FnMut(u64) -> bool) -> u64 {
+    while let Some(lower) = [0, best / 16, best / 2].into_iter().filter(|lower| *lower < best).find(|it| adopts(*it)) {
+        best = lower;
+    }
+    let mut refused = best / 2;
+    // Most draws select something, and have no threshold. That shows after one run.
+    if best - refused < 2 || !adopts(best - 1) {
+        return best;
+    }
+    best -= 1;
+    while best - refused > 1 {
+        let middle = refused + (best - refused) / 2;
+        *(if adopts(middle) { &mut best } else { &mut refused }) = middle;
+    }
+    best
+}
+
+#[cfg(test)]
+mod tests {
+    use super::lowest;
+
+    #[test]
+    fn a_draw_is_lowered_to_its_threshold_in_few_runs() {
+        for threshold in [0, 1, 2, 3, 17, 4_097, 5_998, 5_999] {
+            let mut runs = 0;
+            let least = lowest(5_999, |draw| {
+                runs += 1;
+                draw >= threshold
+            });
+            assert!(least == threshold && runs <= 24, "{least} instead of {threshold}, after {runs} runs");
+        }
+    }
 }

@@ -1,24 +1,18 @@
 //! Runs candidates and finds the first that fails the same way.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "a search ends when its time is up, and says so"
-)]
-
 use super::Options;
 use super::failure::{Failure, Outcome};
+use super::others::{OtherFailure, Others};
 use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
+use kernel::internal::NextEffect;
 use kernel::{Decision, Step};
-use scenario::engine::Alarm;
 use scenario::internal::Model;
 use scenario::parallel;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A candidate counts as stuck after the time of this many runs, which leaves room for its controls.
@@ -27,10 +21,10 @@ const RUNS_A_CANDIDATE: u32 = 16;
 /// Runs candidates and remembers those that did not fail.
 pub struct Trials<'a> {
     pub failure: Failure<'a>,
-    /// Whether each stall is confirmed with the longer limit, and not only the results.
-    pub confirms_each: bool,
+    /// Whether each stall must be stuck, and not only the result.
+    pub demands_stuck: bool,
+    pub(super) others: Others,
     jobs: usize,
-    deadline: Option<Instant>,
     limit: &'a RunLimit,
     /// Whether a candidate has exceeded that limit. It might have failed, so the result need not be minimal.
     pub has_given_up: bool,
@@ -66,6 +60,8 @@ pub struct Failing {
 pub(crate) struct Injection {
     pub decision: Decision,
     pub lasts: Duration,
+    /// The effect that it cut off, if it is a crash.
+    pub before: Option<NextEffect>,
 }
 
 impl Injection {
@@ -92,6 +88,7 @@ enum Attempt {
     Passed {
         hash: Option<u64>,
         events: u64,
+        other: Option<Box<OtherFailure>>,
     },
     Fails {
         found: Box<Found>,
@@ -115,12 +112,12 @@ impl<'a> Trials<'a> {
             events_max: original.events,
             steps_max: original.steps.len(),
             failure,
-            confirms_each: false,
+            demands_stuck: false,
+            others: Others::default(),
             limit,
             has_given_up: false,
             stop,
             jobs: options.jobs.max(1),
-            deadline: options.time.and_then(|time| Instant::now().checked_add(time)),
             passed: BTreeSet::new(),
             runs: 0,
             events: 0,
@@ -139,8 +136,9 @@ impl<'a> Trials<'a> {
         events_max: u64,
         candidates: impl IntoIterator<Item = Model, IntoIter: Send>,
     ) -> Option<Found> {
-        // The limit is part of the hash, because a run that was cut short may fail with more events.
-        let text = |candidate: &Model| format!("{events_max}\n{}", candidate.text());
+        // The limits are part of the hash, because a run that was cut short may fail if it goes on.
+        let patience = self.failure.patience;
+        let text = |candidate: &Model| format!("{events_max} {patience:?}\n{}", candidate.text());
         // Functions with one seed need the same addresses, so their runs would only wait for each other.
         let jobs = if self.failure.has_functions { 1 } else { self.jobs };
         self.search(jobs, events_max, &mut candidates.into_iter(), &|candidate| {
@@ -179,7 +177,10 @@ impl<'a> Trials<'a> {
         for attempt in attempts {
             match attempt {
                 Attempt::Skipped => {}
-                Attempt::Passed { hash, events } => {
+                Attempt::Passed { hash, events, other } => {
+                    if let Some(other) = other {
+                        self.others.add(*other);
+                    }
                     if hash.is_none_or(|hash| self.passed.insert(hash)) {
                         self.runs += 1;
                         self.events += events;
@@ -198,27 +199,22 @@ impl<'a> Trials<'a> {
     }
 
     fn attempt(&self, index: usize, hash: Option<u64>, candidate: Model, events_max: u64) -> Attempt {
-        let deadline = self.deadline;
-        let is_due = move || deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        if self.is_stopped || is_due() || self.stop.load(Ordering::Relaxed) {
+        if self.is_stopped || self.limit.is_due() || self.stop.load(Ordering::Relaxed) {
             return Attempt::Stopped;
         }
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
             return Attempt::Skipped;
         }
-        let test = |run_alarm: Option<Alarm>| {
-            let alarm: Alarm = Arc::new(move || is_due() || run_alarm.as_ref().is_some_and(|alarm| alarm()));
-            self.failure.test(&candidate, events_max.min(self.events_max), alarm)
-        };
-        let Outcome { failing, spent: events, is_late } =
+        let test = |alarm| self.failure.test(&candidate, events_max.min(self.events_max), alarm);
+        let Outcome { failing, other, spent: events, is_late } =
             self.limit.watch(&candidate, RUNS_A_CANDIDATE, "a smaller version", test);
-        if is_late {
-            return if is_due() { Attempt::Stopped } else { Attempt::GivenUp };
-        }
         let failing = failing.filter(|failing| failing.steps.len() <= self.steps_max);
-        match failing.filter(|_| !self.confirms_each || self.failure.confirms(&candidate)) {
+        match failing.filter(|_| !self.demands_stuck || self.failure.is_stuck(&candidate) == Some(true)) {
             Some(failing) => Attempt::Fails { found: Box::new(Found { index, scenario: candidate, failing }), events },
-            None => Attempt::Passed { hash, events },
+            // The deadline may also have ended one of its controls.
+            None if self.limit.is_due() => Attempt::Stopped,
+            None if is_late => Attempt::GivenUp,
+            None => Attempt::Passed { hash, events, other: other.map(Box::new) },
         }
     }
 }

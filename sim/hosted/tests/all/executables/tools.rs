@@ -248,3 +248,18 @@ fn no_fault_hides_a_server_that_cannot_start() {
     let said = sweep("sleep 0.05; for n in 1 2 3; do mkdir $n && exit 3; done; sleep 999", "1ms");
     assert!(!said.contains("warning") && said.contains("had an error exit"), "{said}");
 }
+
+#[test]
+fn shrink_keeps_another_failure_that_it_meets() {
+    let project = Project::of(
+        r#"limits = { requests = 2, liveness = '1ms' }
+        program.idle.command = 'true'
+        program.client.step = 'echo >>/done'
+        program.client.finally = 'test $(wc -l </done) = 2 && echo Error: both >&2 || echo Error: one >&2; false'"#,
+    );
+    let said = project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --effort 0 --time 10m --out @/small.toml");
+    let line = said.lines().find(|line| line.contains("met another failure") && line.contains("Error: one"));
+    let (_, other) = line.and_then(|line| line.split_once("`: see ")).expect(&said);
+    project.says(Exit::Violated, &format!("replay {other}"), &["Error: one", "it still fails the same way"]);
+    project.says(Exit::Violated, "replay @/small.toml", &["Error: both", "it still fails the same way"]);
+}
