@@ -23,6 +23,8 @@ const PROBES_MAX: usize = 200;
 /// The forks of a probe: as many as the budget allows.
 const FORKS_MIN: u64 = 4;
 const FORKS_MAX: u64 = 32;
+/// Each fork of a run with executables starts them all again, which costs far more than its events.
+const FORKS_OF_EXECUTABLES: u64 = 8;
 
 /// How the chance to fail grows during a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +54,8 @@ struct Prober<'c> {
     seed: u64,
     /// A fork that reaches this event counts as stalled.
     horizon: u64,
+    /// Such a run gets only the probes that narrow the deciding event down.
+    has_executables: bool,
 }
 
 /// The result of some forks.
@@ -93,11 +97,13 @@ impl Prober<'_> {
         if search * FORKS_MIN > 20 * BUDGET {
             return None;
         }
-        let forks = (BUDGET / search).clamp(FORKS_MIN, FORKS_MAX);
+        let forks =
+            (BUDGET / search).clamp(FORKS_MIN, if self.has_executables { FORKS_OF_EXECUTABLES } else { FORKS_MAX });
         let Probe { failed, events: mut spent } = self.probe(start, forks);
         let mut curve = Curve { forks, points: vec![(0, failed), (last, forks)] };
         let mut engines = vec![start.clone()];
-        while let Some(index) = curve.next(spent < BUDGET / 10).filter(|_| spent < 20 * BUDGET) {
+        while let Some(index) = curve.next(spent < BUDGET / 10 && !self.has_executables).filter(|_| spent < 20 * BUDGET)
+        {
             let middle = curve.points[index].0.midpoint(curve.points[index + 1].0);
             let mut engine = engines[index].clone();
             engine.follow(self.check, middle);
@@ -123,16 +129,23 @@ impl Curve {
     /// Measures it for a run that fails; `None` if its forks take far too long.
     pub(crate) fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Option<Curve> {
         let start = scenario.checked_engine(registry, &crate::nearest::quiet(drawn));
-        Curve::along(&Course::abridged(scenario, registry, drawn), &start, drawn.seed)
+        Curve::along(scenario, &Course::abridged(scenario, registry, drawn), &start, drawn.seed)
     }
 
     /// The same for a known course. `start` is the run before its first event.
-    pub(crate) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
+    pub(crate) fn along(scenario: &Model, course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
         let end = &course.end;
         let all = course.end.world().events();
         let safety_end = end.healed_at().unwrap_or(end.world().now());
-        let full =
-            Prober { check: course.check(), failure: ending(end), safety_end, events: all, seed, horizon: u64::MAX };
+        let full = Prober {
+            check: course.check(),
+            failure: ending(end),
+            safety_end,
+            events: all,
+            seed,
+            horizon: u64::MAX,
+            has_executables: scenario.has_executables(),
+        };
         let first = full.fork(start.clone(), 0);
         // A fork that converges has at most the work of a whole run left.
         let horizon = 2 * (course.last + if first.failed == 0 { first.events } else { 0 });
