@@ -1,5 +1,7 @@
 """Reads, writes and swaps keys through etcd's JSON gateway. At the end every member must answer for every key.
 
+Now and then it does an operator's maintenance instead: https://etcd.io/docs/v3.5/op-guide/maintenance/
+
 Usage: etcd.py MEMBER,MEMBER...
 """
 
@@ -7,6 +9,7 @@ import json
 import sys
 import time
 from binascii import a2b_base64, b2a_base64
+from contextlib import suppress
 from functools import partial
 
 from simulator import Connection, insist, perform, steps
@@ -24,7 +27,7 @@ def post(member: Connection, method: str, request: object) -> bytes:
     body = json.dumps(request)
     with member:
         member.socket.sendall(
-            f"POST /v3/kv/{method} HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+            f"POST /v3/{method} HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
         )
         status = member.line().decode()
         headers = dict(line.split(b": ", 1) for line in iter(member.line, b""))
@@ -34,28 +37,52 @@ def post(member: Connection, method: str, request: object) -> bytes:
 
 
 def read(member: Connection, key: int) -> int | None:
-    found = json.loads(post(member, "range", {"key": encoded(key)})).get("kvs")
+    found = json.loads(post(member, "kv/range", {"key": encoded(key)})).get("kvs")
     return int(a2b_base64(found[0]["value"])) if found else None
 
 
 def write(member: Connection, key: int, value: int) -> None:
     written[key] = value
-    post(member, "put", {"key": encoded(key), "value": encoded(value)})
+    post(member, "kv/put", {"key": encoded(key), "value": encoded(value)})
 
 
 def swap(member: Connection, key: int, old: int, new: int) -> bool:
     written[key] = new
     condition = {"key": encoded(key), "target": "VALUE", "value": encoded(old)}
     put = {"request_put": {"key": encoded(key), "value": encoded(new)}}
-    return bool(json.loads(post(member, "txn", {"compare": [condition], "success": [put]})).get("succeeded"))
+    return bool(json.loads(post(member, "kv/txn", {"compare": [condition], "success": [put]})).get("succeeded"))
+
+
+def compact(member: Connection) -> None:
+    revision = json.loads(post(member, "maintenance/status", {}))["header"]["revision"]
+    post(member, "kv/compaction", {"revision": revision})
+
+
+def defragment(member: Connection) -> None:
+    post(member, "maintenance/defragment", {})
+
+
+def promote(member: Connection) -> None:
+    """Only the leader accepts this request."""
+    target = json.loads(post(member, "maintenance/status", {}))["header"]["member_id"]
+    for leader in members:
+        with suppress(OSError):
+            post(leader, "maintenance/transfer-leadership", {"targetID": target})
+
+
+MAINTENANCE = [compact, defragment, promote]
 
 
 def take(step: dict[str, int]) -> None:
     time.sleep(step["pause"] / 1000)
     member, key, value = members[step["member"] % len(members)], step["key"], step["id"]
-    if step["action"] < 2 or key not in written:
+    if step["action"] == 8:
+        # It must not change any key, whether it succeeds or not.
+        with suppress(OSError):
+            MAINTENANCE[step["task"]](member)
+    elif step["action"] < 4 or key not in written:
         perform(value, "write", [key, value], partial(write, member, key, value))
-    elif step["action"] < 3:
+    elif step["action"] < 6:
         perform(value, "read", key, partial(read, member, key))
     else:
         perform(value, "cas", [key, written[key], value], partial(swap, member, key, written[key], value))

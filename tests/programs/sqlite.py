@@ -32,7 +32,11 @@ class Worker:
                 self.connection = connection
             return [row[0] for row in self.connection.execute(statement)]
         except sqlite3.Error as error:
-            if error.sqlite_errorname.startswith(TEMPORARY):
+            # If a full disk keeps SQLite from creating a file, it opens it for reading, and the connection stays so.
+            is_read_only = error.sqlite_errorname.startswith("SQLITE_READONLY")
+            if is_read_only:
+                self.close()
+            if is_read_only or error.sqlite_errorname.startswith(TEMPORARY):
                 raise RejectedError(error) from error
             raise
 
@@ -69,6 +73,12 @@ class Worker:
         self.close()
 
 
+def fail_run(_kind: object, error: BaseException, _traceback: object) -> None:
+    """An exit code would only get the node restarted, and a corrupt database stays corrupt."""
+    report("assert.always", condition=False, message=f"SQLite reports no error, but got: {error}")
+
+
+sys.excepthook = fail_run
 for name in TABLES:
     if os.fork() == 0:
         Worker(name).work()
