@@ -62,18 +62,22 @@ struct Observed {
     is_late: bool,
 }
 
-impl<'a> Failure<'a> {
-    /// The failure of a run of `origin` that is written out in `start`, and that run; `None` if it does not repeat.
-    pub fn new(
-        origin: &'a Model,
-        start: &Model,
-        registry: &'a Registry,
-        schedule: &'a Schedule,
-        verdict: &'a RunResult,
-    ) -> Option<(Self, Failing)> {
+/// The original run, repeated from the scenario that has its draws written out.
+pub struct Repetition {
+    drawn: RunSetup,
+    observed: Observed,
+    /// The least patience with which it fails as the original did.
+    patience: Option<Duration>,
+    /// The events that it takes to get to the failure.
+    events: u64,
+}
+
+impl Repetition {
+    /// `None` if the failure does not repeat.
+    pub fn of(start: &Model, registry: &Registry, verdict: &RunResult) -> Option<Repetition> {
         let drawn = drawn(start)?;
-        let mut patience = (verdict.exit == Exit::NotConverged).then(|| within(PATIENCE, start)).flatten();
-        let Observed { finished, failing, stalled, .. } = loop {
+        let mut patience = within(PATIENCE, start).filter(|_| verdict.exit == Exit::NotConverged);
+        let observed = loop {
             let observed = observe(start, registry, &drawn, patience, None);
             if observed.finished.verdict.signature == verdict.signature {
                 break observed;
@@ -81,12 +85,27 @@ impl<'a> Failure<'a> {
             patience = within(2 * patience?, start);
         };
         let mut events = verdict.events;
-        if failing.copied_at.is_some() {
+        if observed.failing.copied_at.is_some() {
             // A copy runs only after the run itself has passed, which may take far more events.
             let mut alone = start.clone();
             alone.swarm.liveness = false;
             events += observe(&alone, registry, &drawn, None, None).finished.verdict.events;
         }
+        Some(Repetition { drawn, observed, patience, events })
+    }
+}
+
+impl<'a> Failure<'a> {
+    /// The failure of a run of `origin` that is written out in `start`, and that run.
+    pub fn new(
+        origin: &'a Model,
+        start: &Model,
+        registry: &'a Registry,
+        schedule: &'a Schedule,
+        verdict: &'a RunResult,
+        repetition: Repetition,
+    ) -> (Self, Failing) {
+        let Repetition { drawn, observed: Observed { finished, failing, stalled, .. }, patience, events } = repetition;
         let executables = start.nodes_where(|group, _| group.executable().is_some());
         let programs = || drawn.plan.processes.iter().filter(|process| explain::model::is_program(process));
         let failure = Failure {
@@ -101,7 +120,7 @@ impl<'a> Failure<'a> {
             has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
         };
-        Some((failure, failing))
+        (failure, failing)
     }
 
     /// Whether the verdict names an id from the description of this step.

@@ -53,7 +53,7 @@ use crate::run_limit::RunLimit;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
-use failure::Failure;
+use failure::{Failure, Repetition};
 use scenario::internal::{Blame, DiskNeeds, FinishedRun, Model, RunSetup};
 use scenario::run::Keep;
 use scenario::{Exit, Registry};
@@ -202,16 +202,16 @@ pub fn reduce_within(
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());
-    let schedule = Schedule::start(limit, options.time, scenario, run_time, first.verdict.exit == Exit::NotConverged);
-    let (failure, failing) =
-        Failure::new(scenario, &start, registry, &schedule, &first.verdict).ok_or_else(|| Refusal {
-            exit: Exit::NotDeterministic,
-            why: format!(
-                "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
+    let repetition = Repetition::of(&start, registry, &first.verdict).ok_or_else(|| Refusal {
+        exit: Exit::NotDeterministic,
+        why: format!(
+            "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
              `stormproof run {path} --seed {seed} --check-determinism`",
-                path = scenario.path
-            ),
-        })?;
+            path = scenario.path
+        ),
+    })?;
+    let schedule = Schedule::start(limit, options.time, scenario, run_time, first.verdict.exit == Exit::NotConverged);
+    let (failure, failing) = Failure::new(scenario, &start, registry, &schedule, &first.verdict, repetition);
     let is_stall = failure.is_stall();
     // The idle tail of a stall costs a reader nothing.
     let before = Size { events: if is_stall { failing.events } else { size.events }, ..size };

@@ -35,7 +35,7 @@ impl Schedule {
         is_stall: bool,
     ) -> Schedule {
         // An application demands no marks, and its search needs every second.
-        let runs = if scenario.has_shell_commands() { 1 } else { RUNS_AFTER_SEARCH };
+        let runs = if scenario.has_shell_commands() { 0 } else { RUNS_AFTER_SEARCH };
         let needed = run.saturating_mul(runs + if is_stall { STALL_FACTOR } else { 0 });
         let until = |time: Option<Duration>| limit.until(time.and_then(|time| Instant::now().checked_add(time)));
         Schedule { search: until(time.map(|time| time - needed.min(time / RESERVE_PARTS))), checks: until(time) }
