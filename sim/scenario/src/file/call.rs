@@ -1,12 +1,9 @@
 //! The key `before` of a crash: the call that it cuts off.
 
-use super::keys::Key;
-use super::value::{Bad, Value, quoted};
 use crate::diagnostic::listed;
 use kernel::EffectKind;
 use kernel::internal::NextEffect;
 use serde::{Deserialize, Serialize};
-use toml::de::DeValue;
 
 /// A value such as `sync` or `sync 3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,15 +33,5 @@ impl TryFrom<String> for Call {
         let skipped = nth.trim().parse::<u8>().ok().and_then(|nth| nth.checked_sub(1));
         let skipped = skipped.ok_or_else(|| format!("the number after `{word}` must lie in 1..={}", u8::MAX))?;
         Ok(Call(NextEffect { kind, skipped }))
-    }
-}
-
-impl Value for Call {
-    fn read(_: &Key, value: &DeValue<'_>) -> Result<Call, Bad> {
-        value.as_str().ok_or(Bad::Type)?.to_owned().try_into().map_err(Bad::Content)
-    }
-
-    fn write(&self, _: &Key) -> String {
-        quoted(&String::from(*self))
     }
 }

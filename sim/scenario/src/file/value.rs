@@ -1,5 +1,6 @@
 //! Reads and writes the values of a scenario file according to the forms of their keys.
 
+use crate::file::call::Call;
 use crate::file::keys::{Form, Key};
 use crate::file::procedure::Procedure;
 use crate::units::{self, Bounds};
@@ -208,6 +209,7 @@ macro_rules! texts {
 texts! {
     String: |text| Ok(text.to_owned()), Clone::clone;
     Duration: units::duration, |time| units::show_nanos(nanos(*time));
+    Call: |text| text.to_owned().try_into(), |call| (*call).into();
     Span: units::span, |span| units::show_span(*span);
     Range<u64>: units::seeds, |seeds| format!("{}..{}", seeds.start, seeds.end);
 }
