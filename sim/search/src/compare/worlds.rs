@@ -52,6 +52,7 @@ pub fn keep_attempted(drawn: &mut RunSetup, attempted: &[(FaultKind, FaultCount)
         if let Some(fault) = slot.fault_mut() {
             fault.after = None;
             fault.operations = None;
+            fault.before = None;
         }
     }
 }
