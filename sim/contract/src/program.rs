@@ -1,6 +1,6 @@
 //! How the hosted programs of a role are started.
 
-use crate::internal::Application;
+use crate::internal::{Application, Checkpoints};
 use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -40,6 +40,9 @@ pub struct Executable {
     /// Internal.
     #[doc(hidden)]
     pub application: Application,
+    /// Internal.
+    #[doc(hidden)]
+    pub checkpoints: Checkpoints,
 }
 
 impl Executable {
@@ -54,6 +57,7 @@ impl Executable {
             draws: BTreeMap::new(),
             sources: BTreeMap::new(),
             application: Application::default(),
+            checkpoints: Checkpoints::default(),
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::linux::capabilities::Capabilities;
 use crate::mounts::Mounts;
 use crate::volume::Volume;
 use contract::disk::Disk;
-use contract::internal::{Application, Main};
+use contract::internal::{Application, Checkpoints, Main};
 use contract::knobs::Knobs;
 use contract::plan::{self, RoleKind};
 use contract::program::{Contents, InitialFiles, ProgramSpec, directories_above};
@@ -32,6 +32,7 @@ pub(crate) struct Executable {
     /// The numbers of each step, with their bounds.
     pub draws: BTreeMap<String, u64>,
     application: Application,
+    checkpoints: Checkpoints,
     search_path: String,
     /// See [`Surroundings::programs`].
     programs: Vec<String>,
@@ -49,6 +50,7 @@ impl Executable {
             mounts,
             draws: spec.draws,
             application: spec.application,
+            checkpoints: spec.checkpoints,
             search_path,
             programs,
         })
@@ -134,6 +136,10 @@ impl Setup {
 
     pub fn application(&self) -> Option<&Application> {
         Some(&self.executable()?.application)
+    }
+
+    pub fn checkpoints(&self) -> &Checkpoints {
+        &self.executable().expect("only executables load programs").checkpoints
     }
 
     /// The path of the project on the node, if the scenario has one.

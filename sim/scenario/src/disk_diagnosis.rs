@@ -52,7 +52,7 @@ impl Model {
         {
             return None;
         }
-        let drawn = self.draw(failure.seed, Keep::LITTLE.trace, false).ok()?;
+        let drawn = self.with_checkpoints().draw(failure.seed, Keep::LITTLE.trace, false).ok()?;
         let rerun = |experiment| self.rerun(registry, &drawn, failure, experiment, run);
         let Rerun::Fails(used) = used.map(Rerun::Fails).or_else(|| rerun(DiskExperiment::default()))? else {
             return None;

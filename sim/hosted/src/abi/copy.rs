@@ -25,9 +25,11 @@ pub unsafe fn copy(from: usize, to: usize, len: usize) -> Result<(), Errno> {
 pub unsafe fn copy_in(from: usize, to: *mut u8, len: usize) -> Result<(), Errno> {
     // SAFETY: it has the precondition of `copy`, and the room is initialised before it becomes a slice.
     unsafe {
-        let Some(child) = Remote::caller() else { return copy(from, to as usize, len) };
-        to.write_bytes(0, len);
-        child.read_cached(from, std::slice::from_raw_parts_mut(to, len))
+        let remote = Remote::with_caller(|child| {
+            to.write_bytes(0, len);
+            child.read_cached(from, std::slice::from_raw_parts_mut(to, len))
+        });
+        remote.unwrap_or_else(|| copy(from, to as usize, len))
     }
 }
 
@@ -39,8 +41,8 @@ pub unsafe fn copy_in(from: usize, to: *mut u8, len: usize) -> Result<(), Errno>
 pub unsafe fn copy_out(from: *const u8, to: usize, len: usize) -> Result<(), Errno> {
     // SAFETY: these are the two preconditions.
     unsafe {
-        let Some(child) = Remote::caller() else { return copy(from as usize, to, len) };
-        child.write_output(to, std::slice::from_raw_parts(from, len))
+        Remote::with_caller(|child| child.write_output(to, std::slice::from_raw_parts(from, len)))
+            .unwrap_or_else(|| copy(from as usize, to, len))
     }
 }
 
@@ -49,8 +51,8 @@ pub unsafe fn copy_out(from: *const u8, to: usize, len: usize) -> Result<(), Err
 /// # Safety
 /// As for [`copy`].
 pub unsafe fn string_len(at: usize, most: usize) -> Result<usize, Errno> {
-    if let Some(child) = Remote::caller() {
-        return Ok(child.string(at, most.min(2 * PAGE))?.len());
+    if let Some(string) = Remote::with_caller(|child| child.string(at, most.min(2 * PAGE))) {
+        return Ok(string?.len());
     }
     let (mut len, mut byte) = (0, 0_u8);
     while len < most {

@@ -18,7 +18,7 @@ pub unsafe fn decode(registers: &Registers) -> Syscall<'_> {
 
 /// Passes the call of a child to `answer`. The call's pointers lead into the child, and cannot outlive `answer`.
 pub fn decode_remote<T>(
-    child: Remote,
+    child: &Remote,
     unprotect: Unprotect<'_>,
     registers: &Registers,
     answer: impl FnOnce(Syscall<'_>) -> T,

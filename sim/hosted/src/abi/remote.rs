@@ -2,6 +2,7 @@
 
 use super::Errno;
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 
 /// Each real read costs microseconds, and the arguments of a call tend to be neighbours. It divides a page.
 const BLOCK: usize = 512;
@@ -10,8 +11,8 @@ const BLOCK: usize = 512;
 pub(crate) type Unprotect<'u> = &'u dyn Fn(usize, usize) -> bool;
 
 thread_local! {
-    static CALLER: Cell<Option<Remote>> = const { Cell::new(None) };
-    /// This borrow is valid only while [`Remote::as_caller`] runs, whatever its type says.
+    /// These borrows are valid only while [`Remote::as_caller`] runs, whatever their types say.
+    static CALLER: Cell<Option<&'static Remote>> = const { Cell::new(None) };
     static UNPROTECT: Cell<Option<Unprotect<'static>>> = const { Cell::new(None) };
     /// The last block that was read during the caller's attempt.
     static CACHE: RefCell<Block> = const { RefCell::new(Block { start: None, bytes: [0; BLOCK] }) };
@@ -22,24 +23,58 @@ struct Block {
     bytes: [u8; BLOCK],
 }
 
-/// A child of this process, by its real id.
-#[derive(Clone, Copy)]
-pub(crate) struct Remote(libc::pid_t);
+/// Both methods return how many bytes they have copied before the first that is not accessible.
+pub(crate) trait RemoteMemory: Send + Sync {
+    fn read(&self, from: usize, into: &mut [u8]) -> usize;
+    fn write(&self, to: usize, bytes: &[u8]) -> usize;
+}
 
-impl Remote {
-    pub fn of_child(id: u32) -> Remote {
+/// The memory of a child of this process, by its real id.
+#[derive(Clone, Copy)]
+pub(crate) struct ProcessMemory(libc::pid_t);
+
+impl ProcessMemory {
+    pub fn of_child(id: u32) -> ProcessMemory {
         assert_ne!(id, std::process::id(), "a child is another process");
-        Remote(id as libc::pid_t)
+        ProcessMemory(id as libc::pid_t)
+    }
+}
+
+impl RemoteMemory for ProcessMemory {
+    fn read(&self, from: usize, into: &mut [u8]) -> usize {
+        let local = libc::iovec { iov_base: into.as_mut_ptr().cast(), iov_len: into.len() };
+        let remote = libc::iovec { iov_base: from as *mut _, ..local };
+        // SAFETY: Linux writes only to the slice.
+        let copied = unsafe { libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0) };
+        copied.try_into().unwrap_or(0)
     }
 
-    /// The child whose call this thread is answering.
+    fn write(&self, to: usize, bytes: &[u8]) -> usize {
+        let local = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
+        let remote = libc::iovec { iov_base: to as *mut _, ..local };
+        // SAFETY: Linux only reads the slice, and writes to another process.
+        let copied = unsafe { libc::process_vm_writev(self.0, &raw const local, 1, &raw const remote, 1, 0) };
+        copied.try_into().unwrap_or(0)
+    }
+}
+
+/// The memory of a program that runs in a child.
+#[derive(Clone)]
+pub(crate) struct Remote(Arc<dyn RemoteMemory>);
+
+impl Remote {
+    pub fn new(memory: Arc<dyn RemoteMemory>) -> Remote {
+        Remote(memory)
+    }
+
+    /// Passes the child whose call this thread is answering to `access`; `None` if the caller is no child.
     #[inline]
-    pub(super) fn caller() -> Option<Remote> {
-        CALLER.get()
+    pub(super) fn with_caller<T>(access: impl FnOnce(&Remote) -> T) -> Option<T> {
+        CALLER.get().map(access)
     }
 
     /// Makes this child the caller while `answer` runs.
-    pub(super) fn as_caller<T>(self, unprotect: Unprotect<'_>, answer: impl FnOnce() -> T) -> T {
+    pub(super) fn as_caller<T>(&self, unprotect: Unprotect<'_>, answer: impl FnOnce() -> T) -> T {
         struct Reset;
         impl Drop for Reset {
             fn drop(&mut self) {
@@ -47,41 +82,38 @@ impl Remote {
                 UNPROTECT.set(None);
             }
         }
-        assert!(CALLER.replace(Some(self)).is_none(), "one call is answered at a time");
+        assert!(CALLER.get().is_none(), "one call is answered at a time");
         let _reset = Reset;
-        // SAFETY: only the lifetime changes. The guard ends the borrow even after a panic, and no reader keeps it.
-        UNPROTECT.set(Some(unsafe { std::mem::transmute::<Unprotect<'_>, Unprotect<'static>>(unprotect) }));
+        // SAFETY: only the lifetimes change. The guard ends the borrows even after a panic, and no reader keeps them.
+        unsafe {
+            CALLER.set(Some(std::mem::transmute::<&Remote, &'static Remote>(self)));
+            UNPROTECT.set(Some(std::mem::transmute::<Unprotect<'_>, Unprotect<'static>>(unprotect)));
+        }
         CACHE.with_borrow_mut(|block| block.start = None);
         answer()
     }
 
-    pub fn read(self, from: usize, into: &mut [u8]) -> Result<(), Errno> {
-        let local = libc::iovec { iov_base: into.as_mut_ptr().cast(), iov_len: into.len() };
-        let remote = libc::iovec { iov_base: from as *mut _, ..local };
-        // SAFETY: Linux writes only to the slice.
-        whole(unsafe { libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0) }, into.len())
+    pub fn read(&self, from: usize, into: &mut [u8]) -> Result<(), Errno> {
+        whole(self.0.read(from, into), into.len())
     }
 
-    pub fn write(self, to: usize, bytes: &[u8]) -> Result<(), Errno> {
+    pub fn write(&self, to: usize, bytes: &[u8]) -> Result<(), Errno> {
         if bytes.is_empty() {
             return Ok(());
         }
         CACHE.with_borrow_mut(|block| block.start = None);
-        let local = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
-        let remote = libc::iovec { iov_base: to as *mut _, ..local };
-        // SAFETY: Linux only reads the slice, and writes to another process.
-        whole(unsafe { libc::process_vm_writev(self.0, &raw const local, 1, &raw const remote, 1, 0) }, bytes.len())
+        whole(self.0.write(to, bytes), bytes.len())
     }
 
     /// Stores an output of the current call. Like the program's own store, it makes a clean page of a mapped file dirty.
-    pub(super) fn write_output(self, to: usize, bytes: &[u8]) -> Result<(), Errno> {
+    pub(super) fn write_output(&self, to: usize, bytes: &[u8]) -> Result<(), Errno> {
         match self.write(to, bytes) {
             Err(_) if UNPROTECT.get().is_some_and(|unprotect| unprotect(to, bytes.len())) => self.write(to, bytes),
             result => result,
         }
     }
 
-    pub(super) fn read_cached(self, from: usize, into: &mut [u8]) -> Result<(), Errno> {
+    pub(super) fn read_cached(&self, from: usize, into: &mut [u8]) -> Result<(), Errno> {
         let skip = from % BLOCK;
         if into.is_empty() {
             return Ok(());
@@ -98,14 +130,14 @@ impl Remote {
         })
     }
 
-    pub fn word(self, at: usize) -> Result<usize, Errno> {
+    pub fn word(&self, at: usize) -> Result<usize, Errno> {
         let mut bytes = [0; size_of::<usize>()];
         self.read(at, &mut bytes)?;
         Ok(usize::from_ne_bytes(bytes))
     }
 
     /// The bytes of a C string, up to `most`.
-    pub fn string(self, at: usize, most: usize) -> Result<Vec<u8>, Errno> {
+    pub fn string(&self, at: usize, most: usize) -> Result<Vec<u8>, Errno> {
         let mut text = Vec::new();
         let mut block = [0; BLOCK];
         while text.len() < most {
@@ -122,6 +154,6 @@ impl Remote {
     }
 }
 
-fn whole(copied: isize, len: usize) -> Result<(), Errno> {
-    if copied == len as isize { Ok(()) } else { Err(Errno(libc::EFAULT)) }
+fn whole(copied: usize, len: usize) -> Result<(), Errno> {
+    if copied == len { Ok(()) } else { Err(Errno(libc::EFAULT)) }
 }

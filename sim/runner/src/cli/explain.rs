@@ -65,6 +65,7 @@ impl ExplainArgs {
 /// Runs the scenario, explains it and writes the requested outputs.
 pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
+    let scenario = scenario.with_checkpoints();
     let drawn = scenario.draw(seed, Keep::ALL.trace, true).map_err(Error::usage)?;
     if tracee::is_asked() {
         let tracee = tracee::act(&scenario, session.registry, &drawn);

@@ -197,6 +197,8 @@ pub fn reduce_within(
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
     let size = Size::of_run(scenario, &drawn, &first.world, &first.verdict);
+    // The first run and the very last one use no checkpoints, so they still show that the failure repeats.
+    let scenario = &scenario.with_checkpoints();
     let mut start = explicit::explicit(scenario, &drawn);
     // A smaller run need not reach all marks that the original file demands.
     start.expect.reached.clear();

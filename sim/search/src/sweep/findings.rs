@@ -209,6 +209,7 @@ impl FirstFailure<'_> {
             }
             None => (self.planned(registry).ok()?.sized(self.verdict.seed).into_owned(), self.verdict.seed),
         };
+        let scenario = scenario.with_checkpoints();
         let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
         Some((scenario, drawn))
     }

@@ -7,13 +7,13 @@ use super::error::Error;
 use crate::sweep::Options;
 use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
-use contract::time::Duration;
+use contract::time::{Duration, Time};
 use explain::determinism;
 use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
-use scenario::file::Strategy;
+use scenario::file::{Fork, Strategy};
 use scenario::internal::{Blame, FinishedRun, Model, ReplayToken, RunResult};
 use scenario::program;
 use scenario::run::{self, Keep};
@@ -26,6 +26,15 @@ const UNEXPLAINED: &str =
 
 /// A seed may run four times: alone, again, and twice in lock-step.
 pub(super) const RUNS_A_SEED: u32 = 4;
+
+/// When a rehearsal departs from its seed: during the start of the programs, at work, or after the first faults.
+const REHEARSAL_TIMES: [Duration; 5] = [
+    Duration::from_millis(10),
+    Duration::from_millis(130),
+    Duration::from_millis(420),
+    Duration::from_millis(1_110),
+    Duration::from_millis(3_020),
+];
 
 /// How the seeds of a scenario are run.
 ///
@@ -97,8 +106,24 @@ impl<'a> SeedRunner<'a> {
     fn run_and_check(&self, seed: u64) -> Result<RunResult, PlanError> {
         let scenario = &*self.planned(seed);
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-        let first = run::memoizing(seed, || self.run_once(scenario, seed, &guard))?;
+        let rehearsed = scenario.tests_checkpoints().then(|| self.rehearsed(scenario, seed, &guard)).transpose()?;
+        let first = run::memoizing(seed, || self.run_once(rehearsed.as_ref().unwrap_or(scenario), seed, &guard))?;
         self.rechecked(scenario, first, &guard)
+    }
+
+    /// The scenario with the checkpoints of a run that begins like this seed's, and then departs from it.
+    fn rehearsed(&self, scenario: &Model, seed: u64, guard: &Guard<'_>) -> Result<Model, PlanError> {
+        let scenario = scenario.with_checkpoints();
+        let at = Time::ZERO + REHEARSAL_TIMES[seed as usize % REHEARSAL_TIMES.len()];
+        let mut other = scenario.clone();
+        other.forks.retain(|fork| fork.at < at);
+        other.forks.push(Fork { at, seed: !seed });
+        let mut engine = other.checked_engine(self.registry, &other.draw(seed, Keep::LITTLE.trace, false)?);
+        engine.alarm = self.alarm(guard);
+        while engine.next_at().is_some_and(|next| next <= at) {
+            engine.advance();
+        }
+        Ok(scenario)
     }
 
     /// Adds to a failure what it needs from its disk, which takes a few reruns.

@@ -29,7 +29,7 @@ impl Accesses {
             {
                 let Some(left) = self.pause.accesses.checked_sub(1) else { return Some(Event::Pause(self.pause)) };
                 self.pause.accesses = left;
-                slice.step_once(&space.link);
+                slice.step_once();
             }
             Event::Preempted => slice.resume(),
             event => return Some(event),

@@ -72,9 +72,9 @@ impl Node {
 
     fn pass_on(&mut self, thread: &Thread, call: &mut Call, registers: &Registers) -> Next {
         let space = RefCell::new(self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads"));
-        let memory = space.borrow().link.memory;
+        let memory = space.borrow().link.memory.clone();
         let unprotect = |at, len| USABLE.contains(&at) && space.borrow_mut().allow_stores(at, len);
-        decode_remote(memory, &unprotect, registers, |mut syscall| {
+        decode_remote(&memory, &unprotect, registers, |mut syscall| {
             match &mut syscall {
                 Syscall::Thread(ThreadCall::Wait(FutexWait { address, .. }) | ThreadCall::Wake { address, .. }) => {
                     *address = space.borrow().futex_key(thread.space, *address);
@@ -97,7 +97,7 @@ impl Node {
 
     fn answer_here(&mut self, thread: &mut Thread, registers: &Registers) -> Option<Reply> {
         let [number, a, b, c, ..] = *registers;
-        let memory = self.space(thread).link.memory;
+        let memory = self.space(thread).link.memory.clone();
         let level = table::level(number as i64);
         if !thread.context.is_native_call() {
             return Some(lack(ENOSYS, "a 32-bit system call", "use a build for x86-64"));
@@ -123,7 +123,7 @@ impl Node {
             SYS_fork => return Some(self.sys_clone(thread, SIGCHLD, &[0; _])),
             SYS_vfork => return Some(self.sys_clone(thread, SIGCHLD | CLONE_VM | CLONE_VFORK, &[0; _])),
             SYS_execve => return Some(self.sys_execve(thread, registers)),
-            SYS_rt_sigreturn => thread.interrupted.leave(&mut thread.context, memory).map(|mask| {
+            SYS_rt_sigreturn => thread.interrupted.leave(&mut thread.context, &memory).map(|mask| {
                 self.os.set_blocked(mask);
                 thread.context[REG_RAX]
             }),
@@ -195,9 +195,9 @@ impl Node {
     }
 
     fn sys_execve(&mut self, thread: &mut Thread, &[_, path, args, env, ..]: &Registers) -> Reply {
-        let memory = self.space(thread).link.memory;
+        let memory = self.space(thread).link.memory.clone();
         let path = to_text(&memory.string(path, PATH_MAX as usize)?);
-        let mut command = Command { path, args: strings(memory, args)?, env: strings(memory, env)? };
+        let mut command = Command { path, args: strings(&memory, args)?, env: strings(&memory, env)? };
         let loaded = loader::load(&mut self.os, &mut command)?;
         self.os.count_start()?;
         self.os.outside.narrate_event(&|| ProcessEvent::Executed(command.path.clone()));
@@ -209,7 +209,7 @@ impl Node {
 }
 
 /// Reads a list of C strings that ends with a null pointer.
-fn strings(memory: Remote, mut list: usize) -> Result<Vec<CString>, Errno> {
+fn strings(memory: &Remote, mut list: usize) -> Result<Vec<CString>, Errno> {
     let mut all = Vec::new();
     let mut room = ARGUMENT_BYTES_MAX;
     while list != 0

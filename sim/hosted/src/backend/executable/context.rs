@@ -26,6 +26,22 @@ pub(super) struct Context {
     pub thread_pointer: usize,
 }
 
+/// The difference between two contexts, which is far smaller than either.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Change {
+    address: usize,
+    thread_pointer: usize,
+    len: usize,
+    /// The indices and new values.
+    words: Box<[(usize, usize)]>,
+}
+
+impl Change {
+    pub fn bytes(&self) -> usize {
+        size_of_val(&*self.words)
+    }
+}
+
 /// Why a thread has stopped.
 #[derive(Clone, Copy)]
 pub(super) struct Cause {
@@ -51,6 +67,24 @@ impl Context {
         self[REG_RIP] = instruction;
         self[REG_RSP] = stack_pointer;
         self[REG_EFL] = FIRST_FLAGS;
+    }
+
+    pub fn change_from(&self, old: &Context) -> Change {
+        let words = self.words.iter().copied().enumerate().filter(|(index, word)| old.words.get(*index) != Some(word));
+        Change {
+            address: self.address,
+            thread_pointer: self.thread_pointer,
+            len: self.words.len(),
+            words: words.collect(),
+        }
+    }
+
+    pub fn apply(&mut self, change: &Change) {
+        (self.address, self.thread_pointer) = (change.address, change.thread_pointer);
+        self.words.resize(change.len, 0);
+        for &(index, word) in &change.words {
+            self.words[index] = word;
+        }
     }
 
     pub fn cause(&self) -> Cause {

@@ -1,344 +1,185 @@
-//! A real child process, and the orders that its stub takes: make these real system calls, or run these registers.
+//! The simulator's end of one address space: it takes the orders for a [child](super::child), and returns its answers.
 //!
-//! The two sides take turns through two pipes, so each also learns when the other has died. A child that only computes
-//! learns it at its next tick.
+//! With checkpoints, a link answers from the [history](super::history) for as long as its orders are those of an earlier run. It gets a
+//! real child only when they depart from that, and then adds its own steps.
 
-#![allow(clippy::disallowed_types, reason = "it starts real processes")]
-#![allow(clippy::wildcard_imports, reason = "most lines name a constant of Linux")]
-
+use super::child::{Calls, Child};
 use super::context::Context;
-use crate::abi::remote::Remote;
-use crate::abi::{Errno, PAGE, Registers, TICKS_PER_SECOND};
-use crate::backend::region::{self, Content, WRITABLE};
-use crate::shortage::{NO_MEMORY, Needed};
-use libc::*;
-use scenario::internal::{ChildTime, check_alarm};
-use std::fs::File;
-use std::io::{self, PipeReader, PipeWriter, Read, Write};
-use std::mem::offset_of;
-use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, LazyLock};
-use std::time::Duration;
-
-/// The program has all addresses below this.
-pub const STUB: usize = 0x6000_0000_0000;
-pub const VDSO: usize = STUB + PAGE;
-const CONTROL: usize = VDSO + PAGE;
-/// Linux has put a stack and its own vDSO somewhere in here.
-const UNUSED: std::ops::Range<usize> = STUB + (1 << 20)..0x7fff_ffff_f000;
-/// Where the handler is in the stub.
-const HANDLER: usize = 0x100;
-const WORD: usize = size_of::<usize>();
-// From linux/prctl.h, asm/prctl.h, asm/signal.h and asm/hwcap2.h.
-const SET_SYSCALL_USER_DISPATCH: usize = 59;
-const ARCH_SET_CPUID: usize = 0x1012;
-const SA_RESTORER: i32 = 0x0400_0000;
-const HWCAP2_FSGSBASE: u64 = 2;
-const DIED: &str = "a child process of the simulator was killed: see whether the machine has run out of memory";
-
-/// The memory that the simulator shares with a child and its copies, of which only one runs at a time.
-#[repr(C)]
-pub(super) struct Control {
-    /// The clocks of the vDSO in nanoseconds, and how often it may still read them. That count may fall below zero.
-    pub monotonic: AtomicUsize,
-    pub wall: AtomicUsize,
-    pub readings: AtomicUsize,
-    /// The single steps that the stub lets pass.
-    pub steps: AtomicUsize,
-    /// The byte that goes through the pipes.
-    token: AtomicUsize,
-    /// The address of the registers on the signal stack.
-    frame: AtomicUsize,
-    thread_pointer: AtomicUsize,
-    /// Without calls, the stub runs the program. A result replaces the number of its call.
-    count: AtomicUsize,
-    calls: [[AtomicUsize; 7]; 16],
-    /// What the arguments of those calls point to.
-    data: [AtomicUsize; 1024],
-    signal_stack: [AtomicUsize; 4096],
-}
-
-unsafe extern "C" {
-    // SAFETY: the assembly below defines it with this length, in a section that nothing writes to.
-    safe static STORMPROOF_STUB: [u8; 2 * PAGE];
-}
-
-std::arch::global_asm!(
-    include_str!("stub.s"),
-    IMAGE = sym STORMPROOF_STUB,
-    PAGE = const PAGE,
-    STUB = const STUB,
-    HANDLER = const HANDLER,
-    CONTROL = const CONTROL,
-    CONTROL_BYTES = const size_of::<Control>(),
-    MONOTONIC = const offset_of!(Control, monotonic),
-    WALL = const offset_of!(Control, wall),
-    READINGS = const offset_of!(Control, readings),
-    STEPS = const offset_of!(Control, steps),
-    TOKEN = const offset_of!(Control, token),
-    FRAME = const offset_of!(Control, frame),
-    THREAD_POINTER = const offset_of!(Control, thread_pointer),
-    COUNT = const offset_of!(Control, count),
-    CALLS = const offset_of!(Control, calls),
-);
-
-/// The address of a [`Control`] in the simulator.
-struct Shared(usize);
-
-impl Drop for Shared {
-    fn drop(&mut self) {
-        // SAFETY: it owns the mapping, and each reference into it has borrowed this value.
-        unsafe { region::unmap(self.0, size_of::<Control>()) };
-    }
-}
+use super::history::{Cursor, Histories, lock};
+use super::step::{Start, Step, Stop};
+use super::stepping::{Event, TimeSlice};
+use crate::abi::Errno;
+use crate::abi::remote::{Remote, RemoteMemory};
+use crate::linux::busy_wait::BusyWaits;
+use contract::internal::Checkpoints;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 pub(super) struct Link {
-    pub id: u32,
     pub memory: Remote,
     /// Whether `CPUID` faults in the child, which not every processor supports.
     pub traps_cpuid: bool,
-    orders: PipeWriter,
-    answers: PipeReader,
-    shared: Arc<Shared>,
-    /// The words of `Control::data` that the next calls use.
-    data_used: usize,
-    /// How much of the child's processor time has been counted, in nanoseconds.
-    counted: u64,
+    state: Arc<Mutex<State>>,
 }
 
-/// The registers of a real system call.
-pub(super) fn call<const N: usize>(number: i64, arguments: [usize; N]) -> Registers {
-    let mut registers = [number as usize, 0, 0, 0, 0, 0, 0];
-    registers[1..=N].copy_from_slice(&arguments);
-    registers
+/// It has a child, a cursor, or both. With both, the child is at the cursor's place.
+struct State {
+    child: Option<Child>,
+    cursor: Option<Cursor>,
+    /// Holds the cursor while the child runs, which ticks may interrupt.
+    running: Option<Running>,
 }
 
-/// The path by which a child opens what the simulator has open.
-pub(super) fn path_of(open: &impl AsRawFd) -> PathBuf {
-    format!("/proc/{}/fd/{}", std::process::id(), open.as_raw_fd()).into()
-}
-
-/// Starts a child to see whether this machine allows all that is needed.
-pub(super) fn check() -> Result<(), String> {
-    let mut limit = rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the limit is a local variable, and the other call takes a number.
-    let capabilities = unsafe {
-        // Each child takes two descriptors.
-        if getrlimit(RLIMIT_NOFILE, &raw mut limit) == 0 {
-            limit.rlim_cur = limit.rlim_max;
-            setrlimit(RLIMIT_NOFILE, &raw const limit);
-        }
-        getauxval(AT_HWCAP2)
-    };
-    if capabilities & HWCAP2_FSGSBASE == 0 {
-        return Err("it needs Linux 5.11 or later, and a processor with FSGSBASE".to_owned());
-    }
-    let link = Link::spawn().map_err(|error| {
-        format!(
-            "no child process can be set up ({error}); it needs Linux 5.11 or later, /proc, and `vm.memfd_noexec` at 0"
-        )
-    })?;
-    let remedy = "the memory of a child process cannot be read: allow `process_vm_readv`, \
-        and set `kernel.yama.ptrace_scope` to at most 1";
-    link.memory.word(STUB).map(drop).or(Err(remedy.to_owned()))
-}
-
-impl From<Errno> for io::Error {
-    fn from(Errno(number): Errno) -> io::Error {
-        io::Error::from_raw_os_error(number)
-    }
+struct Running {
+    cursor: Cursor,
+    start: Start,
+    ticks: u32,
 }
 
 impl Link {
-    /// A child that has nothing in its memory but the stub.
-    pub fn spawn() -> io::Result<Link> {
-        static FILE: LazyLock<File> = LazyLock::new(|| {
-            let mut file = region::memory_file();
-            file.write_all(&STORMPROOF_STUB).or_blame_machine(NO_MEMORY);
-            file
-        });
-        let file = region::memory_file();
-        file.set_len(size_of::<Control>() as u64)?;
-        let content = Content::File { file: &file, offset: 0, is_shared: true };
-        let shared = Arc::new(Shared(region::map_anywhere(size_of::<Control>(), WRITABLE, content)?));
-        let (its_orders, orders) = io::pipe()?;
-        let (answers, its_answers) = io::pipe()?;
-        let mut command = std::process::Command::new(path_of(&*FILE));
-        // In a group of its own it does not get the terminal's Ctrl-C, after which a sweep finishes its runs.
-        command.arg0("stormproof-node").env_clear().process_group(0).stdin(its_orders).stdout(its_answers).stderr(file);
-        let id = command.spawn()?.id();
-        drop(command);
-        let mut link = Link {
-            id,
-            memory: Remote::of_child(id),
-            traps_cpuid: false,
-            orders,
-            answers,
-            shared,
-            data_used: 0,
-            counted: 0,
-        };
-        link.install_handler()?;
-        Ok(link)
-    }
-
-    fn install_handler(&mut self) -> io::Result<()> {
-        let stack = [CONTROL + offset_of!(Control, signal_stack), 0, size_of_val(&self.control().signal_stack)];
-        let action = self.put(&[STUB + HANDLER, (SA_SIGINFO | SA_ONSTACK | SA_RESTORER) as usize, 0, usize::MAX]);
-        let zeros = self.put(&[0; 2]);
-        let mut calls = vec![
-            call(SYS_munmap, [UNUSED.start, UNUSED.len()]),
-            call(SYS_setrlimit, [RLIMIT_CORE as usize, zeros]),
-            call(SYS_sigaltstack, [self.put(&stack)]),
-            call(SYS_rt_sigprocmask, [SIG_SETMASK as usize, zeros, 0, WORD]),
-            call(SYS_prctl, [PR_SET_TSC as usize, PR_TSC_SIGSEGV as usize]),
-        ];
-        for signal in [SIGSYS, SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGPROF] {
-            calls.push(call(SYS_rt_sigaction, [signal as usize, action, 0, WORD]));
+    /// An empty address space, and the registers with which it starts.
+    pub fn spawn(checkpoints: &Checkpoints) -> io::Result<(Link, Context)> {
+        if let Some(histories) = checkpoints.store::<Histories>() {
+            let cursor = histories.start()?;
+            let (traps_cpuid, context) = (cursor.traps_cpuid(), cursor.context().clone());
+            return Ok((Link::new(None, Some(cursor), traps_cpuid), context));
         }
-        self.make(&calls)?;
-        self.traps_cpuid = self.make(&[call(SYS_arch_prctl, [ARCH_SET_CPUID, 0])]).is_ok();
-        // From now on the stub is always in its handler, where signals are blocked.
-        self.exchange(0);
-        Ok(self.trap_calls()?)
+        let child = Child::spawn()?;
+        let (traps_cpuid, context) = (child.traps_cpuid, child.context());
+        Ok((Link::new(Some(child), None, traps_cpuid), context))
     }
 
-    /// Sets up what a copy does not inherit.
-    fn trap_calls(&mut self) -> Result<(), Errno> {
-        let micros = 1_000_000 / TICKS_PER_SECOND as usize;
-        let timer = call(SYS_setitimer, [ITIMER_PROF as usize, self.put(&[0, micros, 0, micros])]);
-        let dispatch = call(SYS_prctl, [SET_SYSCALL_USER_DISPATCH, 1, STUB, PAGE]);
-        self.make(&[call(SYS_close_range, [2, u32::MAX as usize]), dispatch, timer]).map(drop)
+    fn new(child: Option<Child>, cursor: Option<Cursor>, traps_cpuid: bool) -> Link {
+        let state = Arc::new(Mutex::new(State { child, cursor, running: None }));
+        Link { memory: Remote::new(state.clone()), traps_cpuid, state }
     }
 
-    /// A copy of the child. It is the simulator's child too.
+    /// A fork has the same past as its parent, and so continues from the same place.
     pub fn fork(&mut self) -> io::Result<Link> {
-        let (its_orders, orders) = io::pipe()?;
-        let (answers, its_answers) = io::pipe()?;
-        let opens = [self.open(&path_of(&its_orders), O_RDONLY), self.open(&path_of(&its_answers), O_WRONLY)];
-        let forked = self.make(&opens).and_then(|_| self.make(&[call(SYS_clone, [(CLONE_PARENT | SIGCHLD) as usize])]));
-        self.make(&[call(SYS_close_range, [2, 3])])?;
-        drop(its_answers);
-        let id = forked? as u32;
-        let shared = Arc::clone(&self.shared);
-        let mut copy = Link {
-            id,
-            memory: Remote::of_child(id),
-            traps_cpuid: self.traps_cpuid,
-            orders,
-            answers,
-            shared,
-            data_used: 0,
-            counted: 0,
-        };
-        copy.trap_calls()?;
-        Ok(copy)
+        let mut state = self.state();
+        let child = state.child.as_mut().map(Child::fork).transpose()?;
+        Ok(Link::new(child, state.cursor.clone(), self.traps_cpuid))
     }
 
-    pub fn control(&self) -> &Control {
-        // SAFETY: the mapping has this size, and lives as long as `shared`. Atomics are valid whatever the child stores.
-        unsafe { &*(self.shared.0 as *const Control) }
+    /// From now on the child depends on more than its orders, or a copy of it would differ from it.
+    pub fn leave_history(&mut self) {
+        self.state().leave_history();
     }
 
-    /// Stores an argument for the next calls, and returns its address in the child.
-    fn put(&mut self, words: &[usize]) -> usize {
-        let start = self.data_used;
-        self.data_used += words.len();
-        store(&self.control().data[start..self.data_used], words);
-        CONTROL + offset_of!(Control, data) + start * WORD
-    }
-
-    /// A call that opens a real file. The first one gets the descriptor 2.
-    pub fn open(&mut self, path: &Path, flags: i32) -> Registers {
-        let mut bytes = path.as_os_str().as_bytes().to_vec();
-        bytes.resize((bytes.len() + 1).next_multiple_of(WORD), 0);
-        let words: Vec<usize> = bytes.as_chunks().0.iter().map(|word| usize::from_ne_bytes(*word)).collect();
-        call(SYS_open, [self.put(&words), flags as usize])
-    }
-
-    /// Has the child make all these calls. Returns the first error, or else the last result.
-    pub fn make(&mut self, calls: &[Registers]) -> Result<usize, Errno> {
-        let mut result = Ok(0);
-        for batch in calls.chunks(self.control().calls.len()) {
-            for (slot, registers) in self.control().calls.iter().zip(batch) {
-                store(slot, registers);
-            }
-            self.exchange(batch.len());
-            for slot in &self.control().calls[..batch.len()] {
-                let returned = slot[0].load(Relaxed) as isize;
-                result = result.and(usize::try_from(returned).or(Err(Errno(returned.wrapping_neg() as i32))));
-            }
+    /// Has the child make these real system calls. Returns the first error, or else the last result.
+    pub fn make(&mut self, calls: impl Into<Calls>) -> Result<usize, Errno> {
+        let calls = calls.into();
+        if calls.is_empty() {
+            return Ok(0);
         }
-        self.data_used = 0;
+        let mut state = self.state();
+        if let Some(result) = state.follow(|step| step.result_of_calls(&calls)) {
+            return result;
+        }
+        let result = state.child().make(&calls);
+        state.record(0, || Step::Calls { calls, result });
         result
     }
 
-    fn exchange(&mut self, calls: usize) {
-        self.control().count.store(calls, Relaxed);
-        let answered = self.orders.write_all(&[0]).and_then(|()| self.answers.read_exact(&mut [0]));
-        answered.or_blame_machine(DIED);
-    }
-
-    /// Runs a thread up to its next signal.
-    pub fn run(&mut self, context: &mut Context) {
-        let control = self.control();
-        let frame = self.frame(context.address);
-        assert_eq!(frame.len(), context.words.len(), "a frame reaches to the end of the stack");
-        // SAFETY: the lengths are equal, atomics may be written through a reference, and the child waits for its order.
-        unsafe {
-            frame.as_ptr().cast::<usize>().cast_mut().copy_from_nonoverlapping(context.words.as_ptr(), frame.len());
+    /// Runs a thread up to its next event.
+    pub fn run(&mut self, slice: &mut TimeSlice, context: &mut Context, busy: &mut BusyWaits) -> Event {
+        let mut state = self.state();
+        if let Some(cursor) = &state.cursor {
+            let Some(start) = Start::new(slice, context, cursor.context()) else {
+                state.leave_history();
+                return slice.run(state.child(), context, busy);
+            };
+            if let Some(event) = state.follow(|step| Some(step.stop_after(&start)?.apply(slice, context, busy))) {
+                return event;
+            }
+            state.child();
+            state.running = state.cursor.take().map(|cursor| Running { cursor, start, ticks: 0 });
         }
-        control.frame.store(context.address, Relaxed);
-        control.thread_pointer.store(context.thread_pointer, Relaxed);
-        self.exchange(0);
-        self.save(context);
-        if context.cause().signal == SIGPROF {
-            check_alarm();
-        }
+        let event = match &mut *state {
+            State { child: Some(child), running: Some(running), .. } => {
+                running.cursor.time(|| slice.run(child, context, busy))
+            }
+            state => slice.run(state.child(), context, busy),
+        };
+        state.end_run(event, slice, context);
+        event
     }
 
-    /// Counts the processor time that the child has used since the last call toward the limit of its run.
-    pub fn count_time(&mut self) {
-        let text = std::fs::read_to_string(format!("/proc/{}/schedstat", self.id)).unwrap_or_default();
-        if let Some(Ok(total)) = text.split(' ').next().map(str::parse::<u64>) {
-            ChildTime::of_this_thread().add(Duration::from_nanos(total.saturating_sub(self.counted)));
-            self.counted = total;
-        }
+    /// The real memory that the child uses, apart from files of this machine.
+    pub fn resident_bytes(&self) -> usize {
+        self.state().child.as_ref().map_or(0, Child::resident_bytes)
     }
 
-    /// Copies the registers of the last signal.
-    pub fn save(&self, context: &mut Context) {
-        context.address = self.control().frame.load(Relaxed);
-        context.thread_pointer = self.control().thread_pointer.load(Relaxed);
-        let frame = self.frame(context.address);
-        context.words.resize(frame.len(), 0);
-        // SAFETY: the lengths are equal, and the child waits for its order.
-        unsafe { context.words.as_mut_ptr().copy_from_nonoverlapping(frame.as_ptr().cast(), frame.len()) };
-    }
-
-    fn frame(&self, address: usize) -> &[AtomicUsize] {
-        &self.control().signal_stack[(address - CONTROL - offset_of!(Control, signal_stack)) / WORD..]
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 }
 
-fn store(slots: &[AtomicUsize], words: &[usize]) {
-    for (slot, word) in slots.iter().zip(words) {
-        slot.store(*word, Relaxed);
+impl State {
+    fn child(&mut self) -> &mut Child {
+        self.child.get_or_insert_with(|| self.cursor.as_mut().expect("a link has a child or a cursor").restore())
+    }
+
+    fn leave_history(&mut self) {
+        self.child();
+        self.cursor = None;
+    }
+
+    /// Moves on by the first recorded step for which `answer` returns something.
+    fn follow<T>(&mut self, answer: impl FnMut(&Step) -> Option<T>) -> Option<T> {
+        self.cursor.as_mut()?.follow(self.child.as_mut(), answer)
+    }
+
+    /// Adds a step that the child has just taken, and that copies `bytes` of the program's data.
+    fn record(&mut self, bytes: usize, step: impl FnOnce() -> Step) {
+        let State { child: Some(child), cursor, .. } = self else { unreachable!("only a real child takes new steps") };
+        cursor.take_if(|cursor| !cursor.has_room(bytes));
+        if let Some(cursor) = cursor {
+            cursor.append(child, step());
+        }
+    }
+
+    fn end_run(&mut self, event: Event, slice: &TimeSlice, context: &Context) {
+        let Some(Running { cursor, start, ticks }) = self.running.take() else { return };
+        match event {
+            Event::Tick => self.running = Some(Running { cursor, start, ticks: ticks + 1 }),
+            Event::Call | Event::Fault(_) | Event::Preempted => {
+                let stop = Stop::new(event, slice, context, &start.context_after(cursor.context()), ticks);
+                self.cursor = Some(cursor);
+                self.record(0, || Step::Run { start, stop });
+            }
+            // Real time has had a part in these, so they cannot be repeated.
+            Event::Pause(_) | Event::Cycle(_) | Event::BusyWait | Event::Silent => {}
+        }
     }
 }
 
-impl Drop for Link {
-    fn drop(&mut self) {
-        // A short-lived child ends before its first tick.
-        self.count_time();
-        // SAFETY: both take numbers. The id is that of our child until we have waited for it.
-        unsafe {
-            kill(self.id as pid_t, SIGKILL);
-            while waitpid(self.id as pid_t, std::ptr::null_mut(), 0) < 0 && *__errno_location() == EINTR {}
+impl RemoteMemory for Mutex<State> {
+    fn read(&self, from: usize, into: &mut [u8]) -> usize {
+        let mut state = match self.try_lock() {
+            Ok(state) => state,
+            Err(TryLockError::Poisoned(state)) => state.into_inner(),
+            // This thread holds the lock: an order has failed, and the report of that asks for the program's stack.
+            Err(TryLockError::WouldBlock) => return 0,
+        };
+        if let Some(count) = state.cursor.as_mut().and_then(|cursor| cursor.recall(from, into)) {
+            return count;
         }
+        let count = state.child().memory.read(from, into);
+        state.cursor.take_if(|cursor| !cursor.has_room(count));
+        if let Some(cursor) = &mut state.cursor {
+            cursor.remember(from, into.len(), &into[..count]);
+        }
+        count
+    }
+
+    fn write(&self, to: usize, bytes: &[u8]) -> usize {
+        let mut state = lock(self);
+        if let Some(count) = state.follow(|step| step.result_of_write(to, bytes)) {
+            return count;
+        }
+        let count = state.child().memory.write(to, bytes);
+        state.record(bytes.len(), || Step::Write { to, bytes: bytes.into(), count });
+        count
     }
 }

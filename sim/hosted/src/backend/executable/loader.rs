@@ -1,8 +1,8 @@
 //! `execve`: loads a program and its dynamic linker into a new child, and prepares its stack.
 
+use super::child::{self, VDSO};
 use super::context::{Context, to_bytes};
 use super::elf::{self, Elf, Format, SPAN_MAX, Segment};
-use super::link::{self, VDSO};
 use super::space::{Source, Space};
 use crate::abi::{Errno, PAGE, STACK};
 use crate::backend::region::{self, WRITABLE};
@@ -70,7 +70,7 @@ fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
         Contents::Stored(bytes) => {
             let mut copy = region::memory_file();
             copy.write_all(&bytes).or_blame_machine(NO_MEMORY);
-            (link::path_of(&copy), Some(copy))
+            (child::path_of(&copy), Some(copy))
         }
     };
     let format = elf::read(&source).or(errno(libc::ENOEXEC))?;
@@ -78,7 +78,7 @@ fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
 }
 
 fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Result<Loaded, Stop> {
-    let mut space = Space::new();
+    let (mut space, mut context) = Space::new(os.setup.checkpoints());
     let base = map(&mut space, image, elf, PROGRAM)?;
     let mut entry = base + elf.entry;
     let mut linker_base = 0;
@@ -116,8 +116,6 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
     let bytes = stack.finish(command, &auxiliary)?;
     space.map(STACK, WRITABLE, &Source::Zeros)?;
     space.link.memory.write(STACK.end - bytes.len(), &bytes)?;
-    let mut context = Context::default();
-    space.link.save(&mut context);
     context.begin(entry, STACK.end - bytes.len());
     Ok(Loaded { space, context, command: command.clone(), name })
 }

@@ -1,6 +1,6 @@
 //! The system calls on a child's mappings. The simulator chooses every address.
 
-use super::link::call;
+use super::child::call;
 use super::space::{HEAP_START, Source, Space};
 use crate::abi::{Errno, PAGE, Registers};
 use crate::backend::layout::{Mapping, span};
@@ -94,7 +94,7 @@ impl Space {
         };
         self.check_room(&span(start, len)?)?;
         let how = if start == old.start { 0 } else { MOVES as usize };
-        self.link.make(&[call(SYS_mremap, [old.start, old.len(), in_place.len(), how, start])])?;
+        self.link.make([call(SYS_mremap, [old.start, old.len(), in_place.len(), how, start])])?;
         self.layout.forget(old);
         self.layout.insert(start, parts[&old.start].part(0, in_place.len()));
         Ok(start)
@@ -107,7 +107,7 @@ impl Space {
                 return Err(Errno(EACCES));
             }
             let part = Mapping { protection: protection & !libc::PROT_GROWSDOWN, ..part };
-            self.link.make(&[call(SYS_mprotect, [start, part.len, part.real_protection() as usize])])?;
+            self.link.make([call(SYS_mprotect, [start, part.len, part.real_protection() as usize])])?;
             self.layout.replace(start, part);
         }
         Ok(0)
@@ -119,7 +119,11 @@ impl Space {
         match advice {
             libc::MADV_DONTNEED | libc::MADV_WIPEONFORK | libc::MADV_KEEPONFORK => {
                 self.layout.whole(range)?;
-                self.link.make(&[call(SYS_madvise, [range.start, range.len(), advice as usize])])
+                if advice == libc::MADV_WIPEONFORK {
+                    // A checkpoint is a fork, and would lose these pages.
+                    self.link.leave_history();
+                }
+                self.link.make([call(SYS_madvise, [range.start, range.len(), advice as usize])])
             }
             libc::MADV_REMOVE => Err(Errno(libc::EOPNOTSUPP)),
             0..=libc::MADV_POPULATE_WRITE => Ok(0),

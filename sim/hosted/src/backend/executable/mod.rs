@@ -1,15 +1,17 @@
 //! The back end for executables. It runs them in child processes.
 //!
-//! Each address space is a real process with one real thread. It begins as a [stub](link), into which the simulator
+//! Each address space is a real process with one real thread. It begins as a [stub](child), into which the simulator
 //! loads the program. Linux traps every system call, and the stub hands the registers over. So the program's threads are
 //! only sets of registers, and all decisions are made here and in `linux`.
 
 mod accesses;
 mod calls;
+#[allow(unsafe_code, reason = "it shares memory with a child, and kills it")]
+mod child;
 mod context;
 mod cpuid;
 mod elf;
-#[allow(unsafe_code, reason = "it shares memory with a child, and kills it")]
+mod history;
 mod link;
 mod loader;
 mod memory;
@@ -20,6 +22,7 @@ mod segments;
 mod signals;
 mod space;
 mod stack;
+mod step;
 mod stepping;
 #[cfg(feature = "lines")]
 mod symbols;
@@ -55,7 +58,7 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
 
 /// Says why this file cannot be a node, with the remedy.
 pub fn check(path: &Path) -> Result<(), String> {
-    static MACHINE: LazyLock<Result<(), String>> = LazyLock::new(link::check);
+    static MACHINE: LazyLock<Result<(), String>> = LazyLock::new(child::check);
     MACHINE.clone()?;
     elf::read(path)?;
     if path.metadata().is_ok_and(|metadata| metadata.mode() & 0o111 == 0) {

@@ -1,6 +1,7 @@
 //! One incarnation of a node that runs an executable: its threads, and what happens when one of them stops.
 
 use super::accesses::Accesses;
+use super::child::Counters;
 use super::context::{Cause, Context, NOT_ALLOWED};
 use super::segments::Segments;
 use super::signals::Interrupted;
@@ -23,7 +24,6 @@ use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
 use scenario::foreign::Caller;
 use scenario::internal::Blame;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Measuring the memory in use is slow, so this many ticks pass between measurements.
 const COUNT_EVERY: u32 = 16;
@@ -189,7 +189,7 @@ impl Node {
 
     fn stack(&self, thread: &Thread) -> Stack {
         let space = &self.spaces[&thread.space];
-        Stack::new(&thread.context, space.link.memory, &space.code)
+        Stack::new(&thread.context, &space.link.memory, &space.code)
     }
 
     /// Attributes what happens from now on to the lines at which this thread is.
@@ -258,19 +258,17 @@ impl Node {
         self.wall = Some((now, wall));
         let readings = self.os.free_readings();
         let countdown = self.take_countdown(thread);
-        let link = &self.spaces[&thread.space].link;
-        link.control().wall.store(wall as usize, Relaxed);
-        link.control().monotonic.store(nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize, Relaxed);
-        link.control().readings.store(readings as usize, Relaxed);
-        let mut slice = TimeSlice::new(link, countdown, thread.cycle.take());
+        let monotonic = nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize;
+        let clocks = Counters { monotonic, wall: wall as usize, readings: readings as usize, steps: 0 };
+        let mut slice = TimeSlice::new(clocks, countdown, thread.cycle.take());
         self.os.begin_slice(thread.context[REG_RSP]);
         if self.os.busy.is_stepping() {
-            slice = TimeSlice::stepped(link);
+            slice = TimeSlice::stepped(clocks);
         }
         let mut accesses = if slice.is_free() { self.plan_pause(thread) } else { None };
         let event = loop {
             let space = self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads");
-            let mut event = slice.run(&mut space.link, &mut thread.context, &mut self.os.busy);
+            let mut event = space.link.run(&mut slice, &mut thread.context, &mut self.os.busy);
             if let Some(accesses) = &mut accesses {
                 let Some(other) = accesses.filter(event, space, &mut slice) else { continue };
                 event = other;
@@ -284,7 +282,7 @@ impl Node {
         if let Some(accesses) = accesses {
             accesses.finish(self.space(thread));
         }
-        let left = self.space(thread).link.control().readings.load(Relaxed) as isize;
+        let left = slice.counters.readings as isize;
         self.os.count_readings(readings - left.clamp(0, readings as isize) as u32);
         event
     }
@@ -308,7 +306,7 @@ impl Node {
     fn has_memory_left(&mut self) -> bool {
         self.ticks += 1;
         !self.ticks.is_multiple_of(COUNT_EVERY)
-            || self.spaces.values().map(Space::resident_bytes).sum::<usize>() <= HEAP_BYTES
+            || self.spaces.values().map(|space| space.link.resident_bytes()).sum::<usize>() <= HEAP_BYTES
     }
 
     fn take_fault(&mut self, thread: &mut Thread, cause: Cause) -> bool {
@@ -337,7 +335,7 @@ impl Node {
     }
 
     fn enter_handler(&mut self, thread: &mut Thread, delivery: &Delivery, info: [usize; 4]) {
-        let memory = self.space(thread).link.memory;
+        let memory = &self.spaces[&thread.space].link.memory;
         let stack = self.os.threads[thread.id].signals.stack;
         thread.cycle = None;
         if thread.interrupted.enter(&mut thread.context, memory, delivery, info, stack).is_err() {

@@ -12,7 +12,7 @@ const ENTRIES_MAX: usize = 2048;
 const INHERITS: usize = 1;
 
 /// The futexes of the mutexes that a thread holds, and of the one that it is locking or unlocking.
-fn futexes(memory: Remote, head: usize) -> Vec<usize> {
+fn futexes(memory: &Remote, head: usize) -> Vec<usize> {
     let mut fields = [[0; 8]; HEAD_BYTES / 8];
     if head == 0 || memory.read(head, fields.as_flattened_mut()).is_err() {
         return Vec::new();
@@ -29,9 +29,9 @@ fn futexes(memory: Remote, head: usize) -> Vec<usize> {
 impl Node {
     /// Passes on the mutexes of a thread that has ended or runs another program.
     pub(super) fn abandon_mutexes(&mut self, thread: &Thread) {
-        let memory = self.space(thread).link.memory;
+        let memory = self.space(thread).link.memory.clone();
         let owner = self.os.threads[thread.id].number;
-        for address in futexes(memory, thread.robust_list) {
+        for address in futexes(&memory, thread.robust_list) {
             let mut word = [0; 4];
             if memory.read(address, &mut word).is_err() {
                 continue;
@@ -54,7 +54,7 @@ impl Node {
     pub(super) fn record_mutexes(&mut self, thread: &Thread) {
         let space = self.space(thread);
         let mut in_files = Vec::new();
-        for address in futexes(space.link.memory, thread.robust_list) {
+        for address in futexes(&space.link.memory, thread.robust_list) {
             in_files.extend(space.place_in_file(address));
         }
         self.os.record_mutexes(self.os.threads[thread.id].number, &in_files);

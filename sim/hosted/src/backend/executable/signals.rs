@@ -26,7 +26,7 @@ impl Interrupted {
     pub fn enter(
         &mut self,
         context: &mut Context,
-        memory: Remote,
+        memory: &Remote,
         delivery: &Delivery,
         info: [usize; 4],
         stack: Option<SignalStack>,
@@ -62,7 +62,7 @@ impl Interrupted {
     }
 
     /// `rt_sigreturn`. The handler may have changed the general registers. Returns the signal mask.
-    pub fn leave(&mut self, context: &mut Context, memory: Remote) -> Result<u64, Errno> {
+    pub fn leave(&mut self, context: &mut Context, memory: &Remote) -> Result<u64, Errno> {
         let frame = context[REG_RSP];
         let mut words = [[0; WORD]; INFO];
         memory.read(frame, words.as_flattened_mut())?;

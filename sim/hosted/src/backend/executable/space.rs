@@ -2,7 +2,9 @@
 //!
 //! A shared mapping of a file is write-protected until a store makes a page dirty.
 
-use super::link::{self, Link, STUB, call};
+use super::child::{Calls, NO_CHILD, STUB, call, path_of};
+use super::context::Context;
+use super::link::Link;
 use super::patches;
 use super::stack::CodeMap;
 use crate::abi::{Errno, PAGE};
@@ -12,6 +14,7 @@ use crate::backend::x86::TRAP;
 use crate::linux::mapped::Extent;
 use crate::linux::robust::Place;
 use crate::shortage::Needed;
+use contract::internal::Checkpoints;
 use libc::{
     MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, O_RDONLY, O_RDWR, SYS_mmap, SYS_mprotect,
 };
@@ -26,7 +29,6 @@ pub const HEAP_START: usize = 0x1800_0000_0000;
 const MAPPINGS_MAX: usize = 16_384;
 /// Each dirty range splits a real mapping, so above this count a whole mapping becomes dirty.
 const DIRTY_MAX: usize = 4096;
-const NO_CHILD: &str = "cannot start a child process: use fewer `--jobs`, or raise `ulimit -u` and `ulimit -Hn`";
 
 /// What a new mapping shows.
 pub(super) enum Source<'s> {
@@ -68,16 +70,19 @@ pub(super) struct Space {
 }
 
 impl Space {
-    pub fn new() -> Space {
-        Space {
-            link: Link::spawn().or_blame_machine(NO_CHILD),
+    /// An empty one, and the registers with which it starts.
+    pub fn new(checkpoints: &Checkpoints) -> (Space, Context) {
+        let (link, context) = Link::spawn(checkpoints).or_blame_machine(NO_CHILD);
+        let space = Space {
+            link,
             layout: Layout::default(),
             code: Arc::default(),
             heap_end: HEAP_START,
             shared_memory: Layout::default(),
             attachments: Vec::new(),
             dirty: Vec::new(),
-        }
+        };
+        (space, context)
     }
 
     pub fn fork(&mut self) -> Space {
@@ -108,20 +113,28 @@ impl Space {
             let flags = (flags | MAP_FIXED | MAP_NORESERVE) as usize;
             call(SYS_mmap, [range.start, range.len(), mapping.real_protection() as usize, flags, 2, offset])
         };
-        let close = call(libc::SYS_close, [2]);
-        let calls = match source {
-            Source::Zeros => vec![map(MAP_PRIVATE | MAP_ANONYMOUS, 0)],
-            Source::SharedZeros => vec![map(MAP_SHARED | MAP_ANONYMOUS, 0)],
-            Source::Segment { file, .. } => {
-                vec![self.link.open(&link::path_of(*file), O_RDWR), map(MAP_SHARED, 0), close]
-            }
-            Source::Stored(Backing { view, offset }) => {
-                let open = self.link.open(&link::path_of(&*view.cache), O_RDWR);
-                vec![open, map(if view.is_shared { MAP_SHARED } else { MAP_PRIVATE }, *offset as usize), close]
-            }
-            Source::Real { path, offset, .. } => vec![self.link.open(path, O_RDONLY), map(MAP_PRIVATE, *offset), close],
+        let map_file = |path: &Path, access: i32, flags: i32, offset: usize| {
+            let mut calls = Calls::default();
+            calls.open(path, access);
+            calls.add(map(flags, offset));
+            calls.add(call(libc::SYS_close, [2]));
+            calls
         };
-        self.link.make(&calls)?;
+        let calls = match source {
+            Source::Zeros => [map(MAP_PRIVATE | MAP_ANONYMOUS, 0)].into(),
+            Source::SharedZeros => [map(MAP_SHARED | MAP_ANONYMOUS, 0)].into(),
+            Source::Segment { file, .. } => map_file(&path_of(*file), O_RDWR, MAP_SHARED, 0),
+            Source::Stored(Backing { view, offset }) => {
+                let flags = if view.is_shared { MAP_SHARED } else { MAP_PRIVATE };
+                map_file(&path_of(&*view.cache), O_RDWR, flags, *offset as usize)
+            }
+            Source::Real { path, offset, .. } => map_file(path, O_RDONLY, MAP_PRIVATE, *offset),
+        };
+        if !matches!(source, Source::Zeros | Source::Real { lasts: true, .. }) {
+            // What these pages show does not follow from the orders.
+            self.link.leave_history();
+        }
+        self.link.make(calls)?;
         self.shared_memory.forget(&range);
         self.attachments.retain(|it| it.range.end <= range.start || range.end <= it.range.start);
         if let Source::Segment { id, .. } = *source {
@@ -157,18 +170,18 @@ impl Space {
             return Ok(());
         }
         let protect = |protection: i32| [call(SYS_mprotect, [range.start, range.len(), protection as usize])];
-        self.link.make(&protect(WRITABLE))?;
+        self.link.make(protect(WRITABLE))?;
         for site in sites.iter().filter(|site| (offset..offset + range.len()).contains(site)) {
             self.link.memory.write(range.start + (site - offset), &[TRAP])?;
         }
-        self.link.make(&protect(protection)).map(drop)
+        self.link.make(protect(protection)).map(drop)
     }
 
     pub fn unmap(&mut self, range: &Range<usize>) -> Result<usize, Errno> {
         if range.end > USABLE.end {
             return Err(Errno(libc::EINVAL));
         }
-        self.link.make(&[call(libc::SYS_munmap, [range.start, range.len()])])?;
+        self.link.make([call(libc::SYS_munmap, [range.start, range.len()])])?;
         self.layout.forget(range);
         self.shared_memory.forget(range);
         Ok(0)
@@ -227,7 +240,7 @@ impl Space {
             call(SYS_mprotect, [start, mapping.len, protection as usize])
         };
         let calls = Vec::from_iter(self.shared().map(protect));
-        crate::backend::region::needed(self.link.make(&calls));
+        crate::backend::region::needed(self.link.make(calls));
     }
 
     /// Makes the pages of files in a range dirty, if the program may write to them. Returns whether there are any.
@@ -246,7 +259,7 @@ impl Space {
                 self.dirty.push(start..start + part.len);
             }
         }
-        !calls.is_empty() && self.link.make(&calls).is_ok()
+        !calls.is_empty() && self.link.make(calls).is_ok()
     }
 
     /// Returns what has been stored to, and watches it again.
@@ -261,21 +274,7 @@ impl Space {
             extents
                 .extend(self.layout.extents(range.start, range.len()).expect("each call first takes the dirty pages"));
         }
-        crate::backend::region::needed(self.link.make(&calls));
+        crate::backend::region::needed(self.link.make(calls));
         extents
-    }
-
-    /// The real memory that the child uses, apart from files of this machine.
-    #[allow(clippy::disallowed_methods, reason = "it only ends a run that would exhaust the machine")]
-    pub fn resident_bytes(&self) -> usize {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.link.id)).unwrap_or_default();
-        let mut sum = 0;
-        for line in status.lines() {
-            let mut words = line.split_whitespace();
-            if let Some("RssAnon:" | "RssShmem:" | "VmPTE:" | "VmSwap:") = words.next() {
-                sum += words.next().and_then(|kibibytes| kibibytes.parse::<usize>().ok()).unwrap_or(0) << 10;
-            }
-        }
-        sum
     }
 }

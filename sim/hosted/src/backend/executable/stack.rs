@@ -36,12 +36,12 @@ pub(super) struct Stack {
 }
 
 impl Stack {
-    pub fn new(context: &Context, memory: Remote, code: &Arc<CodeMap>) -> Stack {
+    pub fn new(context: &Context, memory: &Remote, code: &Arc<CodeMap>) -> Stack {
         // A line is looked up just before each address. Only a call has already passed its instruction.
         let instruction = context[libc::REG_RIP].wrapping_add((context.cause().signal != libc::SIGSYS).into());
         Stack {
             registers: [instruction, context[libc::REG_RSP], context[libc::REG_RBP]],
-            memory,
+            memory: memory.clone(),
             code: Arc::clone(code),
         }
     }
@@ -65,7 +65,7 @@ impl Stack {
             let module = Module::of(&code.path);
             let Some(address) = module.address_of(inside - code.memory.start + code.offset) else { break };
             positions.push(module.position(address));
-            next = module.caller(address, frame, self.memory).filter(|it| it.stack_pointer > frame.stack_pointer);
+            next = module.caller(address, frame, &self.memory).filter(|it| it.stack_pointer > frame.stack_pointer);
         }
         Origin(positions.into())
     }

@@ -2,16 +2,15 @@
 //!
 //! Real ticks stop it in between, but leave no trace unless they end the incarnation.
 
+use super::child::{Child, Counters};
 use super::context::{Cause, Context, SINGLE_STEP};
-use super::link::Link;
-use crate::abi::remote::Remote;
+use crate::abi::remote::{ProcessMemory, RemoteMemory};
 use crate::backend::endless::{self, Memory};
 use crate::backend::spin::{Detector, Finding, State};
 use crate::linux::busy_wait::{BusyWaits, Snapshot};
 use crate::linux::pauses::PlannedPause;
 use libc::{REG_EFL, REG_R11, REG_RIP, REG_RSP};
 use std::cell::RefCell;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Single steps are slow, so a thread is watched only if its stack hardly moves, or after `SUSPECT_TICKS`.
 const LOOP_STACK_BYTES: usize = 256;
@@ -26,6 +25,7 @@ thread_local! {
     static DETECTOR: RefCell<Detector> = RefCell::default();
 }
 
+#[derive(Clone, Copy)]
 pub(super) enum Event {
     Call,
     /// The thread has faulted, possibly at an emulated instruction or at the first store to a mapped page.
@@ -52,6 +52,7 @@ pub(super) struct Cycle {
 
 /// The time from one event of a thread to the next.
 pub(super) struct TimeSlice {
+    pub counters: Counters,
     ticks: u32,
     /// The stack pointer at the last tick.
     depth: usize,
@@ -73,8 +74,7 @@ enum Mode {
 
 impl TimeSlice {
     /// The thread is preempted after `countdown` instructions, unless that is 0.
-    pub fn new(link: &Link, countdown: u32, cycle: Option<Cycle>) -> TimeSlice {
-        link.control().steps.store(countdown.saturating_sub(1) as usize, Relaxed);
+    pub fn new(clocks: Counters, countdown: u32, cycle: Option<Cycle>) -> TimeSlice {
         let mode = if countdown > 0 {
             Mode::Counting
         } else if cycle.is_some() {
@@ -84,6 +84,7 @@ impl TimeSlice {
             Mode::Free
         };
         TimeSlice {
+            counters: Counters { steps: countdown.saturating_sub(1) as usize, ..clocks },
             ticks: 0,
             depth: 0,
             mode,
@@ -92,8 +93,8 @@ impl TimeSlice {
     }
 
     /// A slice that begins with the single steps that [`BusyWaits`] has asked for.
-    pub fn stepped(link: &Link) -> TimeSlice {
-        TimeSlice { mode: Mode::Stepped, ..TimeSlice::new(link, 0, None) }
+    pub fn stepped(clocks: Counters) -> TimeSlice {
+        TimeSlice { mode: Mode::Stepped, ..TimeSlice::new(clocks, 0, None) }
     }
 
     /// Whether nothing steps through it.
@@ -101,9 +102,14 @@ impl TimeSlice {
         self.mode == Mode::Free
     }
 
+    /// Whether the stub counts single steps down to a preemption.
+    pub fn is_counting(&self) -> bool {
+        self.mode == Mode::Counting
+    }
+
     /// Ends the slice with [`Event::Preempted`] after the next instruction.
-    pub fn step_once(&mut self, link: &Link) {
-        link.control().steps.store(0, Relaxed);
+    pub fn step_once(&mut self) {
+        self.counters.steps = 0;
         self.mode = Mode::Counting;
     }
 
@@ -112,21 +118,21 @@ impl TimeSlice {
         self.mode = Mode::Free;
     }
 
-    pub fn run(&mut self, link: &mut Link, context: &mut Context, busy: &mut BusyWaits) -> Event {
+    pub fn run(&mut self, child: &mut Child, context: &mut Context, busy: &mut BusyWaits) -> Event {
         loop {
             context[REG_EFL] |= if self.mode == Mode::Free { 0 } else { SINGLE_STEP };
-            link.run(context);
+            child.run(context, &mut self.counters);
             context[REG_EFL] &= !SINGLE_STEP;
             let cause = context.cause();
             match (cause.signal, cause.code, self.mode) {
                 (libc::SIGPROF, ..) => {
-                    link.count_time();
+                    child.count_time();
                     let has_overrun = busy.tick();
                     // After the rewind, the loop's first calls may still lead through the dynamic linker.
                     busy.is_endless = if has_overrun {
-                        endless::is_waiting(&snapshot(context), link.memory)
+                        endless::is_waiting(&snapshot(context), child.memory)
                     } else {
-                        self.will_overrun(link, context)
+                        self.will_overrun(child, context)
                     };
                     return if has_overrun || busy.is_endless { Event::Silent } else { self.tick(context) };
                 }
@@ -139,14 +145,14 @@ impl TimeSlice {
                 }
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Counting) => return Event::Preempted,
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Watched) => {
-                    if let Some(cycle) = self.watch(state(link, context)) {
+                    if let Some(cycle) = self.watch(state(child, context)) {
                         return Event::Cycle(cycle);
                     }
                 }
                 (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Stepped) => {
                     if busy.step(context[REG_RIP], context[REG_RSP]) {
                         busy.stop_at(snapshot(context));
-                        busy.judge_loop(|thread| endless::is_waiting(thread, link.memory));
+                        busy.judge_loop(|thread| endless::is_waiting(thread, child.memory));
                         return Event::BusyWait;
                     } else if !busy.is_stepping() {
                         self.mode = Mode::Free;
@@ -164,10 +170,10 @@ impl TimeSlice {
         }
     }
 
-    fn will_overrun(&self, link: &Link, context: &Context) -> bool {
+    fn will_overrun(&self, child: &Child, context: &Context) -> bool {
         self.mode == Mode::Free
             && PROOF_TICKS.contains(&self.ticks)
-            && endless::will_overrun(&snapshot(context), link.memory, self.ticks as usize * PROOF_STEPS_PER_TICK)
+            && endless::will_overrun(&snapshot(context), child.memory, self.ticks as usize * PROOF_STEPS_PER_TICK)
     }
 
     fn watch(&mut self, state: State) -> Option<Cycle> {
@@ -197,8 +203,24 @@ impl TimeSlice {
     }
 }
 
-fn state(link: &Link, context: &Context) -> State {
-    let read = |at, into: &mut [u8]| _ = link.memory.read(at, into);
+/// Runs a thread again that is known to stop by itself, or where the stub ends its count. Returns its last registers.
+pub(super) fn repeat(child: &mut Child, start: &Context, mut counters: Counters, is_counting: bool) -> Context {
+    let mut context = start.clone();
+    loop {
+        context[REG_EFL] |= if is_counting { SINGLE_STEP } else { 0 };
+        child.run(&mut context, &mut counters);
+        context[REG_EFL] &= !SINGLE_STEP;
+        let Cause { signal, code, .. } = context.cause();
+        match (signal, code, is_counting) {
+            (libc::SIGPROF, ..) => child.count_time(),
+            (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, false) => {}
+            _ => return context,
+        }
+    }
+}
+
+fn state(child: &Child, context: &Context) -> State {
+    let read = |at, into: &mut [u8]| _ = child.memory.read(at, into);
     State::new(|register| context[register], &context.vectors()[4..], context.thread_pointer, read)
 }
 
@@ -206,13 +228,13 @@ fn snapshot(context: &Context) -> Snapshot {
     endless::snapshot(|register| context[register], context.thread_pointer)
 }
 
-impl Memory for Remote {
+impl Memory for ProcessMemory {
     fn load<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
         let mut bytes = [0; N];
-        self.read(address as usize, &mut bytes).ok().and(Some(bytes))
+        (self.read(address as usize, &mut bytes) == N).then_some(bytes)
     }
 
     fn is_writable(&self, word: u64) -> bool {
-        self.load::<8>(word).is_some_and(|same| self.write(word as usize, &same).is_ok())
+        self.load::<8>(word).is_some_and(|same| self.write(word as usize, &same) == same.len())
     }
 }

@@ -82,7 +82,7 @@ impl Module {
         TAG + self.number * SPAN_MAX + address
     }
 
-    pub fn caller(&self, address: usize, frame: Frame, memory: Remote) -> Option<Frame> {
+    pub fn caller(&self, address: usize, frame: Frame, memory: &Remote) -> Option<Frame> {
         self.caller_by_table(address, frame, memory).or_else(|| {
             // Go has no such tables, but always a frame pointer.
             let frame_pointer = memory.word(frame.frame_pointer).ok()?;
@@ -91,7 +91,7 @@ impl Module {
         })
     }
 
-    fn caller_by_table(&self, address: usize, frame: Frame, memory: Remote) -> Option<Frame> {
+    fn caller_by_table(&self, address: usize, frame: Frame, memory: &Remote) -> Option<Frame> {
         let tables = self.tables.as_ref()?;
         let header_at = self.elf.unwind_table? as u64;
         let bases = BaseAddresses::default().set_eh_frame_hdr(header_at);

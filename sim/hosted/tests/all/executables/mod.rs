@@ -2,6 +2,7 @@
 
 mod applications;
 mod assertions;
+mod checkpoints;
 mod gaps;
 mod ipc;
 pub mod linux;

@@ -2,6 +2,7 @@
 //!
 //! Only `internal` exports these types, so they may change in any release. `compat` converts the released structs.
 
+mod checkpoints;
 mod disk;
 mod entry;
 mod group;

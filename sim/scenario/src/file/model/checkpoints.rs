@@ -1,0 +1,33 @@
+//! Turns on the checkpoints of executables, for commands that make many similar runs. See decision 0102.
+
+use super::Model;
+use contract::internal::Checkpoints;
+use std::sync::{Arc, LazyLock};
+
+/// `STORMPROOF_CHECKPOINTS=0` turns them off, and `1` also tries them in sweeps.
+#[allow(clippy::disallowed_methods, reason = "checkpoints change no run")]
+static SETTING: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("STORMPROOF_CHECKPOINTS").ok());
+
+impl Model {
+    /// The same scenario, whose runs and those of its clones resume their programs from checkpoints.
+    ///
+    /// Two such runs cannot show that a program is deterministic, because the second may never start it.
+    pub fn with_checkpoints(&self) -> Model {
+        let mut model = self.clone();
+        if SETTING.as_deref() == Some("0") || self.executables().all(|it| it.checkpoints.is_enabled()) {
+            return model;
+        }
+        let checkpoints = Checkpoints::enabled();
+        for program in model.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
+            if let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable {
+                Arc::make_mut(executable).checkpoints = checkpoints.clone();
+            }
+        }
+        model
+    }
+
+    /// Whether a sweep must resume each of its runs from checkpoints, to show that they change none.
+    pub fn tests_checkpoints(&self) -> bool {
+        self.has_executables() && SETTING.as_deref() == Some("1")
+    }
+}
