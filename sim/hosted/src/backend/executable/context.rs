@@ -16,6 +16,8 @@ pub const DIRECTION: usize = 1 << 10;
 /// `SEGV_ACCERR`: the page is mapped, but does not allow the access.
 pub const NOT_ALLOWED: i32 = 2;
 const FIRST_FLAGS: usize = 0x202;
+/// Contexts are compared in blocks of this many words.
+const BLOCK: usize = 16;
 
 /// A copy of the frame that Linux has written for a signal. Index it with the constants `REG_*`.
 #[derive(Clone, Default)]
@@ -32,13 +34,18 @@ pub(super) struct Change {
     address: usize,
     thread_pointer: usize,
     len: usize,
-    /// The indices and new values.
-    words: Box<[(usize, usize)]>,
+    /// The numbers of the blocks that differ, and their new words.
+    blocks: Vec<usize>,
+    words: Box<[usize]>,
+}
+
+fn block_range(block: usize, len: usize) -> std::ops::Range<usize> {
+    block * BLOCK..len.min((block + 1) * BLOCK)
 }
 
 impl Change {
     pub fn bytes(&self) -> usize {
-        size_of_val(&*self.words)
+        size_of_val(&*self.blocks) + size_of_val(&*self.words)
     }
 }
 
@@ -70,20 +77,23 @@ impl Context {
     }
 
     pub fn change_from(&self, old: &Context) -> Change {
-        let words = self.words.iter().copied().enumerate().filter(|(index, word)| old.words.get(*index) != Some(word));
-        Change {
-            address: self.address,
-            thread_pointer: self.thread_pointer,
-            len: self.words.len(),
-            words: words.collect(),
+        let len = self.words.len();
+        let (mut blocks, mut words) = (Vec::new(), Vec::new());
+        for block in 0..len.div_ceil(BLOCK) {
+            let new = &self.words[block_range(block, len)];
+            if old.words.len() != len || *new != old.words[block_range(block, len)] {
+                blocks.push(block);
+                words.extend_from_slice(new);
+            }
         }
+        Change { address: self.address, thread_pointer: self.thread_pointer, len, blocks, words: words.into() }
     }
 
     pub fn apply(&mut self, change: &Change) {
         (self.address, self.thread_pointer) = (change.address, change.thread_pointer);
         self.words.resize(change.len, 0);
-        for &(index, word) in &change.words {
-            self.words[index] = word;
+        for (&block, words) in change.blocks.iter().zip(change.words.chunks(BLOCK)) {
+            self.words[block_range(block, change.len)].copy_from_slice(words);
         }
     }
 
