@@ -49,8 +49,9 @@ class Run:
     virtual_seconds: float
 
 
-def stormproof(*arguments: object) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([STORMPROOF, *map(str, arguments)], capture_output=True, text=True, check=False)
+def stormproof(*arguments: object, **variables: str) -> subprocess.CompletedProcess[str]:
+    command = [STORMPROOF, *map(str, arguments)]
+    return subprocess.run(command, capture_output=True, text=True, check=False, env=os.environ | variables)
 
 
 def demand(condition: bool, complaint: str) -> None:
@@ -98,13 +99,12 @@ def processor_seconds() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def sweep(scenario: Path, seeds: str, jobs: int) -> list[Run]:
+def sweep(scenario: Path, seeds: str, jobs: int, checkpoints: bool) -> list[Run]:
     folder = OUT / f"{scenario.stem}-{jobs}"
     shutil.rmtree(folder, ignore_errors=True)
     before = processor_seconds()
-    swept = stormproof(
-        "sweep", scenario, "--seeds", seeds, "--jobs", jobs, "--recheck", 0, "--shrink-time", 0, "--out", folder
-    )
+    flags = ["--seeds", seeds, "--jobs", jobs, "--recheck", 0, "--shrink-time", 0, "--out", folder]
+    swept = stormproof("sweep", scenario, *flags, STORMPROOF_CHECKPOINTS="1" if checkpoints else "0")
     seconds = processor_seconds() - before
     demand((folder / "results.jsonl").exists(), swept.stdout + swept.stderr)
     records = map(json.loads, (folder / "results.jsonl").read_text().splitlines())
@@ -114,7 +114,8 @@ def sweep(scenario: Path, seeds: str, jobs: int) -> list[Run]:
     demand(swept.returncode == 0 or bool(failed(runs)), swept.stdout)
     speed = sum(run.virtual_seconds for run in runs) / seconds
     cost = f"{seconds / len(runs):.2f} processor seconds a seed, {speed:.1f} times real time"
-    print(f"{scenario.stem}, --jobs {jobs}: {len(failed(runs))} of {len(runs)} seeds fail; {cost}", flush=True)
+    how = f"--jobs {jobs}" + (", resumed from checkpoints" if checkpoints else "")
+    print(f"{scenario.stem}, {how}: {len(failed(runs))} of {len(runs)} seeds fail; {cost}", flush=True)
     return runs
 
 
@@ -138,8 +139,8 @@ def failures(scenario: Path, seeds: str) -> dict[str, int]:
 
 def repeats(name: str, seeds: str, folder: Path = HERE) -> None:
     scenario = variant(name, folder / f"{name}.toml", {})
-    runs = sweep(scenario, seeds, 1)
-    different = set(runs) ^ set(sweep(scenario, seeds, 4))
+    runs = sweep(scenario, seeds, 1, checkpoints=False)
+    different = set(runs) ^ set(sweep(scenario, seeds, 4, checkpoints=True))
     demand(not different, f"{name} does not repeat these runs: {different}")
     demand(len({run.fingerprint for run in runs}) == len(runs), f"two seeds of {name} are the same run")
     print("  every run repeats", flush=True)

@@ -12,7 +12,7 @@ from binascii import a2b_base64, b2a_base64
 from contextlib import suppress
 from functools import partial
 
-from simulator import Connection, insist, perform, steps
+from simulator import Connection, insist, maintain, perform, steps
 
 members = [Connection(name, 2379, timeout=0.5) for name in sys.argv[1].split(",")]
 # The last value that this client has written to each key.
@@ -68,6 +68,8 @@ def promote(member: Connection) -> None:
     for leader in members:
         with suppress(OSError):
             post(leader, "maintenance/transfer-leadership", {"targetID": target})
+            return
+    raise ConnectionError("no member leads")
 
 
 MAINTENANCE = [compact, defragment, promote]
@@ -77,9 +79,8 @@ def take(step: dict[str, int]) -> None:
     time.sleep(step["pause"] / 1000)
     member, key, value = members[step["member"] % len(members)], step["key"], step["id"]
     if step["action"] == 8:
-        # It must not change any key, whether it succeeds or not.
-        with suppress(OSError):
-            MAINTENANCE[step["task"]](member)
+        task = MAINTENANCE[step["task"]]
+        maintain(task.__name__, partial(task, member))
     elif step["action"] < 4 or key not in written:
         perform(value, "write", [key, value], partial(write, member, key, value))
     elif step["action"] < 6:

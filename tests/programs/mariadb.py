@@ -11,6 +11,8 @@ from transactions import read_all, work
 # The capabilities are CONNECT_WITH_DB, PROTOCOL_41 and SECURE_CONNECTION. The password is empty.
 LOGIN = (0x8208).to_bytes(32, "little") + b"root\0\0test\0"
 OK, LONG_TEXT, END, ERROR = 0x00, 0xFC, 0xFE, 0xFF
+# For InnoDB, the first statement rebuilds the table.
+MAINTENANCE = ["OPTIMIZE TABLE lists", "ANALYZE TABLE lists", "FLUSH TABLES", "FLUSH ENGINE LOGS"]
 server = Connection("mariadb-0", 3306, timeout=2)
 
 
@@ -43,5 +45,5 @@ def query(statement: str) -> str:
         return value.decode()
 
 
-work(query, float(sys.argv[2]))
+work(query, MAINTENANCE, float(sys.argv[2]))
 read_all(query, int(sys.argv[1]))

@@ -1,5 +1,7 @@
 """Publishes to a replicated stream of JetStream, repeats each message until it is acknowledged, and reads the stream.
 
+Now and then it also does an operator's maintenance: it makes the stream's leader step down, or edits the stream.
+
 Usage: nats.py SERVER,SERVER... wary|trusting
 """
 
@@ -10,12 +12,13 @@ import time
 from binascii import a2b_base64
 from functools import partial
 
-from simulator import Connection, RejectedError, insist, perform, report, steps
+from simulator import Connection, RejectedError, insist, maintain, perform, report, steps
 
 GREETING = b'CONNECT {"verbose": false, "headers": true, "no_responders": true}\r\nSUB reply.* 1\r\n'
 NO_SUCH_MESSAGE = 10037
 servers = [Connection(name, 4222, timeout=1, greeting=GREETING) for name in sys.argv[1].split(",")]
 requests = itertools.count()
+STREAM = {"name": "s", "num_replicas": len(servers), "duplicate_window": 3600 * 10**9}
 
 
 def request(subject: str, body: object, header: str = "") -> bytes:
@@ -41,7 +44,7 @@ def request(subject: str, body: object, header: str = "") -> bytes:
 
 
 def create() -> None:
-    request("$JS.API.STREAM.CREATE.s", {"name": "s", "num_replicas": len(servers), "duplicate_window": 3600 * 10**9})
+    request("$JS.API.STREAM.CREATE.s", STREAM)
 
 
 def publish(message: int) -> int:
@@ -71,6 +74,10 @@ time.sleep(1.5)
 insist("create", "s", create)
 for step in steps():
     time.sleep(step["pause"] / 1000)
+    if step.get("task") == 1:
+        maintain("step down", partial(request, "$JS.API.STREAM.LEADER.STEPDOWN.s", {}))
+    elif step.get("task") == 2:
+        maintain("edit", partial(request, "$JS.API.STREAM.UPDATE.s", {**STREAM, "description": str(step["id"])}))
     while not perform(step["id"], "publish", step["id"], partial(publish, step["id"])):
         pass
 insist("drain", "s", drain)

@@ -41,10 +41,12 @@ def query(server: Connection, statement: str) -> str:
         return reply(server)
 
 
+# https://www.postgresql.org/docs/15/maintenance.html
+MAINTENANCE = ["VACUUM FREEZE lists", "VACUUM FULL lists", "REINDEX TABLE lists", "CHECKPOINT"]
 STARTUP = framed(b"\0\3\0\0user\0postgres\0\0")
 primary, standby = (partial(query, Connection(host, 5432, 2, STARTUP)) for host in ["primary-0", "standby-0"])
 client = int(sys.argv[1])
-work(primary, float(sys.argv[2]))
+work(primary, MAINTENANCE, float(sys.argv[2]))
 read_all(primary, client)
 # This commit returns once the standby has applied it, and so all earlier ones.
 wait_for(primary, "SET synchronous_commit = remote_apply; UPDATE lists SET items = items WHERE id = 0")

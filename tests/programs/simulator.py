@@ -36,6 +36,16 @@ def perform(operation: int, action: str, argument: object, call: Callable[[], ob
     return True
 
 
+def maintain(task: str, call: Callable[[], object]) -> None:
+    """Does an operator's task. It may fail, but not always, and must not change the data either way."""
+    try:
+        call()
+        succeeded = True
+    except (OSError, RejectedError):
+        succeeded = False
+    report("assert.sometimes", condition=succeeded, message=f"maintenance succeeds: {task}")
+
+
 def insist(action: str, argument: object, call: Callable[[], object]) -> None:
     """Repeats an operation outside of the steps until it succeeds. The oracle `convergence` limits the time."""
     # The ids of steps begin at 1000.

@@ -3,8 +3,9 @@
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
-from simulator import RETRY_SECONDS, RejectedError, report, steps
+from simulator import RETRY_SECONDS, RejectedError, maintain, report, steps
 
 # Runs a statement, and returns the first column of its last row.
 Query = Callable[[str], str]
@@ -48,12 +49,15 @@ def wait_for(query: Query, statement: str) -> None:
         time.sleep(RETRY_SECONDS)
 
 
-def work(query: Query, fault_seconds: float) -> None:
-    """Takes all steps, and returns when the faults have ended."""
+def work(query: Query, maintenance: list[str], fault_seconds: float) -> None:
+    """Takes all steps, and returns when the faults have ended. Some steps begin with a statement of `maintenance`."""
     end = time.monotonic() + fault_seconds
     for step in steps():
         # Otherwise one outage would use up all steps.
         wait_for(query, "SELECT 1")
+        if 1 <= step["task"] <= len(maintenance):
+            statement = maintenance[step["task"] - 1]
+            maintain(statement, partial(query, statement))
         transact(query, step["id"], [("r", step["read"], None), ("append", step["append"], step["id"])])
     time.sleep(max(0, end - time.monotonic()))
 
