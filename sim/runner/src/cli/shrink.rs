@@ -98,10 +98,13 @@ fn keep_others(session: &mut Session<'_, '_>, shrunk: &Reduction, out: Option<&P
     for other in &shrunk.others {
         let text = other.text();
         let path = out.map(|out| out.with_extension(format!("{:08x}.toml", Token::digest(&other.signature))));
-        let file = path.filter(|path| path.symlink_metadata().is_ok() || write_file(path, text.as_bytes()).is_ok());
-        let place = match (&file, out) {
+        let file = path.as_ref().filter(|path| match path.symlink_metadata() {
+            Ok(_) => input::bytes(path, text.len()).is_ok_and(|bytes| bytes == text.as_bytes()),
+            Err(_) => write_file(path, text.as_bytes()).is_ok(),
+        });
+        let place = match (file, &path) {
             (Some(file), _) => format!("see {}", file.display()),
-            (None, Some(_)) => "its file could not be written".to_owned(),
+            (None, Some(path)) => format!("it was not saved, because {} exists or cannot be written", path.display()),
             (None, None) => "--out would keep it".to_owned(),
         };
         session.console.note(format!("the search met another failure, `{}`: {place}", other.signature));

@@ -124,8 +124,14 @@ impl<'a> Search<'a> {
             return minimal;
         }
         self.is_stuck = self.trials.failure.is_stuck(&start.scenario);
-        if self.is_stuck != Some(true) {
-            return minimal;
+        match self.is_stuck {
+            Some(false) => return minimal,
+            // The result may be only slow where the original is stuck, and would then fail even after the fix.
+            None => {
+                self.resume(&start);
+                return false;
+            }
+            Some(true) => {}
         }
         // Somewhere on the way, the stall became a run that is only slow. What was gained before that is kept.
         self.return_to_last(&start, |failure, scenario| {

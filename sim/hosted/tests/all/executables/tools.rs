@@ -262,4 +262,8 @@ fn shrink_keeps_another_failure_that_it_meets() {
     let (_, other) = line.and_then(|line| line.split_once("`: see ")).expect(&said);
     project.says(Exit::Violated, &format!("replay {other}"), &["Error: one", "it still fails the same way"]);
     project.says(Exit::Violated, "replay @/small.toml", &["Error: both", "it still fails the same way"]);
+    fs::write(other, "# Edited.").unwrap();
+    let again = "shrink @/test.toml --seed 0 --effort 0 --time 10m --out @/small.toml";
+    project.says(Exit::Passed, again, &[&format!("it was not saved, because {other} exists")]);
+    assert_eq!(fs::read_to_string(other).unwrap(), "# Edited.");
 }
