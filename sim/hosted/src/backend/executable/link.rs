@@ -12,6 +12,7 @@ use crate::abi::Errno;
 use crate::abi::remote::{Remote, RemoteMemory};
 use crate::linux::busy_wait::BusyWaits;
 use contract::internal::Checkpoints;
+use scenario::internal::checkpoint_store;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
@@ -39,7 +40,7 @@ struct Running {
 impl Link {
     /// An empty address space, and the registers with which it starts.
     pub fn spawn(checkpoints: &Checkpoints) -> io::Result<(Link, Context)> {
-        if let Some(histories) = checkpoints.store::<Histories>() {
+        if let Some(histories) = checkpoint_store::<Histories>(checkpoints) {
             let cursor = histories.start()?;
             let (traps_cpuid, context) = (cursor.traps_cpuid(), cursor.context().clone());
             return Ok((Link::new(None, Some(cursor), traps_cpuid), context));

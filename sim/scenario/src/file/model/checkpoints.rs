@@ -2,11 +2,27 @@
 
 use super::Model;
 use contract::internal::Checkpoints;
-use std::sync::{Arc, LazyLock};
+use std::any::Any;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// `STORMPROOF_CHECKPOINTS=0` turns them off, and `1` also tries them in sweeps.
 #[allow(clippy::disallowed_methods, reason = "checkpoints change no run")]
 static SETTING: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("STORMPROOF_CHECKPOINTS").ok());
+
+type Store = OnceLock<Box<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>;
+
+/// What the host of executables keeps for these checkpoints. Only the host knows its type.
+///
+/// Internal.
+pub fn checkpoint_store<T>(checkpoints: &Checkpoints) -> Option<&T>
+where
+    T: Any + Default + Send + Sync + UnwindSafe + RefUnwindSafe,
+{
+    let store: &dyn Any = &**checkpoints.0.as_ref()?;
+    let contents: &dyn Any = &**store.downcast_ref::<Store>()?.get_or_init(|| Box::new(T::default()));
+    contents.downcast_ref()
+}
 
 impl Model {
     /// The same scenario, whose runs and those of its clones resume their programs from checkpoints.
@@ -14,10 +30,10 @@ impl Model {
     /// Two such runs cannot show that a program is deterministic, because the second may never start it.
     pub fn with_checkpoints(&self) -> Model {
         let mut model = self.clone();
-        if SETTING.as_deref() == Some("0") || self.executables().all(|it| it.checkpoints.is_enabled()) {
+        if SETTING.as_deref() == Some("0") || self.executables().all(|it| it.checkpoints.0.is_some()) {
             return model;
         }
-        let checkpoints = Checkpoints::enabled();
+        let checkpoints = Checkpoints(Some(Arc::new(Store::new())));
         for program in model.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
             if let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable {
                 Arc::make_mut(executable).checkpoints = checkpoints.clone();

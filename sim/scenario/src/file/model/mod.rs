@@ -9,8 +9,8 @@ mod group;
 mod steps;
 mod switches;
 
+pub use {checkpoints::checkpoint_store, entry::FaultEntry, group::NodeGroup};
 pub(crate) use {entry::EntryKind, group::Program};
-pub use {entry::FaultEntry, group::NodeGroup};
 
 use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
