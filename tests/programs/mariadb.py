@@ -1,6 +1,6 @@
 """Runs transactions, and at the end reads everything.
 
-Usage: mariadb.py CLIENT_NUMBER SECONDS_OF_FAULTS
+Usage: mariadb.py CLIENT_NUMBER SECONDS_OF_FAULTS [rebuild]
 """
 
 import sys
@@ -11,8 +11,10 @@ from transactions import read_all, work
 # The capabilities are CONNECT_WITH_DB, PROTOCOL_41 and SECURE_CONNECTION. The password is empty.
 LOGIN = (0x8208).to_bytes(32, "little") + b"root\0\0test\0"
 OK, LONG_TEXT, END, ERROR = 0x00, 0xFC, 0xFE, 0xFF
-# For InnoDB, the first statement rebuilds the table.
-MAINTENANCE = ["OPTIMIZE TABLE lists", "ANALYZE TABLE lists", "FLUSH TABLES", "FLUSH ENGINE LOGS"]
+MAINTENANCE = ["ANALYZE TABLE lists", "FLUSH TABLES", "FLUSH ENGINE LOGS"]
+# A power loss after this can keep the server from starting: see `mariadb-rebuild` in losses.toml.
+if "rebuild" in sys.argv:
+    MAINTENANCE.insert(0, "OPTIMIZE TABLE lists")
 server = Connection("mariadb-0", 3306, timeout=2)
 
 
