@@ -2,7 +2,6 @@
 
 use crate::draw::Identity;
 use crate::effect::EffectKind;
-use crate::queue::Touch;
 use contract::machine::Notice;
 use contract::timer::Alarm;
 use contract::{Payload, ProcessId};
@@ -96,15 +95,6 @@ pub(crate) enum Event {
 impl Event {
     pub fn message(&self) -> Option<&Message> {
         if let Event::Message(message) = self { Some(message) } else { None }
-    }
-}
-
-impl Touch for Event {
-    #[inline]
-    fn touch(&self) {
-        if let Event::Message(message) = self {
-            message.payload.touch();
-        }
     }
 }
 

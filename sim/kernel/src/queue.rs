@@ -20,7 +20,11 @@ const ADAPT_EVERY: u32 = 1024;
 /// A day should hold about this many events.
 const DAY_LEAST: u32 = 6;
 const DAY_MOST: u32 = 16;
-/// So few events are in the CPU cache anyway and need no touch.
+/// Each push into the current day moves its later events, so a day with more than this is split at once.
+const CROWDED: usize = 256;
+/// The shortest day: 2^4 ns.
+const LEAST_SHIFT: u32 = 4;
+/// So few events are in the CPU cache anyway.
 const CACHED: usize = 1024;
 /// The end of a list.
 const NONE: u32 = u32::MAX;
@@ -30,12 +34,6 @@ const NONE: u32 = u32::MAX;
 type Day = [u32; 16];
 /// Slots that fit into the line itself.
 const NAMED: usize = 15;
-
-/// An event that can be brought into the CPU cache before it is handled.
-pub trait Touch {
-    /// Reads part of it.
-    fn touch(&self);
-}
 
 /// When an event is due, and the next slot in its list.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +63,10 @@ pub struct Queue<E> {
     free: u32,
     /// Today's events, latest first.
     today: Vec<Entry>,
+    /// See [`Queue::is_uncached`].
+    is_uncached: bool,
+    /// Today is split when a push makes it longer than this.
+    today_max: usize,
     /// The number of the current day: `time >> shift`.
     day: u64,
     shift: u32,
@@ -86,6 +88,8 @@ impl<E> Default for Queue<E> {
             events: Vec::new(),
             free: NONE,
             today: Vec::new(),
+            is_uncached: false,
+            today_max: CROWDED,
             day: 0,
             shift: FIRST_SHIFT,
             days: vec![[0; 16]; DAYS_FEW],
@@ -100,7 +104,7 @@ impl<E> Default for Queue<E> {
     }
 }
 
-impl<E: Touch> Queue<E> {
+impl<E> Queue<E> {
     /// The number of waiting events.
     pub fn len(&self) -> usize {
         self.len
@@ -139,6 +143,9 @@ impl<E: Touch> Queue<E> {
         let day = time >> self.shift;
         if !(day > self.day && day - self.day < self.days.len() as u64 && self.name_in(day, slot)) {
             self.place(slot);
+            if self.today.len() > self.today_max {
+                self.split_today();
+            }
         }
     }
 
@@ -175,6 +182,18 @@ impl<E: Touch> Queue<E> {
         self.pops += 1;
         let event = self.release(slot)?;
         Some((time, event))
+    }
+
+    /// Whether a day has begun whose events are probably not in the CPU cache, and the caller has yet to read them.
+    #[inline]
+    pub fn is_uncached(&self) -> bool {
+        self.is_uncached
+    }
+
+    /// The events of that day.
+    pub fn take_uncached(&mut self) -> impl Iterator<Item = &E> {
+        self.is_uncached = false;
+        self.today.iter().rev().filter_map(|entry| self.events[entry.slot as usize].0.as_ref())
     }
 
     /// Lets `change` edit, drop or move every waiting event. Slow, but crashes and pauses are rare.
@@ -273,8 +292,8 @@ impl<E: Touch> Queue<E> {
         let line = std::mem::take(&mut self.days[bucket]);
         self.occupied[bucket / 64] &= !(1 << (bucket % 64));
         let named = &line[..usize::from(std::mem::take(&mut self.counts[bucket]))];
-        let is_cached = self.len < CACHED;
-        if !is_cached {
+        self.is_uncached = self.len >= CACHED;
+        if self.is_uncached {
             // These cache misses then overlap with those of the dates.
             for &slot in named {
                 std::hint::black_box(self.events[slot as usize].0.is_some());
@@ -290,13 +309,6 @@ impl<E: Touch> Queue<E> {
             let Date { time, sequence, next } = self.dates[slot as usize];
             self.today.push(Entry { time, sequence, slot });
             slot = next;
-        }
-        if !is_cached {
-            for entry in &self.today {
-                if let Some(event) = &self.events[entry.slot as usize].0 {
-                    event.touch();
-                }
-            }
         }
         self.today.sort_unstable_by(|a, b| b.cmp(a));
     }
@@ -328,13 +340,32 @@ impl<E: Touch> Queue<E> {
         self.days_taken = 0;
         let mut shift = self.shift;
         let mut expected = a_day;
-        while expected > DAY_MOST && shift > 4 {
+        while expected > DAY_MOST && shift > LEAST_SHIFT {
             expected /= 2;
             shift -= 1;
         }
         if a_day < DAY_LEAST && shift < 34 {
             shift += 1;
         }
+        self.today_max = CROWDED;
+        self.set_shift(shift);
+    }
+
+    /// Shortens the days, so that today's events spread over many.
+    #[cold]
+    fn split_today(&mut self) {
+        let count = self.today.len();
+        let span = self.today[0].time - self.today[count - 1].time;
+        // No length of a day separates events of equal time.
+        if span > 0 {
+            let length = (span / count as u64).saturating_mul(u64::from(DAY_MOST));
+            self.set_shift(length.max(1).ilog2().clamp(LEAST_SHIFT, self.shift));
+        }
+        self.today_max = CROWDED.max(2 * self.today.len());
+    }
+
+    /// Sets the length of a day, and gives a large queue more days.
+    fn set_shift(&mut self, shift: u32) {
         let days = if self.len < CACHED { self.days.len() } else { DAYS_MANY };
         if (shift, days) != (self.shift, self.days.len()) {
             let all = self.unlink_all();
@@ -388,10 +419,6 @@ pub enum Revision {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-
-    impl Touch for u32 {
-        fn touch(&self) {}
-    }
 
     fn drain(queue: &mut Queue<u32>) -> Vec<(u64, u32)> {
         let mut out = Vec::new();
@@ -450,6 +477,19 @@ mod tests {
             queue.shift
         );
         assert_eq!(seen, 200_000 - 1 + 20_000);
+    }
+
+    #[test]
+    fn a_crowded_day_is_split_before_any_event_is_taken() {
+        let mut queue = Queue::default();
+        let mut expected: Vec<(u64, u32)> =
+            (0..10_000).map(|number| (u64::from(number) * 7_919 % 1_000_000, number)).collect();
+        for &(time, number) in &expected {
+            queue.push(time, number);
+        }
+        assert!(queue.today.len() <= CROWDED, "{} events share a day", queue.today.len());
+        expected.sort_unstable();
+        assert_eq!(drain(&mut queue), expected);
     }
 
     #[test]

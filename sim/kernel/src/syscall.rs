@@ -7,7 +7,6 @@ use crate::fault::FaultKind;
 use crate::lowered::{Lowering, constant};
 use crate::narration::Narrated;
 use crate::note::Note;
-use crate::process::Process;
 use crate::world::World;
 use contract::disk::Storage;
 use contract::host::{Identity as SystemIdentity, Liveness};
@@ -49,8 +48,8 @@ pub struct ProcessHost<'w> {
     read_date: Cell<Option<u64>>,
     /// The fault slot that hid the state of another user's process from this one.
     kept_from: Cell<Option<usize>>,
-    /// A crash that happens at one of the next effects.
-    deferred_crash: Option<DeferredCrash>,
+    /// Whether a crash happens at one of the next effects.
+    awaits_crash: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -66,7 +65,8 @@ impl<'w> ProcessHost<'w> {
     pub fn new(world: &'w mut World, process: ProcessId, event: u64, identity: Identity) -> ProcessHost<'w> {
         let node = world.topology.node_of(process);
         let local = world.now;
-        let Process { last_now, deferred_crash, .. } = world.processes[process];
+        let state = &world.processes[process];
+        let (last_now, awaits_crash) = (state.last_now, state.deferred_crash.is_some());
         ProcessHost {
             world,
             process,
@@ -86,7 +86,7 @@ impl<'w> ProcessHost<'w> {
             read_drifting: Cell::new(false),
             read_date: Cell::new(None),
             kept_from: Cell::new(None),
-            deferred_crash,
+            awaits_crash,
         }
     }
 
@@ -159,7 +159,7 @@ impl<'w> ProcessHost<'w> {
     /// occur just before it.
     #[inline]
     pub(crate) fn effect(&mut self, what: EffectKind, stamp: u64) {
-        if self.deferred_crash.is_some() {
+        if self.awaits_crash {
             self.count_down(what, stamp);
         }
         if self.world.effects.is_some() {
@@ -177,8 +177,9 @@ impl<'w> ProcessHost<'w> {
     #[cold]
     fn count_down(&mut self, what: EffectKind, stamp: u64) {
         let counts = |crash: &mut DeferredCrash| crash.kind.is_none_or(|kind| kind == what);
-        let Some(mut crash) = self.deferred_crash.take_if(counts) else { return };
-        let incarnation = self.world.processes[self.process].incarnation;
+        let state = &mut self.world.processes[self.process];
+        let Some(mut crash) = state.deferred_crash.take_if(counts) else { return };
+        let incarnation = state.incarnation;
         if crash.effects_left == 0 {
             crash.kind = Some(what);
             // A crash one nanosecond earlier undoes this effect and all later ones.
@@ -187,9 +188,8 @@ impl<'w> ProcessHost<'w> {
         } else {
             crash.effects_left -= 1;
             crash.passed[what as usize] += 1;
-            self.deferred_crash = Some(crash);
+            state.deferred_crash = Some(crash);
         }
-        self.world.processes[self.process].deferred_crash = self.deferred_crash;
     }
 }
 

@@ -227,6 +227,9 @@ impl World {
         let Some((time, event)) = self.queue.pop() else { return };
         assert!(time >= self.now, "time never goes back");
         self.now = time;
+        if self.queue.is_uncached() {
+            self.prefetch();
+        }
         match event {
             Event::Message(message) => self.arrive(message),
             Event::Alarm { process, incarnation, .. } => {
@@ -247,6 +250,17 @@ impl World {
             Event::DeferredCrash { process, incarnation, crash } => {
                 self.run_deferred_crash(process, incarnation, crash);
             }
+        }
+    }
+
+    /// Reads what the next messages will need, so that their cache misses overlap.
+    #[inline(never)]
+    fn prefetch(&mut self) {
+        for message in self.queue.take_uncached().filter_map(Event::message) {
+            message.payload.touch();
+            let receiver = &self.processes[message.to];
+            std::hint::black_box((receiver.is_up(), receiver.mailbox.len(), receiver.deferred_crash.is_some()));
+            std::hint::black_box((receiver.busy_until, self.streams[message.to.0 as usize].get_word_pos()));
         }
     }
 
@@ -362,15 +376,14 @@ impl World {
         let Some(mut cell) = self.processes[to].cell.take() else { return };
         let protocol = message.payload.protocol();
         // Every message is encoded, for the fingerprint and the size limit. Only a sample is also decoded.
-        let mut bytes = std::mem::take(&mut self.scratch);
-        bytes.clear();
-        let fits = encode(&*message.payload, &mut bytes) && bytes.len() <= self.limits.message_bytes;
+        self.scratch.clear();
+        let fits = encode(&*message.payload, &mut self.scratch) && self.scratch.len() <= self.limits.message_bytes;
         if !fits && self.drops_oversized(&message) {
             self.processes[to].cell = Some(cell);
             return;
         }
         let record = Record::of_message(What::Deliver, &message, protocol);
-        let event = self.trace.push(self.now, Record { digest: xxh3_64(&bytes), ..record });
+        let event = self.trace.push(self.now, Record { digest: xxh3_64(&self.scratch), ..record });
         if self.trace.narrates() {
             self.narrate_message(event, &message);
         }
@@ -379,12 +392,14 @@ impl World {
         let as_bytes = identity.0 & self.codec_mask == 0 && fits;
         let mut host = ProcessHost::new(self, to, event, identity);
         let result = if as_bytes {
-            host.run(|host| cell.deliver_bytes(from, protocol, &bytes, host))
+            let bytes = std::mem::take(&mut host.world.scratch);
+            let result = host.run(|host| cell.deliver_bytes(from, protocol, &bytes, host));
+            host.world.scratch = bytes;
+            result
         } else {
             host.run(|host| cell.deliver(from, payload, host))
         };
         let mut local = host.end();
-        self.scratch = bytes;
         if self.net.is_slow() {
             local += self.slowness(from, to, identity);
         }

@@ -100,12 +100,16 @@ impl FileSystem {
 
     /// Makes old changes durable, which frees their undo data and puts them beyond the reach of a failing sync.
     /// Once a second is enough, because a power loss checks the age of each change itself.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write_back(&mut self, now: u64) {
-        let (Some(linux), Some(ledger)) = (self.guarantees.linux, &mut self.ledger) else { return };
-        if now < ledger.next_write_back {
-            return;
+        if self.ledger.as_ref().is_some_and(|ledger| now >= ledger.next_write_back) {
+            self.write_back_old_changes(now);
         }
+    }
+
+    #[cold]
+    fn write_back_old_changes(&mut self, now: u64) {
+        let (Some(linux), Some(ledger)) = (self.guarantees.linux, &mut self.ledger) else { return };
         ledger.next_write_back = now.saturating_add(SECOND);
         let flusher = Doer { process: ProcessId(u32::MAX), stamp: now, event: now };
         let is_due = |it: &Pending| it.age(now) >= if it.is_metadata() { commit_age(linux) } else { WRITE_BACK_AGE };

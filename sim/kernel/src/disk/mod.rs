@@ -268,7 +268,7 @@ impl FileSystem {
     }
 
     /// The new space that a change of a file takes.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn needs(&self, ino: Ino, growth: Growth) -> Result<usize, DiskError> {
         let image = self.file(ino)?;
         Ok(match growth {
@@ -325,7 +325,7 @@ impl FileSystem {
     }
 
     /// Covers the attributes and the metadata that go with any sync of `ino`.
-    #[inline]
+    #[inline(always)]
     fn begin_sync(&mut self, ino: Ino, sync: Doer) {
         if self.ledger.is_some() {
             self.write_back(sync.event);
