@@ -120,13 +120,9 @@ impl TimeSlice {
 
     pub fn run(&mut self, child: &mut Child, context: &mut Context, busy: &mut BusyWaits) -> Event {
         loop {
-            context[REG_EFL] |= if self.mode == Mode::Free { 0 } else { SINGLE_STEP };
-            child.run(context, &mut self.counters);
-            context[REG_EFL] &= !SINGLE_STEP;
-            let cause = context.cause();
+            let cause = run_to_signal(child, context, &mut self.counters, self.mode != Mode::Free);
             match (cause.signal, cause.code, self.mode) {
                 (libc::SIGPROF, ..) => {
-                    child.count_time();
                     let has_overrun = busy.tick();
                     // After the rewind, the loop's first calls may still lead through the dynamic linker.
                     busy.is_endless = if has_overrun {
@@ -136,8 +132,6 @@ impl TimeSlice {
                     };
                     return if has_overrun || busy.is_endless { Event::Silent } else { self.tick(context) };
                 }
-                // Someone on the real machine has sent it.
-                (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, Mode::Free) => {}
                 (libc::SIGSYS, ..) => {
                     // `syscall` has copied the flags there.
                     context[REG_R11] &= !SINGLE_STEP;
@@ -206,15 +200,26 @@ impl TimeSlice {
 /// Runs a thread again that is known to stop by itself, or where the stub ends its count. Returns its last registers.
 pub(super) fn repeat(child: &mut Child, start: &Context, mut counters: Counters, is_counting: bool) -> Context {
     let mut context = start.clone();
+    while run_to_signal(child, &mut context, &mut counters, is_counting).signal == libc::SIGPROF {}
+    context
+}
+
+/// Runs a thread until a tick, or a signal that it has caused itself.
+fn run_to_signal(child: &mut Child, context: &mut Context, counters: &mut Counters, is_stepping: bool) -> Cause {
     loop {
-        context[REG_EFL] |= if is_counting { SINGLE_STEP } else { 0 };
-        child.run(&mut context, &mut counters);
+        context[REG_EFL] |= if is_stepping { SINGLE_STEP } else { 0 };
+        child.run(context, counters);
         context[REG_EFL] &= !SINGLE_STEP;
-        let Cause { signal, code, .. } = context.cause();
-        match (signal, code, is_counting) {
-            (libc::SIGPROF, ..) => child.count_time(),
-            (_, ..=0, _) | (libc::SIGTRAP, libc::TRAP_TRACE, false) => {}
-            _ => return context,
+        let cause = context.cause();
+        match (cause.signal, cause.code) {
+            (libc::SIGPROF, _) => {
+                child.count_time();
+                return cause;
+            }
+            // Someone on the real machine has sent it.
+            (_, ..=0) => {}
+            (libc::SIGTRAP, libc::TRAP_TRACE) if !is_stepping => {}
+            _ => return cause,
         }
     }
 }
