@@ -182,7 +182,7 @@ fn check<D: Registered>(changes: &[Range<u32>], comment: &str, why: &str) {
     let seed = (0..100).find(fails).expect("the bug is found");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulated/slips.rs").canonicalize().unwrap();
     let tracee = Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed.to_string())).unwrap();
-    let tracee = tracee.with_changes([(file, changes.to_vec())].into());
+    let tracee = tracee.with_changes([(file, changes.to_vec())].into()).untimed();
     let report = Report::without_passing(&scenario, &registry, &drawn(seed)).with_spots(Some(&tracee));
     let story = story::text(&report);
     if let Some(why) = story.lines().find(|line| line.contains("traced line by line: this machine")) {

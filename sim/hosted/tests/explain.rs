@@ -42,9 +42,9 @@ fn an_answer_before_the_sync() {
 
 #[test]
 fn a_handler_that_is_cancelled_at_an_await() {
-    // Finding a place takes several failing seeds, and this behaviour is known to have them.
-    let sim = shop(|| serve(Bug::Cancels)).with("behaviour = 3");
-    let sim = sim.with("disk = { write = \"1ms..400ms\" }").with(&often("process_crash"));
+    // Finding a place takes several failing seeds, so many writes outlast the timeout, and crashes leave time to retry.
+    let sim = shop(|| serve(Bug::Cancels)).with("disk = { write = \"100ms..350ms\" }").with("swarm.preempt = false");
+    let sim = sim.with("[[fault]]\nkind = \"process_crash\"\nevery = \"1s..2s\"");
     check(&sim, "once/O3", Bug::Cancels, "answer");
 }
 
@@ -105,7 +105,7 @@ fn tracee(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) 
         twin::be(scenario, registry, &drawn(scenario, std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
         std::process::exit(0);
     }
-    Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed().to_string())).unwrap()
+    Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed().to_string())).unwrap().untimed()
 }
 
 /// Skips the test if `ptrace` is forbidden, and fails it on any other error.

@@ -59,10 +59,11 @@ impl Runs {
                 signature if *signature == own.signature => runs.failing.push((variant, plain)),
                 Some(_) => {}
             }
-            let may_end = spent > TIME_MAX || nth + 1 >= LOOKED_AT || runs.passing.len() >= ENOUGH;
+            let has_spent = |budget| lab.tracee.is_out_of_time(spent, budget);
+            let may_end = has_spent(TIME_MAX) || nth + 1 >= LOOKED_AT || runs.passing.len() >= ENOUGH;
             let is_scarce = (1..FAILING_MIN).contains(&(runs.failing.len() as u64));
             let time_max = if is_scarce { SCARCE_TIME_MAX } else { EXTENSION * TIME_MAX };
-            if may_end && runs.failing.len() >= ENOUGH || spent > time_max {
+            if may_end && runs.failing.len() >= ENOUGH || has_spent(time_max) {
                 break;
             }
         }

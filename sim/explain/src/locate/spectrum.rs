@@ -93,7 +93,7 @@ pub(crate) fn measure(all: &mut Vec<Telltale>, case: &Case<'_>, is_kept: fn(Spec
             }
             all.retain(|it| is_kept(it.spectrum));
             spent += plain.took;
-            if all.is_empty() || spent > TIME_MAX {
+            if all.is_empty() || tracee.is_out_of_time(spent, TIME_MAX) {
                 break;
             }
         }

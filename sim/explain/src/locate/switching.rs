@@ -288,7 +288,7 @@ impl Round {
         let batch = |suspects: &[&mut Suspect]| {
             let mut lab = tracee.lab(program);
             let trial = |it: &&mut Suspect| {
-                (spend(Duration::ZERO) < TIME_MAX).then(|| {
+                (!tracee.is_out_of_time(spend(Duration::ZERO), TIME_MAX)).then(|| {
                     let trial = self.trial(&mut lab, it);
                     spend(trial.as_ref().map_or(self.slice_max / 4, |trial| trial.took));
                     trial

@@ -38,6 +38,7 @@ pub struct Twin {
     environment: Option<(&'static str, String)>,
     /// The lines to suspect first.
     pub(crate) changes: Changes,
+    is_timed: bool,
 }
 
 /// A request to a tracee.
@@ -82,20 +83,35 @@ impl Tracee {
     /// A tracee of the run that this program explains when given these arguments.
     pub fn of_this(subject: Vec<String>) -> Option<Tracee> {
         let arguments = [vec!["explain".to_owned()], subject].concat();
-        Some(Tracee { program: program::FILE.get()?.clone(), arguments, environment: None, changes: Changes::new() })
+        let program = program::FILE.get()?.clone();
+        Some(Tracee { program, arguments, environment: None, changes: Changes::new(), is_timed: true })
     }
 
     /// A tracee of a run that a test makes: the test program with this test alone, and with a variable that names the run.
     pub fn of_test(name: &str, subject: (&'static str, String)) -> Option<Tracee> {
         let arguments = [name, "--exact", "--nocapture", "--include-ignored"].map(str::to_owned).to_vec();
         let program = std::env::current_exe().ok()?;
-        Some(Tracee { program, arguments, environment: Some(subject), changes: Changes::new() })
+        Some(Tracee { program, arguments, environment: Some(subject), changes: Changes::new(), is_timed: true })
     }
 
     /// The same tracee, with the lines that have changed since the run passed. They are suspected first.
     #[must_use]
     pub fn with_changes(self, changes: Changes) -> Tracee {
         Tracee { changes, ..self }
+    }
+
+    /// The same tracee, whose searches are bounded only by counts of runs, so that a slow machine finds the same places.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn untimed(self) -> Tracee {
+        Tracee { is_timed: false, ..self }
+    }
+
+    /// Whether a search that has `spent` so much of its `budget` must end.
+    pub(crate) fn is_out_of_time(&self, spent: Duration, budget: Duration) -> bool {
+        self.is_timed && spent > budget
     }
 
     fn command(&self) -> Command {
@@ -160,7 +176,7 @@ impl Order {
 
 /// Runs trials in one tracee, and starts another when that has crashed.
 pub struct Lab<'t> {
-    tracee: &'t Tracee,
+    pub(super) tracee: &'t Tracee,
     program: &'t Program,
     child: Option<Traced<'t>>,
 }
