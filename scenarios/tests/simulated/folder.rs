@@ -233,3 +233,10 @@ oracles = ["custody", "exactly_once", "convergence"]
         assert!(text.contains(expected), "{expected} is missing:\n{text}");
     }
 }
+
+#[test]
+fn an_unknown_setting_of_checkpoints_is_refused() {
+    let output = command(root(), &["list"]).env("STORMPROOF_CHECKPOINTS", "off").output().unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(2) && said.contains("STORMPROOF_CHECKPOINTS is \"off\"; use 0"), "{said}");
+}

@@ -4,7 +4,7 @@ pub use crate::blame::Blame;
 pub use crate::child_time::ChildTime;
 pub use crate::disk_needs::DiskNeeds;
 pub use crate::draw::setup::RunSetup;
-pub use crate::file::model::{FaultEntry, Model, NodeGroup, checkpoint_store};
+pub use crate::file::model::{FaultEntry, Model, NodeGroup, check_checkpoint_setting, checkpoint_store};
 pub use crate::final_checks::CHECKED;
 pub use crate::host_inputs::{Aspect, HostInput, hash_file};
 pub use crate::installation::SHELL;

@@ -163,6 +163,7 @@ pub(crate) fn execute_in(
 /// Checks the command's output files, then runs it.
 fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
     let cli = Cli::from_arg_matches(matches).map_err(|error| Error::Reported(usage(&error, session)))?;
+    scenario::internal::check_checkpoint_setting().map_err(Error::usage)?;
     if let Some((name, args)) = matches.subcommand() {
         for file in destinations::files(name, args) {
             session.reserve(&file)?;

@@ -10,6 +10,18 @@ use std::sync::{Arc, LazyLock, OnceLock};
 #[allow(clippy::disallowed_methods, reason = "checkpoints change no run")]
 static SETTING: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("STORMPROOF_CHECKPOINTS").ok());
 
+/// Refuses a value of `STORMPROOF_CHECKPOINTS` that would otherwise be ignored.
+///
+/// Internal.
+pub fn check_checkpoint_setting() -> Result<(), String> {
+    match SETTING.as_deref() {
+        None | Some("" | "0" | "1") => Ok(()),
+        Some(other) => Err(format!(
+            "STORMPROOF_CHECKPOINTS is {other:?}; use 0 to turn checkpoints off, or 1 to test them in sweeps"
+        )),
+    }
+}
+
 type Store = OnceLock<Box<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>;
 
 /// What the host of executables keeps for these checkpoints. Only the host knows its type.

@@ -9,7 +9,11 @@ mod group;
 mod steps;
 mod switches;
 
-pub use {checkpoints::checkpoint_store, entry::FaultEntry, group::NodeGroup};
+pub use {
+    checkpoints::{check_checkpoint_setting, checkpoint_store},
+    entry::FaultEntry,
+    group::NodeGroup,
+};
 pub(crate) use {entry::EntryKind, group::Program};
 
 use crate::file::executable::{Executable, add_to_hash};
