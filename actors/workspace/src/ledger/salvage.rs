@@ -18,6 +18,8 @@ pub const LOST_DOMAIN: &str = "workspace.lost";
 
 /// How many bytes are read or written at once; any line fits.
 const PIECE: usize = LINE_BYTES_MAX;
+/// Each slot may name another inode.
+const WATERMARK_SLOTS: u32 = 2;
 
 /// The result of a salvage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -54,7 +56,7 @@ pub fn salvage(turn: &mut Turn<'_>, paths: &Paths) -> Step<Option<Salvaged>> {
         }
     }
     turn.sync_names(&paths.root)?;
-    // The watermark stays, for the next attempt after a crash. It names the old inode, which the copy keeps in use.
+    // The watermark stays, for the next attempt after a crash. It does not name the new inode.
     turn.rename(&paths.draft, &paths.ledger)?;
     settle(turn, paths)?;
     turn.sync_names(&paths.temporaries)?;
@@ -69,14 +71,28 @@ fn settle(turn: &mut Turn<'_>, paths: &Paths) -> Step<()> {
 
 fn write_draft(turn: &mut Turn<'_>, paths: &Paths) -> Step<Salvaged> {
     let source = &turn.open(&paths.ledger, Open::Read)?;
-    let salvaged = turn.with(source, |turn| {
-        let target = &turn.fresh(&paths.draft)?;
-        let salvaged = Salvaged::default();
-        let rebuild = Rebuild { paths, source, target, pending: Vec::new(), last: Position::START, end: 0, salvaged };
-        turn.with(target, |turn| rebuild.run(turn))
-    })?;
+    let salvaged = turn.with(source, |turn| rebuild(turn, paths, source, WATERMARK_SLOTS))?;
     verify(turn, &Paths { ledger: paths.draft.clone(), watermark: paths.temporary("none"), ..paths.clone() }, PIECE)?;
     Ok(salvaged)
+}
+
+/// Writes the draft to an inode that no watermark names, and tries at most `retries` further ones.
+///
+/// An editor that replaces the ledger frees its inode. A draft that inherits that inode would be judged by the old
+/// watermark, and seem damaged if its placeholders have made it shorter.
+fn rebuild(turn: &mut Turn<'_>, paths: &Paths, source: &Opened, retries: u32) -> Step<Salvaged> {
+    let target = &turn.fresh(&paths.draft)?;
+    turn.with(target, |turn| {
+        let ledger = turn.stat(&paths.ledger)?;
+        let marks = watermarks(turn, paths)?;
+        if retries > 0 && turn.stat(&paths.draft)?.is_some_and(|draft| marks.ever(draft.inode) > 0) {
+            // While this draft is open, the next one cannot get its inode.
+            return rebuild(turn, paths, source, retries - 1);
+        }
+        let salvaged = Salvaged::default();
+        let rebuild = Rebuild { paths, source, target, pending: Vec::new(), last: Position::START, end: 0, salvaged };
+        rebuild.run(turn, marks.events_of(ledger))
+    })
 }
 
 /// An event's number, and its place in a batch of `count` events.
@@ -126,9 +142,8 @@ struct Rebuild<'r> {
 }
 
 impl Rebuild<'_> {
-    fn run(mut self, turn: &mut Turn<'_>) -> Step<Salvaged> {
-        let stat = turn.stat(&self.paths.ledger)?;
-        let acknowledged = watermarks(turn, self.paths)?.events_of(stat);
+    /// The ledger is known to have had `acknowledged` events.
+    fn run(mut self, turn: &mut Turn<'_>, acknowledged: u64) -> Step<Salvaged> {
         let len = each_line(turn, self.source, 0, |turn, bytes, end| {
             let damaged = || Error::LedgerDamaged(self.paths.ledger.clone(), end - bytes.len() as u64).into();
             let Some((event, line)) = valid_suffix(bytes) else {

@@ -45,12 +45,17 @@ pub fn domains(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
 pub fn take(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Manifest> {
     check_name(id)?;
     turn.mkdir(&paths.snapshots)?;
+    let is_reused = turn.stat(&paths.snapshot(id))?.is_some();
     turn.mkdir(&paths.snapshot(id))?;
     if is_unfinished(turn, paths, id)? {
-        empty(turn, paths, id)?;
+        empty_unfinished(turn, paths, id)?;
     }
     if !is_vacant(turn, &paths.snapshot(id))? {
         return Err(Error::SnapshotExists(id.to_owned()).into());
+    }
+    if is_reused {
+        // Whoever created the directory may have failed to sync its name.
+        turn.keep_names(&paths.snapshots)?;
     }
     let taken = write(turn, paths, id, tool).tried()?;
     if taken.is_err() {
@@ -160,7 +165,7 @@ pub fn sweep(turn: &mut Turn<'_>, paths: &Paths) -> Step<u64> {
     let mut removed = 0;
     for id in turn.list(&paths.snapshots)?.iter() {
         if is_unfinished(turn, paths, id)? {
-            removed += empty(turn, paths, id)?;
+            removed += empty_unfinished(turn, paths, id)?;
         }
     }
     Ok(removed)
@@ -174,9 +179,11 @@ fn is_unfinished(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<bool> {
 
 /// Whether `directory` is new, or as a removal leaves it.
 fn is_vacant(turn: &mut Turn<'_>, directory: &str) -> Step<bool> {
+    // An interrupted `keep_names` leaves its file behind, which has another name on real disks.
+    let is_leftover = |name: &String| [".touched", ".stormproof-touched"].contains(&name.as_str());
     Ok(is_directory(turn, directory)?
-        && turn.list(directory)?.iter().all(|name| name == "state")
-        && turn.list(&format!("{directory}/state"))?.is_empty())
+        && turn.list(directory)?.iter().all(|name| name == "state" || is_leftover(name))
+        && turn.list(&format!("{directory}/state"))?.iter().all(is_leftover))
 }
 
 fn is_directory(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
@@ -189,6 +196,12 @@ fn is_visible(turn: &mut Turn<'_>, path: &str) -> Step<bool> {
         Err(failed) if failed.is_denied() => Ok(false),
         found => Ok(found.map_err(Error::Disk)?.is_some()),
     }
+}
+
+/// Like [`empty`], for what an earlier attempt has left. That may have renamed the manifest, and then failed to sync it.
+fn empty_unfinished(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<u64> {
+    turn.keep_names(&paths.snapshot(id))?;
+    remove_listed(turn, paths, id, &paths.manifest_draft(id))
 }
 
 /// Removes the files that the workspace wrote for a snapshot; returns the number of copies among them.
@@ -208,7 +221,9 @@ fn empty(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<u64> {
 fn remove_listed(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &str) -> Step<u64> {
     let directory = paths.snapshot(id);
     let listing = turn.load(manifest, MANIFEST_BYTES_MAX).tried()?;
-    let copies: Vec<String> = match listing.ok().flatten().and_then(|bytes| Manifest::decode(&bytes).ok()) {
+    let listed = listing.ok().flatten().and_then(|bytes| Manifest::decode(&bytes).ok());
+    let expected = listed.as_ref().map(|listed| listed.files.len() as u64);
+    let copies: Vec<String> = match listed {
         Some(listed) => listed.files.into_iter().map(|entry| entry.path).collect(),
         None => sources(turn, &Paths::of(&directory))?,
     };
@@ -218,8 +233,14 @@ fn remove_listed(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &str) -
     }
     // The manifest goes last, because a sweep leaves copies alone that a power loss brings back without it.
     for folder in [format!("{directory}/state"), directory.clone()] {
-        if is_directory(turn, &folder)? {
+        if !is_directory(turn, &folder)? {
+            continue;
+        }
+        if expected == Some(removed) {
             turn.sync_names(&folder)?;
+        } else {
+            // An earlier attempt may have removed the others, and then failed to sync that.
+            turn.keep_names(&folder)?;
         }
     }
     turn.unlink(manifest)?;
