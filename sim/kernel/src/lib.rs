@@ -47,6 +47,7 @@ pub mod operator;
 mod peek;
 mod process;
 pub mod queue;
+mod sending;
 mod server_starts;
 mod servers;
 pub mod settings;
