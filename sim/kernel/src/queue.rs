@@ -35,6 +35,13 @@ type Day = [u32; 16];
 /// Slots that fit into the line itself.
 const NAMED: usize = 15;
 
+/// An event that can be brought into the CPU cache before it is handled.
+#[deprecated(since = "0.1.2", note = "a queue no longer needs this of its events")]
+pub trait Touch {
+    /// Reads part of it.
+    fn touch(&self);
+}
+
 /// When an event is due, and the next slot in its list.
 #[derive(Clone, Copy, Debug)]
 struct Date {
@@ -63,7 +70,7 @@ pub struct Queue<E> {
     free: u32,
     /// Today's events, latest first.
     today: Vec<Entry>,
-    /// See [`Queue::is_uncached`].
+    /// See `Queue::is_uncached`.
     is_uncached: bool,
     /// Today is split when a push makes it longer than this.
     today_max: usize,
@@ -186,12 +193,12 @@ impl<E> Queue<E> {
 
     /// Whether a day has begun whose events are probably not in the CPU cache, and the caller has yet to read them.
     #[inline]
-    pub fn is_uncached(&self) -> bool {
+    pub(crate) fn is_uncached(&self) -> bool {
         self.is_uncached
     }
 
     /// The events of that day.
-    pub fn take_uncached(&mut self) -> impl Iterator<Item = &E> {
+    pub(crate) fn take_uncached(&mut self) -> impl Iterator<Item = &E> {
         self.is_uncached = false;
         self.today.iter().rev().filter_map(|entry| self.events[entry.slot as usize].0.as_ref())
     }
