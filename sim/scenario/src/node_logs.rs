@@ -47,6 +47,8 @@ pub(crate) struct Failure {
     pub status: String,
     /// The lines of its output that say why.
     pub reasons: Vec<String>,
+    /// The cause, without the words that may differ from seed to seed.
+    cause: Option<String>,
 }
 
 thread_local! {
@@ -164,8 +166,8 @@ impl NodeLog {
     }
 
     /// Records an exit with an error, and the lines that say why.
-    pub fn fail(&mut self, status: &str, reasons: Vec<String>) {
-        self.failure = Some(Failure { status: status.to_owned(), reasons });
+    pub fn fail(&mut self, status: &str, reasons: Vec<String>, cause: Option<String>) {
+        self.failure = Some(Failure { status: status.to_owned(), reasons, cause });
     }
 
     /// Records that a loop was taken for a busy wait without proof.
@@ -189,10 +191,8 @@ impl NodeLog {
 }
 
 impl Failure {
-    /// The status and the first reason, without the words that may be times, addresses or ids.
+    /// What a signature says about it.
     pub fn shape(&self) -> String {
-        let words = self.reasons.iter().take(1).flat_map(|line| line.split_whitespace());
-        let words = Vec::from_iter(words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())));
-        if words.is_empty() { self.status.clone() } else { format!("{}: {}", self.status, words.join(" ")) }
+        self.cause.as_ref().map_or_else(|| self.status.clone(), |cause| format!("{}: {cause}", self.status))
     }
 }

@@ -8,6 +8,8 @@ const SEARCHED: usize = 24;
 const FALLBACK: usize = 3;
 const LINE_CHARS: usize = 200;
 const ERROR_WORDS: [&str; 6] = ["assert", "error", "exception", "fail", "fatal", "panic"];
+/// Time stamps have these, and a wrong clock changes them.
+const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun";
 
 /// The last error in `output`, the line after it, and the last line of all.
 pub(super) fn error_lines(output: &str) -> Vec<String> {
@@ -22,6 +24,11 @@ pub(super) fn error_lines(output: &str) -> Vec<String> {
     };
     let picked = (0..lines.len()).filter(|at| wanted.contains(at) || at + 1 == lines.len());
     picked.map(|at| lines[at].replace(char::is_control, " ").chars().take(LINE_CHARS).collect()).collect()
+}
+
+/// Names the cause among the [`error_lines`] for a signature. If none mentions an error, it is the program's last word.
+pub(super) fn cause_shape(lines: &[String]) -> Option<String> {
+    without_values(lines.iter().find(|line| is_error(line)).or(lines.last())?)
 }
 
 fn is_error(line: &str) -> bool {
@@ -48,7 +55,15 @@ pub(super) fn error_shape(output: &str) -> Option<String> {
         line if !line.contains(' ') && at > 0 && is_frame(lines[at - 1]) => [line, lines[at - 1]].join(" "),
         line => without_lists(line),
     };
-    let words = named.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit() || c.is_control()));
+    without_values(&named)
+}
+
+/// Leaves out the words that may be times, addresses or ids.
+fn without_values(line: &str) -> Option<String> {
+    let is_value = |word: &str| {
+        word.contains(|c: char| c.is_ascii_digit() || c.is_control()) || DATE_WORDS.split(' ').any(|it| it == word)
+    };
+    let words = line.split_whitespace().filter(|word| !is_value(word));
     Some(Vec::from_iter(words).join(" ").chars().take(LINE_CHARS).collect()).filter(|shape: &String| !shape.is_empty())
 }
 
@@ -79,6 +94,17 @@ mod tests {
             assert_eq!(error_shape(output).unwrap(), expected);
         }
         assert_eq!(error_shape("17\n"), None);
+    }
+
+    #[test]
+    fn the_cause_of_an_exit_is_no_harmless_line_and_has_no_date() {
+        for (output, expected) in [
+            ("1:M 31 Dec 2025 * Running\n1:M 31 Dec 2025 * Ready\n1:M 01 Jan 2026 # Bad file\n", "# Bad file"),
+            ("ready\nFATAL: block 7 is gone\nstartup failed\nbye\n", "FATAL: block is gone"),
+        ] {
+            assert_eq!(cause_shape(&error_lines(output)).unwrap(), expected);
+        }
+        assert_eq!(cause_shape(&error_lines("")), None);
     }
 
     #[test]

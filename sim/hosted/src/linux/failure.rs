@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
 
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
-use super::error_lines::{error_lines, error_shape};
+use super::error_lines::{cause_shape, error_lines, error_shape};
 use super::process::Exit;
 use super::threads::ThreadId;
 use super::{Next, Os, SPIN_LIMIT};
@@ -267,9 +267,10 @@ impl Os {
         if self.is_terminating {
             return;
         }
-        NodeLog::update(self.setup.me, |log| log.fail(status, error_lines(output)));
+        let reasons = error_lines(output);
+        NodeLog::update(self.setup.me, |log| log.fail(status, reasons.clone(), cause_shape(&reasons)));
         if self.setup.kind == RoleKind::System {
-            ErrorExit::report(self.setup.role, status, error_lines(output));
+            ErrorExit::report(self.setup.role, status, reasons);
         }
     }
 

@@ -95,8 +95,9 @@ fn faults_can_wait_for_the_first_success() {
 
 #[test]
 fn a_server_that_cannot_start_is_named_after_few_starts() {
-    let said = project("echo bad option; exit 1", FOREVER, "").expect(Exit::NotConverged, RUN);
+    let said = project("echo starting; echo bad option; exit 1", FOREVER, "").expect(Exit::NotConverged, RUN);
     assert_says(&said, "server-0 | bad option");
+    assert_says(&said, "server cannot start: exit code 1: bad option");
     assert!((5..=20).any(|starts| said.contains(&format!("cannot start: it has failed {starts} times"))), "{said}");
 }
 
