@@ -77,6 +77,10 @@ def changed(source: Path, changes: dict[str, str]) -> str:
     return text
 
 
+def install_programs(scenario: str) -> None:
+    subprocess.run([HERE / "install.sh", *findall(r"target/programs/(\w+-[\w.]+)", scenario)], check=True)
+
+
 def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
     """Copies a scenario with these texts replaced, and installs its programs."""
     text = changed(source, changes)
@@ -88,7 +92,7 @@ def variant(name: str, source: Path, changes: dict[str, str]) -> Path:
         demand(is_installed, f"{name} needs a program: apt-get install {PACKAGES[source.stem]}")
     if source.stem in OURS:
         install_ours()
-    subprocess.run([HERE / "install.sh", *findall(r"target/programs/(\w+-[\w.]+)", text)], check=True)
+    install_programs(text)
     path = OUT / f"{name}.toml"
     path.write_text(text)
     return path
@@ -147,6 +151,12 @@ def repeats(name: str, seeds: str, folder: Path = HERE) -> None:
     demand(not failed(runs), f"{name} fails: {failed(runs)}")
 
 
+def replay(shrunk: Path) -> None:
+    install_programs(shrunk.read_text())
+    demand("it still fails the same way" in stormproof("replay", shrunk).stdout, f"{shrunk} does not reproduce")
+    print(f"  {STORMPROOF} replay {shrunk}", flush=True)
+
+
 @dataclass(frozen=True)
 class Loss:
     """A table of losses.toml."""
@@ -171,22 +181,45 @@ class Loss:
         small = OUT / f"{name}-shrunk.toml"
         shrunk = stormproof("shrink", bad, "--seed", min(found), "--time", "20s", "--out", small)
         demand(shrunk.returncode == 0, shrunk.stderr)
-        demand("it still fails the same way" in stormproof("replay", small).stdout, f"{small} does not reproduce")
-        print(f"  {STORMPROOF} replay {small}", flush=True)
+        replay(small)
         if self.fix:
             alarms = failures(variant(f"{name}-fixed", bad, self.fix), self.seeds)
             demand(not alarms, f"the fixed version fails: {alarms}")
 
 
+@dataclass(frozen=True)
+class Hunt:
+    """A table of hunts.toml."""
+
+    example: str
+    changes: dict[str, str]
+    faults: list[str]
+
+    def sweep(self, name: str, seeds: str) -> None:
+        faults = "".join(f'[[fault]]\nkind = "{kind}"\n\n' for kind in self.faults)
+        scenario = variant(name, HERE / f"{self.example}.toml", self.changes | {"[expect]": f"{faults}[expect]"})
+        found = failures(scenario, seeds)
+        for seed in found.values():
+            print(f"  {STORMPROOF} shrink {scenario} --seed {seed}", flush=True)
+        demand(not found, f"{name} has found failures")
+
+
 def main() -> None:
     shutil.copytree(HERE, OUT, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.toml"))
     losses = tomllib.loads((HERE / "losses.toml").read_text())
+    hunts = tomllib.loads((HERE / "hunts.toml").read_text())
     tried = sorted(path.stem for path in HERE.glob("tried/*.toml"))
-    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses, "postgres", "mariadb", *tried]
+    found = sorted(path.stem for path in HERE.glob("found/*.toml"))
+    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses, *found, "postgres", "mariadb", *tried]
     for name in sys.argv[3:] or known:
-        demand(name in known, f"there is no case {name}: name one of {', '.join(known)}")
-        if name in losses:
+        demand(name in [*known, *hunts], f"there is no case {name}: name one of {', '.join([*known, *hunts])}")
+        if name in hunts:
+            Hunt(**hunts[name]).sweep(name, sys.argv[2])
+        elif name in losses:
             Loss(**losses[name]).find(name)
+        elif name in found:
+            print(f"{name}:", flush=True)
+            replay(HERE / "found" / f"{name}.toml")
         elif name in tried:
             repeats(name, TRIED_SEEDS, HERE / "tried")
         else:

@@ -72,13 +72,36 @@ def promote(member: Connection) -> None:
     raise ConnectionError("no member leads")
 
 
-MAINTENANCE = [compact, defragment, promote]
+def checksum(member: Connection) -> None:
+    post(member, "maintenance/hash", {})
+
+
+def lease(member: Connection) -> None:
+    """It expires soon, and takes a key with it that no client reads."""
+    granted = json.loads(post(member, "lease/grant", {"TTL": 1}))["ID"]
+    post(member, "kv/put", {"key": encoded(-1), "lease": granted})
+
+
+def add_user(member: Connection) -> None:
+    post(member, "auth/user/add", {"name": f"user-{time.monotonic_ns()}", "options": {"no_password": True}})
+
+
+def change_members(member: Connection) -> None:
+    """Adds a learner that never starts, or removes it again. It has no vote, so the quorum stays the same."""
+    learners = [it for it in json.loads(post(member, "cluster/member/list", {}))["members"] if it.get("isLearner")]
+    if learners:
+        post(member, "cluster/member/remove", {"ID": learners[0]["ID"]})
+    else:
+        post(member, "cluster/member/add", {"peerURLs": ["http://127.0.0.1:2381"], "isLearner": True})
+
+
+MAINTENANCE = [compact, defragment, promote, checksum, lease, add_user, change_members]
 
 
 def take(step: dict[str, int]) -> None:
     time.sleep(step["pause"] / 1000)
     member, key, value = members[step["member"] % len(members)], step["key"], step["id"]
-    if step["action"] == 8:
+    if step["action"] >= 8:
         task = MAINTENANCE[step["task"]]
         maintain(task.__name__, partial(task, member))
     elif step["action"] < 4 or key not in written:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Unpacks the programs of the examples into target/programs. It needs no root, and starts no service.
-# Usage: install.sh NAME-VERSION...; in place of a version, `bookworm` or `trixie` names a release of Debian.
+# Usage: install.sh NAME-VERSION...; in place of a version, `bookworm`, `trixie` or `forky` names a release of Debian.
 set -euo pipefail
 root=$(realpath -m "$(dirname "$0")/../../target/programs")
 mkdir -p "$root"
@@ -36,7 +36,7 @@ for program in "$@"; do
     folder=$root/$program
     [[ ! -e $folder/installed ]] || continue
     case $program in
-        *-bookworm | *-trixie) from_debian "${program%-*}-server" "${program##*-}" "$folder" ;;
+        *-bookworm | *-trixie | *-forky) from_debian "${program%-*}-server" "${program##*-}" "$folder" ;;
         redis-*) from_conda redis-server "${program##*-}" "$folder" ;;
         *) from_conda "${program%-*}" "${program##*-}" "$folder" ;;
     esac

@@ -1,6 +1,6 @@
 """Publishes to a replicated stream of JetStream, repeats each message until it is acknowledged, and reads the stream.
 
-Now and then it also does an operator's maintenance: it makes the stream's leader step down, or edits the stream.
+Now and then it also does an operator's maintenance: https://docs.nats.io/running-a-nats-service/nats_admin/jetstream_admin
 
 Usage: nats.py SERVER,SERVER... wary|trusting
 """
@@ -10,6 +10,7 @@ import json
 import sys
 import time
 from binascii import a2b_base64
+from collections.abc import Callable
 from functools import partial
 
 from simulator import Connection, RejectedError, insist, maintain, perform, report, steps
@@ -19,6 +20,7 @@ NO_SUCH_MESSAGE = 10037
 servers = [Connection(name, 4222, timeout=1, greeting=GREETING) for name in sys.argv[1].split(",")]
 requests = itertools.count()
 STREAM = {"name": "s", "num_replicas": len(servers), "duplicate_window": 3600 * 10**9}
+CONSUMER = {"stream_name": "s", "config": {"durable_name": "c"}}
 
 
 def request(subject: str, body: object, header: str = "") -> bytes:
@@ -69,15 +71,37 @@ def drain() -> None:
     report("delivery.drained", consumer=consumer)
 
 
+def edit(**changes: object) -> None:
+    request("$JS.API.STREAM.UPDATE.s", STREAM | changes)
+
+
+def replace(kind: str, name: str, config: object) -> None:
+    """Creates a stream or a consumer that nobody uses, and deletes it again."""
+    request(f"$JS.API.{kind}.CREATE.{name}", config)
+    request(f"$JS.API.{kind}.DELETE.{name}", {})
+
+
+def maintenance(step: int) -> dict[int, tuple[str, Callable[[], object]]]:
+    """By the number that the step has drawn as its `task`. The others mean no task."""
+    return {
+        1: ("step down", partial(request, "$JS.API.STREAM.LEADER.STEPDOWN.s", {})),
+        2: ("edit", partial(edit, description=str(step))),
+        12: ("scale down", partial(edit, num_replicas=1)),
+        13: ("scale up", edit),
+        14: ("compress", partial(edit, compression="s2")),
+        15: ("purge no message", partial(request, "$JS.API.STREAM.PURGE.s", {"keep": 10**6})),
+        16: ("add a stream", partial(replace, "STREAM", "other", STREAM | {"name": "other"})),
+        17: ("add a consumer", partial(replace, "CONSUMER", "s.c", CONSUMER)),
+    }
+
+
 # The cluster forms meanwhile.
 time.sleep(1.5)
 insist("create", "s", create)
 for step in steps():
     time.sleep(step["pause"] / 1000)
-    if step.get("task") == 1:
-        maintain("step down", partial(request, "$JS.API.STREAM.LEADER.STEPDOWN.s", {}))
-    elif step.get("task") == 2:
-        maintain("edit", partial(request, "$JS.API.STREAM.UPDATE.s", {**STREAM, "description": str(step["id"])}))
+    if task := maintenance(step["id"]).get(step.get("task", 0)):
+        maintain(*task)
     while not perform(step["id"], "publish", step["id"], partial(publish, step["id"])):
         pass
 insist("drain", "s", drain)

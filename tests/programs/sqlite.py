@@ -1,17 +1,23 @@
 """Two processes share a database. Each appends to a table of its own, reads it back, makes checkpoints and reconnects.
 
+An `action` of 20 or more is other maintenance.
+
 Usage: sqlite.py SYNCHRONOUS
 """
 
 import os
 import sqlite3
 import sys
+from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
-from simulator import RejectedError, perform, report, steps
+from simulator import RejectedError, maintain, perform, report, steps
 
 TABLES = ["a", "b"]
 CHECKPOINTS = ["PASSIVE", "FULL", "RESTART", "TRUNCATE"]
+JOURNALS = ["DELETE", "TRUNCATE", "PERSIST", "WAL"]
+SETTINGS = ["mmap_size = 100000000", "journal_size_limit = 0", "wal_autocheckpoint = 2", "cache_size = 2"]
 # Faults and the other process cause these. Any other error fails the run.
 TEMPORARY = ("SQLITE_BUSY", "SQLITE_CANTOPEN", "SQLITE_FULL", "SQLITE_IOERR", "SQLITE_PROTOCOL")
 
@@ -44,8 +50,8 @@ class Worker:
         [index] = self.column(f"INSERT INTO {self.table} VALUES ({value}, zeroblob({size})) RETURNING rowid - 1")
         report("log.acked", log=self.table, index=index, digest=value)
 
-    def scan(self) -> None:
-        values = self.column(f"SELECT value FROM {self.table} ORDER BY rowid")
+    def scan(self, database: str = "main") -> None:
+        values = self.column(f"SELECT value FROM {database}.{self.table} ORDER BY rowid")
         report("log.read", log=self.table, digests=values, **{"from": 0})
 
     def close(self) -> None:
@@ -59,6 +65,37 @@ class Worker:
         assert findings == ["ok"], findings
         self.close()
 
+    def back_up(self) -> None:
+        """The copy must hold every earlier commit. See https://sqlite.org/lang_vacuum.html#vacuuminto"""
+        copy = f"/copy-{self.table}"
+        for path in (copy, f"{copy}-journal"):
+            with suppress(FileNotFoundError):
+                os.remove(path)
+        self.column(f"VACUUM INTO '{copy}'")
+        try:
+            self.column(f"ATTACH '{copy}' AS copy")
+            self.scan("copy")
+        finally:
+            self.close()
+
+    def vacuum(self, mode: int) -> None:
+        self.column(f"PRAGMA auto_vacuum = {mode % 3}")
+        self.column("VACUUM")
+
+    def reindex(self) -> None:
+        self.column(f"DROP INDEX IF EXISTS by_{self.table}")
+        self.column(f"CREATE INDEX by_{self.table} ON {self.table} (padding)")
+
+    def maintenance(self, mode: int) -> list[tuple[str, Callable[[], object]]]:
+        return [
+            ("back up", self.back_up),
+            ("vacuum", partial(self.vacuum, mode)),
+            ("rebuild an index", self.reindex),
+            ("analyse", partial(self.column, "ANALYZE")),
+            ("change the journal", partial(self.column, f"PRAGMA journal_mode = {JOURNALS[mode]}")),
+            ("change a setting", partial(self.column, f"PRAGMA {SETTINGS[mode]}")),
+        ]
+
     def work(self) -> None:
         for step in steps():
             if step["action"] < 10:
@@ -68,8 +105,10 @@ class Worker:
                 perform(step["id"], "checkpoint", mode, partial(self.column, f"PRAGMA wal_checkpoint({mode})"))
             elif step["action"] < 19:
                 perform(step["id"], "scan", self.table, self.scan)
-            else:
+            elif step["action"] == 19:
                 perform(step["id"], "close", self.table, self.close)
+            else:
+                maintain(*self.maintenance(step["mode"])[step["action"] - 20])
         self.close()
 
 
