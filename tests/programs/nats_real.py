@@ -1,6 +1,9 @@
-"""Shows without the simulator that nats-server 2.10.27 loses a message which it has acknowledged as a duplicate.
+"""Shows a bug of nats-server without the simulator. It starts three servers on loopback, and exits with 0 if it shows.
 
-Usage: nats_real.py NATS_SERVER. It starts three servers on loopback, and exits with 0 if the message is lost.
+Usage: nats_real.py NATS_SERVER [CASE]
+  duplicate  2.10.27 loses a message which it has acknowledged as a duplicate. This is the default.
+  s2         2.15.1 destroys a compressed stream when it recovers from a crash.
+  none       The same steps without compression, which do no harm.
 """
 
 import json
@@ -12,6 +15,7 @@ import time
 from pathlib import Path
 
 NODES = range(3)
+CASE = sys.argv[2] if len(sys.argv) > 2 else "duplicate"
 
 
 def free_port() -> int:
@@ -44,21 +48,31 @@ class Cluster:
             self.running[node].kill()
             self.running.pop(node).wait()
 
+    def restart(self, node: int) -> None:
+        self.running[node].terminate()
+        self.running[node].wait()
+        self.start(node)
+
     def request(self, node: int, subject: str, body: str) -> str:
-        """Repeats it with the same message id until the reply is no error."""
+        return self.reply(node, subject, body) or sys.exit(f"node {node} does not answer {subject}")
+
+    def reply(self, node: int, subject: str, body: str) -> str | None:
+        """Repeats a request with the same message id until the reply is no error, for 20 seconds at least."""
         head = f"NATS/1.0\r\nNats-Msg-Id: {body}\r\n\r\n"
-        message = f"HPUB {subject} reply {len(head)} {len(head + body)}\r\n{head}{body}\r\n"
+        # A server that replays its log answers earlier requests again.
+        inbox = f"reply.{time.monotonic_ns()}"
+        message = f"HPUB {subject} {inbox} {len(head)} {len(head + body)}\r\n{head}{body}\r\n"
         for _ in range(100):
             try:
                 with socket.create_connection(("127.0.0.1", self.ports[node]), timeout=0.5) as server:
-                    server.sendall(f'CONNECT {{"headers": true}}\r\nSUB reply 1\r\n{message}'.encode())
+                    server.sendall(f'CONNECT {{"headers": true}}\r\nSUB {inbox} 1\r\n{message}'.encode())
                     reply = next(line for line in server.makefile() if line.startswith("{"))
                 if "error" not in json.loads(reply):
                     return reply.strip()
             except OSError:
                 pass
             time.sleep(0.2)
-        sys.exit(f"node {node} does not answer {subject}")
+        return None
 
 
 def loses_message(cluster: Cluster) -> bool:
@@ -76,9 +90,29 @@ def loses_message(cluster: Cluster) -> bool:
     return int(json.loads(third)["seq"]) == 2
 
 
+def loses_stream(cluster: Cluster, compression: str) -> bool:
+    cluster.start(*NODES)
+    # A small stream has small blocks, and a block is compressed once it is full.
+    stream = {"name": "s", "num_replicas": 3, "compression": compression, "max_bytes": 120_000}
+    cluster.request(0, "$JS.API.STREAM.CREATE.s", json.dumps(stream))
+    # A server that is asked to stop takes a snapshot. After a crash, it truncates the stream to that.
+    for node in NODES:
+        cluster.request(node, "s", f"before the restart of {node}")
+        cluster.restart(node)
+    for number in range(40):
+        cluster.request(0, "s", f"{number:0>600}")
+    time.sleep(1)
+    cluster.kill(*NODES)
+    cluster.start(*NODES)
+    first = cluster.reply(0, "$JS.API.STREAM.MSG.GET.s", '{"seq": 1}')
+    print("the first message:", first or "cannot be read")
+    return first is None
+
+
 with tempfile.TemporaryDirectory() as scratch:
     servers = Cluster(Path(scratch))
     try:
-        sys.exit(0 if loses_message(servers) else "the second message was not lost")
+        is_lost = loses_message(servers) if CASE == "duplicate" else loses_stream(servers, CASE)
+        sys.exit(0 if is_lost else "nothing was lost")
     finally:
         servers.kill(*servers.running)
