@@ -25,7 +25,8 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     let file = folder.write("T01.toml", &planted("T01", ""));
     let (out, saved) = (folder.path("out"), folder.path("regress"));
     let save = format!("--save-regressions={saved}");
-    let sweep = ["sweep", &file, "--seeds", "0..200", "--out", &out, "--shrink-time", "2s", &save];
+    // Shrinking must remove the second client, even on a busy machine.
+    let sweep = ["sweep", &file, "--seeds", "0..200", "--out", &out, "--shrink-time", "15s", &save];
     let printed = command(&registry(), &sweep);
     assert_eq!(printed.exit, Exit::Passed, "{}{}", printed.out, printed.err);
     let found = entries(&format!("{out}/failures"));
@@ -34,23 +35,18 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     assert!(name.starts_with("promise_k1_"), "{name}");
     let files: Vec<_> = entries(found[0].to_str().unwrap());
     let names: Vec<_> = files.iter().map(|file| file.file_name().unwrap().to_str().unwrap()).collect();
-    let text = |name: &str| read(&found[0].join(name));
-    let mut expected =
-        vec!["burst-0", "facts.txt", "minimal.toml", "nodes.txt", "report.html", "teller-0", "teller-1", "token"];
-    // On a busy machine, the time for shrinking may be up before the second client is gone.
-    if text("nodes.txt").contains("burst-1") {
-        expected.insert(1, "burst-1");
-    }
-    assert_eq!(names, expected);
-    let (facts, page, token) = (text("facts.txt"), text("report.html"), text("token"));
+    assert_eq!(
+        names,
+        ["burst-0", "facts.txt", "minimal.toml", "nodes.txt", "report.html", "teller-0", "teller-1", "token"]
+    );
+    let (facts, page, token) = (read(&files[1]), read(&files[4]), read(&files[7]));
     assert!(
         facts.starts_with("promise/K1") && facts.contains(&format!("stormproof replay {}", token.trim())),
         "{facts}"
     );
     assert!(page.starts_with("<!doctype html>") || page.starts_with("<!DOCTYPE html>"), "{}", &page[..40]);
     assert_eq!(command(&registry(), &["replay", token.trim()]).exit, Exit::Violated);
-    let minimal = found[0].join("minimal.toml");
-    assert_eq!(command(&registry(), &["replay", minimal.to_str().unwrap()]).exit, Exit::Violated);
+    assert_eq!(command(&registry(), &["replay", files[2].to_str().unwrap()]).exit, Exit::Violated);
     assert!(!std::path::Path::new(&saved).exists(), "what a negative scenario looks for is no regression");
 }
 
