@@ -16,6 +16,8 @@ from pathlib import Path
 
 NODES = range(3)
 CASE = sys.argv[2] if len(sys.argv) > 2 else "duplicate"
+if CASE not in ("duplicate", "s2", "none"):
+    sys.exit(__doc__)
 
 
 def free_port() -> int:
