@@ -1,6 +1,7 @@
 //! How the shipped commands stop at a failure and say where to go on. This is no part of the public interface.
 
 use crate::cli::{Failure, Records, USAGE};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use serde_json::json;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -50,16 +51,28 @@ impl fmt::Display for Stop {
 pub fn on_stop_signal(stop: impl FnOnce(Stop) + Send + 'static) {
     // Without a handler the first signal ends the process, which loses nothing that was acknowledged.
     let Ok(mut signals) = Signals::new(stop_signals()) else { return };
-    std::thread::spawn(move || {
+    spawn_without_stop_signals(move || {
         let mut signals = signals.forever();
         if let Some(first) = signals.next() {
             std::thread::spawn(move || stop(Stop::Signal(first)));
         }
-        signals.try_for_each(signal_hook::low_level::emulate_default_handler)
+        let _ = signals.try_for_each(signal_hook::low_level::emulate_default_handler);
     });
 }
 
-/// The stop signal that has arrived, or 0. The handler itself sets it, so no input can overtake it.
+/// Starts a thread that leaves SIGINT and SIGTERM to its caller.
+///
+/// Any thread that does not block a signal may take it. That thread could be preempted before its handler has set a
+/// [`StopFlag`], while the caller sees the end of the input and reports success.
+pub fn spawn_without_stop_signals(work: impl FnOnce() + Send + 'static) {
+    // The new thread inherits the mask, so there is no moment at which it could take one.
+    let usual = SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM]).thread_swap_mask(SigmaskHow::SIG_BLOCK);
+    std::thread::spawn(work);
+    usual.and_then(|mask| mask.thread_set_mask()).expect("both masks are valid");
+}
+
+/// The stop signal that has arrived, or 0. The handler itself sets it, so no input can overtake it, provided that other
+/// threads come from [`spawn_without_stop_signals`].
 #[derive(Debug, Default)]
 pub struct StopFlag(Arc<AtomicUsize>);
 
@@ -114,7 +127,7 @@ impl Input {
             on_stop_signal(move |stop| _ = weak.upgrade().map(|sender| sender.blocking_send(Err(stop)).is_ok()));
         }
         let records = records.clone();
-        std::thread::spawn(move || {
+        spawn_without_stop_signals(move || {
             let mut send = |line, record| sender.blocking_send(Ok((line, record))).is_ok();
             if let Err(error) = records.feed(longest, json, &mut send) {
                 let _ = sender.blocking_send(Err(Stop::Unreadable(error)));

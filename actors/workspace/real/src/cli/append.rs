@@ -7,7 +7,7 @@ use ::workspace::ledger::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{NewEvent, Unfit};
 use clap::Args;
 use client::cli::{USAGE, warn};
-use client::internal::{Stop, StopFlag, on_stop_signal};
+use client::internal::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
 use input::{FILE_BYTES_MAX, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -193,7 +193,7 @@ impl Appender<'_> {
 fn read_in_background(sender: SyncSender<Next>, json: bool) {
     let interrupter = sender.clone();
     on_stop_signal(move |stop| _ = interrupter.send(Err(stop)));
-    std::thread::spawn(move || {
+    spawn_without_stop_signals(move || {
         let events = events(u64::MAX, json).map(|parsed| parsed.map(Some).map_err(Stop::Unreadable));
         for next in events.chain([Ok(None)]) {
             let has_failed = next.is_err();
