@@ -27,8 +27,9 @@ run_lanes() {
     local lane niceness job jobs=()
     for lane in "${lanes[@]}"; do
         if [[ $lane == computing-tests ]]; then niceness=10; else niceness=0; fi
-        # Bash makes a background command ignore SIGINT. Tests send that signal, and Ctrl-C should stop them.
-        STORMPROOF_PART=$1 env --default-signal=INT,QUIT nice -n $niceness cargo test --quiet "${selection[@]}" \
+        # Bash makes a background command ignore SIGINT. So may the caller, such as `nohup`, with other signals.
+        # Tests send them and compare their defaults, and Ctrl-C should stop them.
+        STORMPROOF_PART=$1 env --default-signal nice -n $niceness cargo test --quiet "${selection[@]}" \
             --no-fail-fast --config "target.'cfg(all())'.runner = ['$PWD/tests/lane.sh', '$lane']" ${ONLY:+"$ONLY"} &
         jobs+=($!)
     done
