@@ -198,6 +198,8 @@ impl Image {
                 Ok(bytes) if bytes.len() as u64 == len => {
                     if self.bytes.is_empty() {
                         self.bytes = bytes;
+                        // Growing piece by piece would copy a large file twice.
+                        self.bytes.reserve_exact((end - at - len) as usize);
                     } else {
                         self.bytes.extend(bytes);
                     }
