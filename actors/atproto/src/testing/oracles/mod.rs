@@ -5,6 +5,7 @@ use component::oracle::OracleKind;
 
 pub(crate) mod accounts;
 pub mod audits;
+mod first_contact;
 pub(crate) mod replays;
 pub(crate) mod repositories;
 pub mod streams;
@@ -14,7 +15,7 @@ mod tests;
 /// The oracles that scenario files can name.
 pub fn oracles() -> Vec<OracleKind> {
     vec![
-        oracle::<streams::Streams>(),
+        oracle::<first_contact::SinceFirstContact>(),
         oracle::<audits::StrictAudits>(),
         oracle::<replays::Replays>(),
         oracle::<accounts::Accounts>(),

@@ -34,6 +34,8 @@ pub struct Streams {
     revs: BTreeMap<(ProcessId, String), String>,
     /// Commits that have not reached the mesh.
     missing: BTreeSet<u64>,
+    /// The number of commits that the mesh could never get.
+    unreachable: usize,
 }
 
 /// An account's key and server, and how often they have changed.
@@ -47,6 +49,7 @@ struct Identity {
 struct Sent {
     key: String,
     server: u32,
+    seq: u64,
     event: u64,
     /// How often the account's identity had changed by then.
     changes: u64,
@@ -61,6 +64,12 @@ struct Passed {
 }
 
 impl Streams {
+    /// The mesh need not pass on the events of `server` up to `last`.
+    pub(super) fn stop_expecting(&mut self, server: u32, last: u64) {
+        let expired = self.sent.iter().filter(|(_, sent)| sent.server == server && sent.seq <= last);
+        self.unreachable += expired.filter(|(commit, _)| self.missing.remove(commit)).count();
+    }
+
     /// An operation of the directory.
     fn identify(&mut self, did: String, home: Option<(String, String)>, operation: u64) {
         if operation <= self.operation {
@@ -106,7 +115,7 @@ impl Streams {
 
     /// A `#sync` names a commit again that another server has sent. So `from`, the stream on which it came, counts.
     fn refused(&mut self, by: &str, from: &str, did: &str, commit: u64, why: &str) -> Result<(), Violation> {
-        let Some(Sent { key, server, event, changes }) =
+        let Some(Sent { key, server, event, changes, .. }) =
             self.sent.get(&commit).filter(|_| !self.forged.contains(&commit))
         else {
             return Ok(());
@@ -149,7 +158,7 @@ impl Oracle for Streams {
             Fact::Sent { server, seq, did, rev, commit, key } => {
                 let changes = self.identities.get(&did).map_or(0, |identity| identity.changes);
                 if self.pass(Passed { number: seq, did, rev, commit }, seen)? {
-                    self.sent.insert(commit, Sent { key, server, event: seen.event, changes });
+                    self.sent.insert(commit, Sent { key, server, seq, event: seen.event, changes });
                     self.missing.insert(commit);
                     self.rewritten.extend(self.forged.get(&commit));
                 }
@@ -181,6 +190,7 @@ impl Oracle for Streams {
     }
 
     fn promises(&self) -> Option<Promises> {
-        Some(Promises::new(self.sent.len(), "sent", self.sent.len() - self.missing.len(), "accounted for"))
+        let accounted_for = self.sent.len() - self.missing.len() - self.unreachable;
+        Some(Promises::new(self.sent.len(), "sent", accounted_for, "accounted for"))
     }
 }

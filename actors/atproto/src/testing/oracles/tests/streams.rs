@@ -1,5 +1,6 @@
 //! Histories of streams.
 
+use crate::testing::oracles::first_contact::SinceFirstContact;
 use crate::testing::oracles::streams::Streams;
 use component::oracle;
 use component::trial::check;
@@ -12,7 +13,9 @@ const START: &str = "
 ";
 
 fn after_start(story: &str) {
-    check(oracle::<Streams>(), &format!("{START}{story}"));
+    for oracle in [oracle::<Streams>(), oracle::<SinceFirstContact>()] {
+        check(oracle, &format!("{START}{story}"));
+    }
 }
 
 #[test]
@@ -37,6 +40,21 @@ fn an_account_that_has_moved_is_known_from_its_new_server() {
         mesh intake.refused by=mesh server=https://pds-0.test did=anna rev=r1 commit=11 why=known
         pending nothing",
     );
+}
+
+#[test]
+fn the_mesh_owes_every_commit_but_those_that_expired_before_its_first_contact() {
+    let missing = "1 commits have not reached the mesh";
+    for (consumer, expired, pending) in [("mesh", 3, "nothing"), ("mesh", 2, missing), ("relay", 3, missing)] {
+        let history = format!(
+            "{START}
+            pds0 server.expired server=0 seq={expired}
+            {consumer} intake.joined_late server=https://pds-0.test
+            mesh mesh.seen number=1 did=anna rev=r2 commit=12
+            pending {pending}"
+        );
+        check(oracle::<SinceFirstContact>(), &history);
+    }
 }
 
 #[test]
