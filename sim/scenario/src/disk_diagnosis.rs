@@ -12,9 +12,11 @@ use crate::disk_needs::DiskNeeds;
 use crate::draw::setup::RunSetup;
 use crate::engine::{Ended, Engine};
 use crate::file::{Fork, Model};
+use crate::node_logs::is_output_shown;
 use crate::registry::Registry;
 use crate::result::{FinishedRun, RunResult};
 use crate::run::Keep;
+use crate::system_calls::trace;
 use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses, begin_disk_experiment, used_weaknesses};
 
 /// The result of an experiment.
@@ -81,6 +83,9 @@ impl Model {
         experiment: DiskExperiment,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<Rerun> {
+        if is_output_shown() {
+            trace(format_args!("--- the run is repeated, to find out what its failure needs from the disk"));
+        }
         let mut engine = self.checked_engine(registry, drawn);
         engine.explains = false;
         begin_disk_experiment(engine.world_mut(), experiment);

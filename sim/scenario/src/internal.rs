@@ -8,7 +8,7 @@ pub use crate::file::model::{FaultEntry, Model, NodeGroup, check_checkpoint_sett
 pub use crate::final_checks::CHECKED;
 pub use crate::host_inputs::{Aspect, HostInput, hash_file};
 pub use crate::installation::SHELL;
-pub use crate::node_logs::NodeLog;
+pub use crate::node_logs::{NodeLog, is_output_shown};
 pub use crate::panics::{Interruption, Unwound};
 pub use crate::rehearsal::Rehearsal;
 pub use crate::replay_token::ReplayToken;

@@ -6,12 +6,20 @@ use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::LazyLock;
 
 /// A log keeps this many distinct lines, and this many bytes of each.
 const LINES_MAX: usize = 6;
 const LINE_BYTES: usize = 300;
 /// A report shows the logs of this many nodes.
 const NODES_MAX: usize = 12;
+
+/// Whether all that programs print goes to the standard error, as `STORMPROOF_OUTPUT=1` asks.
+#[allow(clippy::disallowed_methods, reason = "showing output changes no run")]
+pub fn is_output_shown() -> bool {
+    static IS_SHOWN: LazyLock<bool> = LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
+    *IS_SHOWN
+}
 
 /// The logs of all programs of a run.
 #[derive(Clone, Default)]

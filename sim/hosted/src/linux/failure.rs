@@ -1,7 +1,5 @@
 //! How a program ends: by itself, or with a panic, a crash, a refused call, a deadlock or an endless loop.
 
-#![allow(clippy::disallowed_methods, reason = "a variable says whether output is shown, which changes no run")]
-
 use super::call::{Refusal, Reply, Stop, Wait, refuse};
 use super::error_lines::{cause_shape, error_lines, error_shape};
 use super::process::Exit;
@@ -13,12 +11,11 @@ use crate::outside::HISTORY_MAX;
 use contract::internal::{self, ProcessEvent, Waiter};
 use contract::plan::RoleKind;
 use kernel::Origin;
-use scenario::internal::{Blame, ErrorExit, Interruption, NodeLog};
+use scenario::internal::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
 use std::any::Any;
 use std::cell::RefCell;
-use std::sync::LazyLock;
 
 /// This many bytes of the latest output are kept, so that an error's message outlasts its stack trace.
 const OUTPUT_KEPT: usize = 4096;
@@ -284,8 +281,6 @@ impl Os {
 
     /// Takes what the program writes to its standard output and error.
     pub(super) fn print(&mut self, bytes: &[u8]) {
-        static IS_SHOWN: LazyLock<bool> =
-            LazyLock::new(|| std::env::var("STORMPROOF_OUTPUT").is_ok_and(|it| it == "1"));
         self.failure.printed += bytes.len().max(LINE_BYTES);
         if self.failure.printed > OUTPUT_MAX && self.outside.is_simulated {
             let (size, writes) = (OUTPUT_MAX >> 20, OUTPUT_MAX / LINE_BYTES);
@@ -303,7 +298,7 @@ impl Os {
         }
         let now = self.outside.true_time();
         NodeLog::update(self.setup.me, |log| log.print(now, bytes));
-        if !*IS_SHOWN {
+        if !is_output_shown() {
             return;
         }
         for part in String::from_utf8_lossy(bytes).split_inclusive('\n') {

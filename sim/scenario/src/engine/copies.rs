@@ -5,6 +5,7 @@
 use super::{End, Engine, Phase};
 use crate::judge::Judge;
 use crate::liveness::Check;
+use crate::node_logs::is_output_shown;
 use crate::system_calls::trace;
 use contract::{NodeId, Observed};
 use kernel::World;
@@ -36,7 +37,9 @@ impl Engine {
     /// Runs the copies. The first one that fails replaces this run.
     pub(super) fn run_copies(&mut self) {
         for mut copy in std::mem::take(&mut self.copies) {
-            if let (Some(_), Some(Check { at, .. })) = (&self.judge.calls.traced_node, &copy.check) {
+            if let Some(Check { at, .. }) = &copy.check
+                && (self.judge.calls.traced_node.is_some() || is_output_shown())
+            {
                 trace(format_args!("--- a liveness check continues a copy of the run from {at}"));
             }
             copy.run_out();

@@ -111,14 +111,33 @@ fn a_sweep_is_not_resumed_after_a_change_of_anything_that_a_run_has_looked_at() 
     });
 }
 
-#[test]
-fn only_the_first_failures_of_a_signature_are_rerun_for_their_disk() {
-    let project =
-        project("if test -e f; then test -s f || kill -ABRT $$; else : >f; sync; echo x >f; fi; sleep 9", "sleep 3");
+/// A server that aborts if a power loss has emptied its file.
+fn unsynced_server() -> Project {
+    let server = "echo up; if test -e f; then test -s f || kill -ABRT $$; else : >f; sync; echo x >f; fi; sleep 9";
+    let project = project(server, "sleep 3");
     let file = project.0.path().join("test.toml");
     let fault = "\nswarm.safety = false\nfault = [{ kind = 'power_loss', at = '1s', lasts = '10ms' }]";
     fs::write(&file, fs::read_to_string(&file).unwrap() + fault).unwrap();
-    let said = project.expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 6 --json");
+    project
+}
+
+#[test]
+fn only_the_first_failures_of_a_signature_are_rerun_for_their_disk() {
+    let said =
+        unsynced_server().expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 6 --json");
     assert_eq!(said.matches("\"weakness\":\"unsynced-data\"").count(), 4, "{said}");
     assert!(said.contains("\"disk_sample\":4"), "{said}");
+}
+
+#[test]
+fn shown_output_says_where_a_rerun_begins() {
+    if std::env::var_os("STORMPROOF_OUTPUT").is_some() {
+        unsynced_server().expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 1 --jobs 1");
+        return;
+    }
+    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = child.args(["--nocapture", "shown_output_says"]).env("STORMPROOF_OUTPUT", "1").output().unwrap();
+    let shown = String::from_utf8(output.stderr).unwrap();
+    let (run, rerun) = shown.split_once("\n--- the run is repeated").unwrap_or_else(|| panic!("{shown}"));
+    assert!(output.status.success() && [run, rerun].iter().all(|it| it.contains("server-0 | up")), "{shown}");
 }
