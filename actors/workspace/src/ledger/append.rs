@@ -1,5 +1,6 @@
 //! Appending: one write, one sync, then the watermark; and what a writer does when a step fails.
 
+use super::settle::STUB;
 use super::watermark::{self, Watermark};
 use super::{NewEvent, Tail, batch, catch_up, forget, planted};
 use crate::lock::Held;
@@ -64,11 +65,11 @@ fn settle<E: Borrow<NewEvent>>(turn: &mut Turn<'_>, tail: &Tail, events: &[E]) -
         Ok(()) => turn.sync(&tail.file).tried()?,
         Err(refused) => Err(refused),
     };
+    let end = tail.end + lines.len() as u64;
     if let Err(refused) = written {
         let error = Error::Disk(refused);
-        return Err(if take_back(turn, tail)? { error } else { Error::Unsettled(Box::new(error)) }.into());
+        return Err(if take_back(turn, tail, end)? { error } else { Error::Unsettled(Box::new(error)) }.into());
     }
-    let end = tail.end + lines.len() as u64;
     let last = tail.last + sums.len() as u64;
     turn.mark_of((&*tail.file.path, last), |(ledger, last)| mark!("ledger.synced", ledger = ledger, last = last))?;
     // Readers trust the watermark, so it follows the sync.
@@ -84,7 +85,21 @@ fn settle<E: Borrow<NewEvent>>(turn: &mut Turn<'_>, tail: &Tail, events: &[E]) -
     })
 }
 
-/// Removes what was written after the end; returns whether it is certain to stay removed.
-fn take_back(turn: &mut Turn<'_>, tail: &Tail) -> Result<bool, Over> {
-    Ok(turn.truncate(&tail.file, tail.end).tried()?.is_ok() && turn.sync(&tail.file).tried()?.is_ok())
+/// Removes what was written of a batch that would end at `batch_end`; returns whether it is certain to stay removed.
+///
+/// A whole batch may be on the disk although a call has failed. If its removal were not durable, the next holder would
+/// find nothing to settle, and a power loss would bring the events back. So a [`STUB`] stays until they are gone for good.
+fn take_back(turn: &mut Turn<'_>, tail: &Tail, batch_end: u64) -> Result<bool, Over> {
+    let is_partial = matches!(turn.stat(&tail.file.path).tried()?, Ok(Some(stat)) if stat.len < batch_end);
+    let mut cut_at =
+        |len| Ok(turn.truncate(&tail.file, len).tried()?.is_ok() && turn.sync(&tail.file).tried()?.is_ok());
+    if is_partial {
+        return cut_at(tail.end);
+    }
+    let is_gone = cut_at(tail.end + STUB.len() as u64)?;
+    if is_gone {
+        // If this fails, the next holder cuts the stub.
+        cut_at(tail.end)?;
+    }
+    Ok(is_gone)
 }

@@ -32,6 +32,8 @@ pub struct Tail {
 const WINDOW: u64 = 64 * 1024;
 /// The last complete batch and an incomplete one after it fit into this many bytes.
 const WINDOW_MAX: u64 = 2 * BATCH_BYTES_MAX as u64;
+/// What a writer leaves of a failed batch until the rest is durably removed: its first byte.
+pub(super) const STUB: &[u8] = b"{";
 
 /// Settles every complete batch, and moves an incomplete one to a file of its own. The caller holds the `events` lock.
 /// `known` is the tail from the last time this process held the lock; it is consumed, and the result replaces it.
@@ -212,6 +214,12 @@ fn cut(turn: &mut Turn<'_>, paths: &Paths, tail: Tail, len: u64) -> Step<Tail> {
     }
     let bytes = len - tail.end;
     let copy = keep_copy(turn, paths, &tail, bytes)?;
+    if bytes == STUB.len() as u64 {
+        // The disk may still have the whole batch. A sync that follows a failed one writes nothing without a change.
+        turn.mark(mark!("ledger.stub_found", ledger = paths.ledger.as_str()))?;
+        turn.write(&tail.file, tail.end, STUB)?;
+        turn.sync(&tail.file)?;
+    }
     // The mark comes first: a crash in between would hide the cut.
     turn.mark(mark!("ledger.cut", ledger = paths.ledger.as_str(), last = tail.last, bytes = bytes))?;
     turn.truncate(&tail.file, tail.end)?;

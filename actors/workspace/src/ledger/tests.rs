@@ -110,10 +110,21 @@ fn a_failed_sync_takes_the_batch_back() {
     let mut disk = disk();
     let tail = write(&mut disk, None, &["a"]).unwrap().tail;
     let before = disk.bytes(LEDGER).to_vec();
-    disk.fail("sync", LEDGER, 2, DiskError::Io);
+    disk.fail("sync", LEDGER, 1, DiskError::Io);
     let error = write(&mut disk, Some(tail), &["b"]).unwrap_err();
+    assert!(matches!(error, Error::Disk(_)), "the batch is gone for good: {error}");
+    assert_eq!(disk.bytes(LEDGER), before);
+
+    disk.fail("sync", LEDGER, 2, DiskError::Io);
+    let error = write(&mut disk, None, &["b"]).unwrap_err();
     assert!(matches!(error, Error::Unsettled(_)), "the truncation was not synced either: {error}");
-    assert_eq!((keys(&mut disk, 1).unwrap().len(), disk.bytes(LEDGER)), (1, &*before));
+    assert_eq!((keys(&mut disk, 1).unwrap().len(), disk.bytes(LEDGER)), (1, &*[&before, &b"{"[..]].concat()));
+    disk.calls.clear();
+    run(&mut disk, 1, |turn| catch_up(turn, &paths(), None)).unwrap();
+    disk.calls.retain(|call| ["write", "sync", "truncate"].map(|verb| format!("{verb} {LEDGER}")).contains(call));
+    assert_eq!(disk.calls, ["write", "sync", "truncate", "sync"].map(|verb| format!("{verb} {LEDGER}")));
+    assert_eq!(disk.bytes(LEDGER), before);
+
     disk.fail("append", LEDGER, 1, DiskError::NoSpace);
     let error = write(&mut disk, None, &["b"]).unwrap_err();
     assert!(matches!(error, Error::Disk(_)), "nothing was appended: {error}");

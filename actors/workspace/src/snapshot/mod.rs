@@ -114,7 +114,7 @@ pub fn verify(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
         return Err(Error::SnapshotUnknown(id.to_owned()).into());
     };
     let manifest = Manifest::decode(&bytes).map_err(|why| damaged(vec![format!("manifest.json: {why}")]))?;
-    // Its creator may have died before the name was durable, and a restore that starts now must find it after a crash.
+    // Its creator may have died before the name was durable.
     turn.sync_names(&paths.snapshot(id))?;
     let mut problems = Vec::new();
     for Entry { path, size, blake3 } in &manifest.files {

@@ -8,6 +8,7 @@ use super::manifest::{Entry, Manifest};
 use super::{sources, verify};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic};
+use contract::DiskError;
 use serde_json::{Value, json};
 use shared::Tried;
 
@@ -26,6 +27,8 @@ pub fn restore(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     let copies = copies(turn, paths, id, &manifest)?;
     // A file that cannot be examined must stop the restore before the intent exists.
     newer_files(turn, paths, &manifest)?;
+    keep_manifest(turn, paths, id)?;
+    let follows_attempt = is_unfinished(turn, paths)?;
     let intent = json!({ "snapshot": id }).to_string();
     // All space is taken before the intent exists, so a full disk cannot leave the workspace half restored.
     let begun = stage(turn, paths, id, &copies)
@@ -34,8 +37,18 @@ pub fn restore(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
         let _ = remove_drafts(turn, paths).tried()?;
         return Err(error.into());
     }
-    put_back(turn, paths, &manifest, &copies)?;
+    put_back(turn, paths, &manifest, &copies, follows_attempt)?;
     Ok(manifest)
+}
+
+/// Makes sure that [`finish`] finds the snapshot after a power loss. Its creator may have died before the manifest's name
+/// was durable, and a sync of that name may have failed since.
+fn keep_manifest(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<()> {
+    match turn.keep_names(&paths.snapshot(id)).tried()? {
+        // A write-protected snapshot can still be restored.
+        Err(failed) if failed.is_denied() || failed.error == DiskError::ReadOnly => Ok(()),
+        kept => Ok(kept.map(drop).map_err(Error::Disk)?),
+    }
 }
 
 /// Whether a restore is unfinished.
@@ -78,7 +91,7 @@ pub fn finish(turn: &mut Turn<'_>, paths: &Paths) -> Step<Option<String>> {
     let manifest = verify(turn, paths, &snapshot)?;
     let copies = copies(turn, paths, &snapshot, &manifest)?;
     stage(turn, paths, &snapshot, &copies)?;
-    put_back(turn, paths, &manifest, &copies)?;
+    put_back(turn, paths, &manifest, &copies, true)?;
     Ok(Some(snapshot))
 }
 
@@ -145,7 +158,13 @@ pub(super) fn remove_drafts(turn: &mut Turn<'_>, paths: &Paths) -> Step<()> {
 }
 
 /// Replaces each file with its copy, removes the newer files, and then removes the intent.
-fn put_back(turn: &mut Turn<'_>, paths: &Paths, manifest: &Manifest, copies: &[String]) -> Step<()> {
+fn put_back(
+    turn: &mut Turn<'_>,
+    paths: &Paths,
+    manifest: &Manifest,
+    copies: &[String],
+    follows_attempt: bool,
+) -> Step<()> {
     let root = &paths.root;
     // These describe the old ledger and must not be applied to the new one.
     turn.unlink(&paths.watermark)?;
@@ -158,8 +177,14 @@ fn put_back(turn: &mut Turn<'_>, paths: &Paths, manifest: &Manifest, copies: &[S
     for path in newer_files(turn, paths, manifest)? {
         turn.unlink(&format!("{root}/{path}"))?;
     }
-    turn.sync_names(&paths.states)?;
-    turn.sync_names(root)?;
+    for directory in [&paths.states, root] {
+        if follows_attempt {
+            // The earlier attempt may have removed the newer files, and then failed to sync that.
+            turn.keep_names(directory)?;
+        } else {
+            turn.sync_names(directory)?;
+        }
+    }
     // The workspace is now equal to the snapshot, durably. Only now may the intent go.
     turn.unlink(&paths.restoring)?;
     turn.sync_names(root)?;
