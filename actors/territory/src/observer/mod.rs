@@ -15,12 +15,12 @@ pub mod model;
 pub mod sketch;
 
 use crate::fact::Fact;
-use crate::graph::Edge;
+use crate::graph::{Edge, subgraph_of};
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated};
 use component::{Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
-use contract::{Duration, Halt, Time};
+use contract::{Duration, Halt, Time, mark};
 use message::{Look, Seen, Survey};
 use model::{Component, Model};
 use std::collections::BTreeMap;
@@ -30,6 +30,8 @@ use std::sync::Arc;
 const AT_ONCE: usize = 16;
 /// A policy may refuse all edges into the largest part. So repairs that take longer than this also try the other direction.
 const REVERSE_AFTER: Duration = Duration::from_secs(10);
+/// It may also refuse all edges into the sources of both parts. So repairs that take longer still try their other vertices.
+const ANY_TARGET_AFTER: Duration = Duration::from_secs(20);
 
 component::config! {
     /// Configuration of an observer.
@@ -186,11 +188,19 @@ impl Observer {
         if main.sources.is_empty() || self.wants.contains_key(&name) {
             return;
         }
-        let is_overdue = self.apart.is_some_and(|since| ctx.now().since(since) > self.config.lasts + REVERSE_AFTER);
-        let is_reversed = self.config.repairs && is_overdue && ctx.random_below(2) == 0;
+        let waited = self.apart.map_or(Duration::ZERO, |since| ctx.now().since(since));
+        let mut tries_after =
+            |delay| self.config.repairs && waited > self.config.lasts + delay && ctx.random_below(2) == 0;
+        let (is_reversed, takes_any_target) = (tries_after(REVERSE_AFTER), tries_after(ANY_TARGET_AFTER));
         let ends = if is_reversed { [main, fragment] } else { [fragment, main] };
-        let [(subgraph, from), (peer, to)] =
+        let [(subgraph, from), (mut peer, mut to)] =
             ends.map(|part| part.sources[ctx.random_below(part.sources.len() as u64) as usize]);
+        let targets = if takes_any_target { self.model.targets(ends[1]) } else { Vec::new() };
+        if !targets.is_empty() {
+            ctx.mark(mark!("territory.other_target"));
+            to = targets[ctx.random_below(targets.len() as u64) as usize];
+            peer = subgraph_of(to, self.model.subgraphs);
+        }
         let since = self.model.version(subgraph);
         let mandate = Mandate { id: ctx.random(), subgraph, peer, edge: Edge { from, to, weight: 1 }, since };
         ctx.emit(Fact::Proposed { growth: mandate.id, from, to, size: fragment.size });

@@ -100,6 +100,15 @@ impl Model {
         all
     }
 
+    /// The vertices of a part that a sketch names only as the end of an edge.
+    pub(super) fn targets(&self, part: &Component) -> Vec<u32> {
+        let mut sources: Vec<u32> = part.sources.iter().map(|(_, source)| *source).collect();
+        sources.sort_unstable();
+        let groups = self.sketches.values().flat_map(|(sketch, _)| &sketch.groups);
+        let own = groups.filter(|group| group.sources.iter().any(|source| sources.binary_search(source).is_ok()));
+        own.flat_map(|group| group.others.iter().copied()).collect()
+    }
+
     /// The version of a subgraph, as far as it is known.
     pub fn version(&self, subgraph: u32) -> Option<u64> {
         self.sketches.get(&subgraph).map(|(sketch, _)| sketch.version)

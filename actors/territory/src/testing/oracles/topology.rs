@@ -3,7 +3,7 @@
 //! - **O1** If the graph has not changed for as long as the observer's picture may be old, the picture is exact. A host that was replaced
 //!   may not know that yet, so nothing is compared for a while after a territory has got another one.
 //! - **O2** If the graph has been in several parts for ten seconds, and the observer knows it, an edge is proposed. In the end, the
-//!   graph is in one part, unless the observer does not reach some host.
+//!   graph is in one part, unless the observer does not reach some host, or has tried every vertex and the policy allows no edge.
 
 use crate::fact::Fact;
 use crate::testing::oracles::decay::splitmix64;
@@ -11,7 +11,7 @@ use crate::testing::oracles::fold::Logs;
 use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Duration, Observed, ProcessId, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a graph may be in several parts before an edge is proposed.
 const LASTS: Duration = Duration::from_secs(10);
@@ -39,6 +39,10 @@ pub struct Topology {
     heard: Time,
     /// Whether its last picture was not older than ten seconds.
     can_see: bool,
+    /// The target of each proposed edge, until it is asked for a synapse.
+    targets: BTreeMap<u64, u32>,
+    /// The vertices that have refused a proposed edge under the current policy.
+    full: BTreeSet<u32>,
     surveyed: usize,
     /// The number of surveys during which the graph did not change.
     compared: usize,
@@ -53,6 +57,12 @@ impl Topology {
         let crossing =
             edges().filter(|((from, to), _)| owner(*from) != owner(*to)).map(|(_, weight)| u64::from(*weight));
         (components(edges().map(|(ends, _)| *ends)), crossing.sum())
+    }
+
+    /// Whether no edge can grow, because every vertex has as many synapses as the policy allows.
+    fn is_saturated(&self) -> bool {
+        let mut edges = self.logs.lines.values().flat_map(|line| line.edges.keys());
+        edges.all(|(from, to)| self.full.contains(from) && self.full.contains(to))
     }
 
     /// The graph has not changed since the observer has looked.
@@ -121,7 +131,15 @@ impl Oracle for Topology {
                 self.hosts.insert(territory, (seen.process, 0));
                 self.replaced = if epoch > 1 { Some(seen.at) } else { self.replaced };
             }
-            Fact::Proposed { .. } => self.apart = None,
+            Fact::Proposed { growth, to, .. } => {
+                self.apart = None;
+                self.targets.insert(growth, to);
+            }
+            // A policy allows at least one synapse, so a subgraph without any has no reason to refuse.
+            Fact::Step { growth, step, held, synapses, .. } if step == "reserve" => {
+                self.full.extend(self.targets.remove(&growth).filter(|_| !held && synapses > 0));
+            }
+            Fact::Ordained { .. } => self.full.clear(),
             Fact::Surveyed { components, crossing, age_ms, growing } => {
                 if seen.at.since(std::mem::replace(&mut self.heard, seen.at)) > AWAY || growing > 0 {
                     self.apart = None;
@@ -147,7 +165,7 @@ impl Oracle for Topology {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let parts = if self.can_see { self.truth().0 } else { 1 };
+        let parts = if self.can_see && !self.is_saturated() { self.truth().0 } else { 1 };
         (parts > 1).then(|| format!("the graph is in {parts} parts"))
     }
 

@@ -54,3 +54,22 @@ fn an_edge_is_proposed_for_a_graph_in_parts() {
     topology(&format!("{}\n{proposed}\n{ten_seconds}\n{}", says(0), says(0)));
     topology(&format!("{}\n{ten_seconds}\n{}", says(0), says(1)));
 }
+
+#[test]
+fn a_graph_may_stay_in_parts_only_if_every_vertex_is_full() {
+    let vertices = (0..2).flat_map(|subgraph| (1..1_000).filter(move |it| subgraph_of(*it, 2) == subgraph).take(2));
+    let refusal = |(growth, to)| {
+        format!(
+            "observer territory.proposed growth={growth} from=1 to={to} size=2
+            host0 territory.step subgraph=0 version=9 growth={growth} step=reserve epoch=1 held=false synapses=2\n"
+        )
+    };
+    let refusals: Vec<String> = vertices.enumerate().map(refusal).collect();
+    let looks = "observer territory.surveyed components=2 crossing=0 age_ms=1 growing=0";
+    let apart = "pending the graph is in 2 parts";
+    topology(&format!("{looks}\n{}{apart}\n{}pending nothing", refusals[..3].concat(), refusals[3]));
+    let all = refusals.concat();
+    topology(&format!("{looks}\n{all}manager territory.ordained epoch=2 rules=looser\n{apart}"));
+    topology(&format!("{looks}\n{}{apart}", all.replace("synapses=2", "synapses=0")));
+    topology(&format!("{looks}\n{}{apart}", all.replace("held=false", "held=true")));
+}
