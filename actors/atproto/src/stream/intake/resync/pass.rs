@@ -10,7 +10,7 @@ use crate::repair::FetchError;
 use crate::stream::intake::{Intake, Owner};
 use crate::stream::store::records::{ListedIn, Record};
 use component::Ctx;
-use contract::{Duration, Halt};
+use contract::{Duration, Halt, mark};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -57,6 +57,15 @@ impl Intake {
                 let waiting = source.queue.iter().map(|event| &event.did).chain(source.held.accounts());
                 for did in waiting.filter(|did| !did.is_empty()) {
                     backlog.schedule.add(Task::Account(did.clone()), ctx.now());
+                }
+                // The pass compares with what consumers know now. A status from before the gap may still overwrite that.
+                let found = backlog.findings.keys().cloned().map(Task::Account);
+                let running = self.resync.checks.iter().filter(|check| check.server == *server);
+                for task in found.chain(running.map(|check| check.task.clone())) {
+                    if matches!(task, Task::Account(_)) {
+                        ctx.mark(mark!("relay.check_outdated"));
+                        backlog.schedule.add(task, ctx.now());
+                    }
                 }
             }
         }
