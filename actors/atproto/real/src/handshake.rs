@@ -10,6 +10,8 @@ use tokio_util::io::InspectReader;
 
 /// Headers beyond this many bytes are ignored.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// So are those beyond this count, which is hyper's default limit.
+const HEADERS_MAX: usize = 100;
 
 pub(crate) type Recorded = InspectReader<Stream, Box<dyn FnMut(&[u8]) + Send + Sync>>;
 
@@ -31,14 +33,15 @@ impl ResponseHead {
 
     /// The pause that the response asks for.
     pub(crate) fn pause(&self) -> Option<Duration> {
-        let head = String::from_utf8_lossy(&lock(&self.0)).into_owned();
-        let mut lines = head.lines().take_while(|line| !line.is_empty());
-        let status = lines.next()?.split(' ').nth(1)?.parse().ok()?;
-        named_pause(status, &lines.filter_map(header).collect(), wall())
+        let head = lock(&self.0);
+        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let mut response = httparse::Response::new(&mut headers);
+        // Even a response that is cut off or malformed has its status, and the headers before that point.
+        let _ = response.parse(&head);
+        named_pause(response.code?.try_into().ok()?, &response.headers.iter().filter_map(header).collect(), wall())
     }
 }
 
-fn header(line: &str) -> Option<(HeaderName, HeaderValue)> {
-    let (name, value) = line.split_once(':')?;
-    Some((name.parse().ok()?, value.trim().parse().ok()?))
+fn header(header: &httparse::Header<'_>) -> Option<(HeaderName, HeaderValue)> {
+    Some((header.name.parse().ok()?, HeaderValue::from_bytes(header.value).ok()?))
 }

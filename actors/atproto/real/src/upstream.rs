@@ -231,8 +231,12 @@ mod tests {
     #[tokio::test]
     async fn a_refused_handshake_is_not_repeated_before_the_time_that_it_names() {
         let (dialer, dials) = (Dialer::new(Reach::Everywhere).unwrap(), Semaphore::new(1));
-        for head in ["429 Slow Down\r\nRetry-After: 600", "503 Busy\r\nretry-after:600", "429 \r\nRateLimit-Reset: 600"]
-        {
+        for head in [
+            "429 Slow Down\r\nRetry-After: 600",
+            "503 Busy\r\nretry-after:600",
+            "429 \r\nRateLimit-Reset: 600",
+            "429 Slow Down\r\nRetry-After: 600\r\nnot a header",
+        ] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let server = Server { address: format!("ws://{}", listener.local_addr().unwrap()), cursor: None };
             tokio::spawn(async move {
