@@ -37,6 +37,7 @@ pub fn used_weaknesses(world: &World) -> Option<UsedWeaknesses> {
         for (weakness, uses) in node.disk.used_weaknesses()? {
             let sum = all.entry(*weakness).or_insert_with(|| uses.clone());
             sum.first_at = sum.first_at.min(uses.first_at);
+            sum.last_at = sum.last_at.max(uses.last_at);
             sum.paths.extend(uses.paths.iter().cloned());
         }
     }

@@ -4,8 +4,8 @@
 //! then goes away. The file systems come from the kernel's table of weaknesses, and never from a run on another
 //! profile, which could pass by luck.
 //!
-//! A loss also changes the timing of all that follows, so a race can vanish along with it. Before a file system is
-//! excluded, a control run therefore keeps the loss and changes only the schedule after it.
+//! A loss also changes the timing of all that follows, so a race can vanish along with it. A control run
+//! therefore keeps the loss and changes only the schedule after it.
 
 use crate::blame::Blame;
 use crate::disk_needs::DiskNeeds;
@@ -61,7 +61,9 @@ impl Model {
         };
         let (failing, needs) = needed(used, rerun).filter(|(_, needs)| !needs.is_empty())?;
         let rare = needs.iter().filter(|(weakness, _)| !weakness.is_universal());
-        let may_be_timing = rare.map(|(_, uses)| uses.first_at).min().is_some_and(|at| {
+        // Nearly every power loss discards unsynced data, so the first one is seldom the one that matters.
+        let last_loss = needs.values().map(|uses| uses.last_at).max();
+        let may_be_timing = rare.map(|(_, uses)| uses.first_at).min().or(last_loss).is_some_and(|at| {
             let mut control = self.clone();
             control.forks.retain(|fork| fork.at < at);
             control.forks.push(Fork { at, seed: !failure.seed });

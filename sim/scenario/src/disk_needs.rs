@@ -16,7 +16,7 @@ pub struct DiskNeeds {
     needs: Vec<Need>,
     /// The file systems whose models have all of those weaknesses.
     file_systems: Vec<LinuxFs>,
-    /// Whether another schedule after the loss also ends the failure, so that no file system is shown to be safe.
+    /// Whether another schedule after the loss also ends the failure, so that the cause may be a race.
     may_be_timing: bool,
 }
 
@@ -52,10 +52,8 @@ impl DiskNeeds {
         };
         lines.push(format!("that is {models}; this run had {}", self.profile));
         if self.may_be_timing {
-            lines.push(
-                "the loss may only have changed the timing, so shrink the run before you rule out a file system"
-                    .to_owned(),
-            );
+            let conclusion = if lacking.is_empty() { "blame a missing sync" } else { "rule out a file system" };
+            lines.push(format!("the loss may only have changed the timing, so shrink the run before you {conclusion}"));
             return lines;
         }
         let way_out = lacking.first().map(|it| format!("; to rule it out, set disk.profile = \"{}\"", it.name()));

@@ -60,6 +60,21 @@ fn a_failure_that_also_needs_luck_after_the_loss_rules_no_file_system_out() {
 }
 
 #[test]
+fn a_failure_that_also_needs_luck_after_the_loss_is_not_blamed_on_a_missing_sync() {
+    fn server() {
+        if has_restarted() {
+            let mut coin = [0];
+            File::open("/dev/urandom").unwrap().read_exact(&mut coin).unwrap();
+            return assert!(fs::read("data").unwrap() == [7; 2_000] || coin[0] < 128);
+        }
+        fs::write("data", "").unwrap();
+        sync("data");
+        fs::write("data", [7; 2_000]).unwrap();
+    }
+    assert!(needs(server, "ext4").contains(&"unsynced-data (ext4, xfs, btrfs), or just its timing".to_owned()));
+}
+
+#[test]
 fn shrink_moves_a_failure_to_the_strongest_disk_that_has_it() {
     fn server<const SYNCS: u8>() {
         if has_restarted() {

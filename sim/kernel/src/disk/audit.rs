@@ -26,6 +26,7 @@ pub type UsedWeaknesses = BTreeMap<Weakness, Uses>;
 #[derive(Clone, Debug)]
 pub struct Uses {
     pub first_at: Time,
+    pub last_at: Time,
     /// Some of the paths that the weakness affected.
     pub paths: BTreeSet<String>,
 }
@@ -81,8 +82,10 @@ impl FileSystem {
             let parts: Vec<&str> = Some(&*path).filter(|_| ino != ROOT).into_iter().chain(name).collect();
             format!("{root}{}", parts.join("/"))
         });
-        let first_use = Uses { first_at: Time(at), paths: BTreeSet::new() };
-        self.used_weaknesses.entry(weakness).or_insert(first_use).paths.extend(path);
+        let first_use = Uses { first_at: Time(at), last_at: Time(at), paths: BTreeSet::new() };
+        let uses = self.used_weaknesses.entry(weakness).or_insert(first_use);
+        uses.last_at = Time(at);
+        uses.paths.extend(path);
     }
 
     /// Rules out these weaknesses and those that the disk's own model lacks. Returns the labels that remain.
