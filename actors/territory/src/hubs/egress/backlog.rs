@@ -66,7 +66,13 @@ impl Egress {
             return Ok(());
         };
         for (lsn, payload) in entries {
-            let news = follow(&mut state, lsn, Entry::decode(lsn, &payload)?, self.config.planted);
+            let entry = Entry::decode(lsn, &payload)?;
+            // The second reader can overtake the first one and the host. Then nobody else has reported this entry yet.
+            if lsn > self.follower.state.lsn {
+                ctx.mark(mark!("egress.read_ahead"));
+                ctx.mark(entry.mark(self.config.territory, lsn));
+            }
+            let news = follow(&mut state, lsn, entry, self.config.planted);
             if !news.is_empty() && lsn > self.queued_lsn {
                 self.enqueue(&Record { lsn, news });
             }
