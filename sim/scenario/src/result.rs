@@ -52,6 +52,9 @@ pub struct RunResult {
     /// Why a faster machine might have another run with this seed. Such a run does not pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable: Option<String>,
+    /// The positions of the faults that had no effect, among those whose kind another entry has too. Empty if the run failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub idle_faults: Vec<usize>,
     /// The distinct ways in which its servers exited with an error.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_exits: Vec<ErrorExit>,

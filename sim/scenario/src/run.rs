@@ -5,7 +5,7 @@ pub use crate::compat::run::*;
 use crate::draw::setup::RunSetup;
 use crate::engine::{End, Ended, Engine};
 use crate::exit::Exit;
-use crate::file::Model;
+use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
 use crate::node_logs::node_of;
 use crate::registry::Registry;
@@ -124,6 +124,9 @@ impl Model {
                 verdict.facts.push(sentence);
             }
         }
+        if !verdict.failed() {
+            verdict.idle_faults = idle_faults(self, &world);
+        }
         verdict.excuses.clone_from(&warnings);
         verdict.warnings.splice(0..0, warnings);
         FinishedRun { verdict, world, judge }
@@ -178,6 +181,14 @@ fn missed_faults(scenario: &Model, world: &World) -> Vec<String> {
         is_masked.then(|| format!("{fault} never took effect: move it to a time at which its target is at work"))
     };
     scenario.scripted_faults().filter_map(missed).collect()
+}
+
+/// See [`RunResult::idle_faults`].
+fn idle_faults(scenario: &Model, world: &World) -> Vec<usize> {
+    let kinds = scenario.faults.iter().map(FaultEntry::fault_kind);
+    let is_shared = |kind| kinds.clone().filter(|other| *other == Some(kind)).nth(1).is_some();
+    let idle = kinds.clone().zip(world.slot_counts()).enumerate().filter(|(_, (_, count))| count.fired == 0);
+    idle.filter(|(_, (kind, _))| kind.is_some_and(is_shared)).map(|(slot, _)| slot).collect()
 }
 
 /// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.

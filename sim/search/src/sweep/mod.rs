@@ -19,6 +19,7 @@ mod extra_runs;
 pub mod findings;
 #[doc(hidden)]
 pub mod folder;
+mod idle_faults;
 mod inputs;
 pub mod interrupt;
 pub mod journal;

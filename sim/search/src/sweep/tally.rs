@@ -2,6 +2,7 @@
 
 use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
+use crate::sweep::idle_faults::IdleFaults;
 use crate::sweep::notices::Notices;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
@@ -96,6 +97,7 @@ pub struct Tally {
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
     triggers: BTreeSet<String>,
+    idle_faults: IdleFaults,
     obstacle: Obstacle,
     is_about_crashes: bool,
     /// Whether it starts a whole application, so that only the first failure of each signature is rerun.
@@ -231,6 +233,7 @@ impl Tally {
             requested_faults,
             actions: enabled().filter_map(|fault| fault.procedure()).collect(),
             triggers: demanded::triggers(scenario),
+            idle_faults: IdleFaults::new(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
             is_costly: scenario.has_shell_commands(),
@@ -249,6 +252,7 @@ impl Tally {
         self.pressure.add(verdict);
         self.amounts.add(verdict);
         self.notices.add(verdict);
+        self.idle_faults.add(verdict);
         self.tested.add(&verdict.tested);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
@@ -390,6 +394,7 @@ impl Tally {
         if self.is_typical() && !self.is_brief {
             lines.extend(self.tested.sweep_findings().1.iter().map(|warning| format!("warning: {warning}")));
             lines.extend(demanded::missed_triggers(&self.triggers, &self.reached));
+            lines.extend(self.idle_faults.warnings(self.counts.runs, &self.counts.faults, &self.reached));
         }
         lines.extend(self.amounts.warnings());
         for (oracle, &idle) in &self.idle {

@@ -47,6 +47,27 @@ fn an_operation_that_never_succeeds_is_named_until_that_is_learned() {
 }
 
 #[test]
+fn an_operation_that_hardly_ever_succeeds_is_named_until_that_is_learned() {
+    let folder = Folder::new("mostly-refused");
+    let printed = sweep(&folder, Mistake::RefusesMostCancels, &["--seeds=0..40", "--learn"]);
+    check(&printed, Exit::Passed, "warning: operation cancel succeeded in only");
+    assert!(printed.out.contains("of 240 attempts") && !printed.out.contains("operation buy"), "{}", printed.out);
+    let printed = sweep(&folder, Mistake::RefusesMostCancels, &["--seeds=0..40"]);
+    assert!(printed.exit == Exit::Passed && !printed.out.contains("warning"), "{}", printed.out);
+}
+
+#[test]
+fn a_fault_that_never_takes_effect_is_named_beside_another_of_its_kind() {
+    let folder = Folder::new("idle-fault");
+    let sweep = |second: &str| run(&folder, Mistake::None, &format!("{CRASH}{second}"), &["sweep", "--seeds=0..20"]);
+    let printed = sweep(&CRASH.replace("50ms..100ms", "1h"));
+    check(&printed, Exit::Passed, "warning: fault process_crash number 2 never took effect in 20 runs");
+    assert!(!printed.out.contains("number 1"), "{}", printed.out);
+    let printed = sweep(CRASH);
+    assert!(printed.exit == Exit::Passed && !printed.out.contains("never took effect"), "{}", printed.out);
+}
+
+#[test]
 fn a_count_that_shifts_far_from_what_was_learned_is_named() {
     let folder = Folder::new("shifted");
     let sweep = |mistake, args: &[&str]| run(&folder, mistake, CRASH, &[&["sweep"], args].concat());

@@ -18,6 +18,7 @@ pub enum Mistake {
     None,
     RefusesAll,
     RefusesCancels,
+    RefusesMostCancels,
     AuditsTooOften,
     AuditsTooRarely,
     ReportsDamageAfterRestart,
@@ -29,10 +30,11 @@ pub enum Mistake {
     KeepsFiles,
 }
 
-const MISTAKES: [Mistake; 12] = [
+const MISTAKES: [Mistake; 13] = [
     Mistake::None,
     Mistake::RefusesAll,
     Mistake::RefusesCancels,
+    Mistake::RefusesMostCancels,
     Mistake::AuditsTooOften,
     Mistake::AuditsTooRarely,
     Mistake::ReportsDamageAfterRestart,
@@ -127,7 +129,12 @@ impl Actor for Shop {
             self.recent.pop_front();
         }
         ctx.set_timer(id, Duration::from_secs(if self.mistake == Mistake::KeepsTimers { 3_600 } else { 10 }));
-        let refuses = self.mistake == Mistake::RefusesAll || cancels && self.mistake == Mistake::RefusesCancels;
+        let refuses = match self.mistake {
+            Mistake::RefusesAll => true,
+            Mistake::RefusesCancels => cancels,
+            Mistake::RefusesMostCancels => cancels && ctx.random_below(20) > 0,
+            _ => false,
+        };
         ctx.send(reply_to, Receipt { id, is_accepted: !refuses });
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Finds kinds of operations that succeed in no run of a sweep, and runs in which nothing succeeds.
+//! Finds kinds of operations that never or hardly ever succeed in a sweep, and runs in which nothing succeeds.
 
 use super::Baseline;
 use scenario::units::counted;
@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const RUNS_MIN: u64 = 16;
 /// An operation that succeeds every other time fails this often in a row less than once in a billion sweeps.
 const TRIES_MIN: u64 = 32;
+/// A sweep warns if it takes this many attempts for one success.
+const TRIES_A_SUCCESS_WARNED: u64 = 10;
 
 /// The operations of one scenario's runs.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +20,8 @@ pub(super) struct Successes {
     tries: BTreeMap<String, Tries>,
     /// The kinds that never succeeded when the scenario was learned, such as requests that are invalid on purpose.
     known: BTreeSet<String>,
+    /// The kinds that did succeed then. Their learned rates guard them.
+    guarded: BTreeSet<String>,
     /// Runs without faults in which nothing succeeded.
     fruitless: u64,
     first_fruitless: Option<u64>,
@@ -27,15 +31,22 @@ pub(super) struct Successes {
 struct Tries {
     runs: u64,
     invoked: u64,
-    has_succeeded: bool,
+    succeeded: u64,
+}
+
+impl Tries {
+    fn are_enough(&self) -> bool {
+        self.runs >= RUNS_MIN && self.invoked >= TRIES_MIN
+    }
 }
 
 impl Successes {
     pub fn new(learned: &Baseline) -> Successes {
         let marks = &learned.runs;
         let invoked = marks.keys().filter_map(|mark| mark.strip_prefix(INVOKED));
-        let known = invoked.filter(|action| !marks.contains_key(&format!("{SUCCEEDED}{action}")));
-        Successes { known: known.map(str::to_owned).collect(), ..Successes::default() }
+        let (guarded, known) =
+            invoked.map(str::to_owned).partition(|action| marks.contains_key(&format!("{SUCCEEDED}{action}")));
+        Successes { known, guarded, ..Successes::default() }
     }
 
     pub fn add(&mut self, verdict: &Verdict) {
@@ -48,7 +59,7 @@ impl Successes {
                 tries.invoked += count;
                 invoked += count;
             } else if let Some(action) = mark.strip_prefix(SUCCEEDED) {
-                self.tries.entry(action.to_owned()).or_default().has_succeeded = true;
+                self.tries.entry(action.to_owned()).or_default().succeeded += count;
                 has_succeeded = true;
             }
         }
@@ -61,8 +72,7 @@ impl Successes {
     pub fn complaints(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (action, tries) in &self.tries {
-            let is_sure = tries.runs >= RUNS_MIN && tries.invoked >= TRIES_MIN;
-            if is_sure && !tries.has_succeeded && !self.known.contains(action) {
+            if tries.are_enough() && tries.succeeded == 0 && !self.known.contains(action) {
                 let counts = format!("{} in {}", counted(tries.invoked, "attempt"), counted(tries.runs, "run"));
                 lines.push(format!(
                     "operation {action} never succeeded: {counts}; if that is intended, sweep with --learn"
@@ -73,8 +83,22 @@ impl Successes {
     }
 
     pub fn warnings(&self) -> Vec<String> {
-        let Some(seed) = self.first_fruitless else { return Vec::new() };
-        let runs = counted(self.fruitless, "run");
-        vec![format!("no operation succeeded in {runs} in which no fault took effect, the first with seed {seed}")]
+        let mut lines = Vec::new();
+        if let Some(seed) = self.first_fruitless {
+            let runs = counted(self.fruitless, "run");
+            lines.push(format!(
+                "no operation succeeded in {runs} in which no fault took effect, the first with seed {seed}"
+            ));
+        }
+        for (action, tries @ Tries { invoked, succeeded, .. }) in &self.tries {
+            let is_rare = *succeeded > 0 && succeeded * TRIES_A_SUCCESS_WARNED <= *invoked;
+            if tries.are_enough() && is_rare && !self.guarded.contains(action) && !self.known.contains(action) {
+                lines.push(format!(
+                    "warning: operation {action} succeeded in only {succeeded} of {invoked} attempts: \
+                     check how the clients report its outcome; if that is intended, sweep with --learn"
+                ));
+            }
+        }
+        lines
     }
 }
