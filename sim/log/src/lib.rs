@@ -39,7 +39,7 @@
 //! | a complete record whose entries have another type | another version wrote it | [`Failure::Damaged`] |
 //! | an older file that ends before the next one begins | bit rot or a lost file | [`Failure::Damaged`] |
 //! | reads that differ | the device returned bytes of another place | reads again; a record valid in any read counts |
-//! | nothing can be read | the disk fails | [`Failure::Refused`] |
+//! | nothing can be read, or the reads never agree | the disk fails | [`Failure::Refused`] |
 //!
 //! Recovery then rewrites the newest file under a new name. The last fsync of the file or of its directory may have
 //! failed. In that case the page cache shows data that is not on disk, and another fsync would report success. Older

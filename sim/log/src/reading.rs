@@ -2,15 +2,18 @@
 //!
 //! A record is valid only in its own file at its own offset, so a valid record can be trusted whatever other reads
 //! return. A device may occasionally return bytes of another place or fail a call. If something is missing, the file is
-//! therefore read again, and every record that was valid in any read counts.
+//! therefore read again, and every record that was valid in any read counts. Recovery cuts off what is missing, so
+//! that needs a series of reads that agree.
 
 use contract::codec::{self, CodecError, RecordAt};
 use contract::{Disk, DiskError, File, Open};
 use serde::de::DeserializeOwned;
 use std::ops::Range;
 
-/// Number of reads before data counts as missing.
+/// Number of reads in a row that must agree before data counts as missing.
 const READ_ATTEMPTS: usize = 8;
+/// Number of times that reads may contradict each other before the device counts as failing.
+const CONTRADICTIONS_MAX: usize = 32;
 /// Number of reads of one sector in the last attempt.
 const SECTOR_ATTEMPTS: usize = 24;
 /// Bytes per read.
@@ -105,21 +108,26 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    /// Fails only if no attempt could read a single byte.
+    /// Fails only if no attempt could read a single byte, or if the reads keep contradicting each other.
     pub fn read<T: DeserializeOwned>(&self, disk: &mut Disk<'_>) -> Result<Contents<T>, DiskError> {
         let mut groups = Vec::new();
         let mut from = self.start.offset;
         // Damage counts only as far as every attempt shows it.
         let mut damaged_to = u64::MAX;
-        let mut last_image = None;
+        let mut last_image: Option<Image> = None;
         let mut last_error = DiskError::Io;
-        for attempt in 1..=READ_ATTEMPTS {
+        let (mut attempt, mut contradictions) = (0, 0);
+        while attempt < READ_ATTEMPTS {
+            attempt += 1;
             // On a device that fails now and then, no single pass gets every sector of a long record.
             let sector_attempts = if attempt == READ_ATTEMPTS { SECTOR_ATTEMPTS } else { 1 };
             match Image::read(self.file, from..self.end, sector_attempts, disk) {
                 // Identical bytes show nothing new.
                 Ok(image) if last_image.as_ref() == Some(&image) => continue,
                 Ok(image) => {
+                    if last_image.is_some_and(|last| image.contradicts(&last)) {
+                        (attempt, contradictions) = (1, contradictions + 1);
+                    }
                     damaged_to = damaged_to.min(image.find_records(self, &mut groups));
                     last_image = Some(image);
                 }
@@ -128,6 +136,9 @@ impl Scan {
             from = self.first_gap(&groups).offset;
             if from == self.end {
                 return Ok(self.contents(groups, 0));
+            }
+            if contradictions > CONTRADICTIONS_MAX {
+                return Err(DiskError::Io);
             }
         }
         if last_image.is_none() {
@@ -185,6 +196,16 @@ impl Image {
 
     fn end(&self) -> u64 {
         self.start + self.bytes.len() as u64
+    }
+
+    /// Whether an earlier image, with the same end, has other bytes where both could be read.
+    fn contradicts(&self, earlier: &Image) -> bool {
+        let len = self.end() - self.start.max(self.unreadable_to).max(earlier.start).max(earlier.unreadable_to);
+        self.last_bytes(len) != earlier.last_bytes(len)
+    }
+
+    fn last_bytes(&self, len: u64) -> &[u8] {
+        &self.bytes[self.bytes.len() - len as usize..]
     }
 
     /// Reads up to `end` in pieces. If a piece fails, it is read sector by sector.

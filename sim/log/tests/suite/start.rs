@@ -72,7 +72,7 @@ type Row = (&'static str, fn() -> FakeDisk, Start);
 
 #[test]
 fn each_row_of_the_table() {
-    let rows: [Row; 16] = [
+    let rows: [Row; 18] = [
         ("no file", FakeDisk::default, Start::Kept(0, 0)),
         ("a draft", a_draft, Start::Kept(0, 0)),
         ("a file that later ones replace", a_replaced_file, Start::Kept(6, 0)),
@@ -87,6 +87,8 @@ fn each_row_of_the_table() {
         ("an older file that ends early", an_older_file_that_ends_early, Start::Damaged(2)),
         ("a lost file", a_lost_file, Start::Damaged(1)),
         ("readings that differ", readings_that_differ, Start::Kept(5, 0)),
+        ("many readings that differ", || from_changing_places(20), Start::Kept(5, 0)),
+        ("readings that never agree", || from_changing_places(1_000), Start::Refused),
         ("calls that fail now and then", a_restless_disk, Start::Kept(5, 0)),
         ("nothing can be read", a_dead_disk, Start::Refused),
     ];
@@ -186,6 +188,16 @@ fn readings_that_differ() -> FakeDisk {
     wrong.rotate_left(RECORD);
     for _ in 0..7 {
         disk.misread(&file, wrong.clone());
+    }
+    disk
+}
+
+/// So many reads return the bytes of one of two wrong places, in turn.
+fn from_changing_places(reads: usize) -> FakeDisk {
+    let mut disk = five(LONG);
+    let file = disk.file(LOG);
+    for read in 0..reads {
+        disk.misread(&file, vec![read as u8 % 2; 5 * RECORD]);
     }
     disk
 }
