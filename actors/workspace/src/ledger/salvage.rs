@@ -8,7 +8,7 @@ use super::read::watermarks;
 use super::{anchor, catch_up, forget, verify};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, snapshot, telemetry};
-use contract::Open;
+use contract::{Open, mark};
 use serde_json::json;
 use shared::{Opened, Tried};
 use std::ops::RangeInclusive;
@@ -86,6 +86,7 @@ fn rebuild(turn: &mut Turn<'_>, paths: &Paths, source: &Opened, retries: u32) ->
         let ledger = turn.stat(&paths.ledger)?;
         let marks = watermarks(turn, paths)?;
         if retries > 0 && turn.stat(&paths.draft)?.is_some_and(|draft| marks.ever(draft.inode) > 0) {
+            turn.mark(mark!("ledger.inode_avoided", ledger = paths.ledger.as_str()))?;
             // While this draft is open, the next one cannot get its inode.
             return rebuild(turn, paths, source, retries - 1);
         }
