@@ -13,7 +13,8 @@ use contract::cell::{Blueprint, blueprint};
 use contract::plan::{Core, Plan, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Context, Halt, NodeId, ProcessId, Time, inbox, message};
 use kernel::{FaultKind, FaultSpec, Settings, Span, World};
-use runner::Registry;
+use runner::run::Keep;
+use runner::{Registry, Scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -30,6 +31,13 @@ fn fingerprint(registry: &Registry, file: &str, seed: u64) -> String {
     let (out, _) = stormproof(registry, &["run", &path, "--seed", &seed, "--json"]);
     let run: serde_json::Value = serde_json::from_str(out.trim()).expect("`run --json` prints one object");
     run["fingerprint"].as_str().expect("every run has a fingerprint").to_owned()
+}
+
+/// Like [`fingerprint`], without the reruns in which `run` diagnoses a failure.
+fn fingerprint_of_one_run(registry: &Registry, file: &str, seed: u64) -> String {
+    let scenario = Scenario::load(&root().join(file).to_string_lossy(), registry).expect("the scenario is sound");
+    let finished = runner::run::run(&scenario, registry, seed, Keep::LITTLE).expect("the plan can be built");
+    format!("{:016x}", finished.verdict.fingerprint.expect("every run has a fingerprint"))
 }
 
 /// Compares lines with a golden file, or rewrites the file on request. Reports only the lines that differ.
@@ -61,7 +69,7 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
             let fingerprint = FIRST_SEEDS
                 .fingerprint(&file, seed)
                 .or_else(|| Some(format!("{:016x}", known_verdict(&file, seed)?.fingerprint?)))
-                .unwrap_or_else(|| runner::run::memoizing(seed, || fingerprint(&registry, &file, seed)));
+                .unwrap_or_else(|| runner::run::memoizing(seed, || fingerprint_of_one_run(&registry, &file, seed)));
             lines.push_str(&format!("{file} {seed} {fingerprint}\n"));
         }
     }

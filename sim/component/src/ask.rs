@@ -518,8 +518,11 @@ impl Asking {
         self.open.is_empty()
     }
 
-    /// The requests that `wanted` selects, the greatest key first. It may select only those that are due at `now`.
-    fn due(&self, now: Time, wanted: impl Fn(&Open) -> bool) -> Vec<Key> {
+    /// The requests whose `moment` has come, the greatest key first. No moment may be before [`Open::due`].
+    ///
+    /// Not generic, or each service would compile a sort of its own.
+    fn due(&self, now: Time, moment: fn(&Open) -> Option<Time>) -> Vec<Key> {
+        let wanted = |open: &Open| moment(open).is_some_and(|moment| moment <= now);
         if self.schedule.is_empty() {
             return self.open.iter().filter(|(_, open)| wanted(open)).map(|(key, _)| *key).rev().collect();
         }
@@ -534,7 +537,7 @@ impl Asking {
         let is_late = |open: &Open| open.expires.is_some_and(|expires| expires <= now);
         loop {
             if late.is_empty() {
-                *late = self.due(now, is_late);
+                *late = self.due(now, |open| open.expires);
             }
             let key @ (protocol, id) = late.pop()?;
             // A handler may have dropped it meanwhile, or asked it anew.
@@ -547,7 +550,7 @@ impl Asking {
     /// Sends the retries that are due.
     pub(crate) fn repeat<S: Service>(&mut self, ctx: &mut Context<'_, Serving<S>>) {
         let now = ctx.now();
-        for key in self.due(now, |open| open.next <= now).into_iter().rev() {
+        for key in self.due(now, |open| Some(open.next)).into_iter().rev() {
             let Some(open) = self.open.get_mut(&key) else { unreachable!("only open questions are scheduled") };
             let was_due = open.due();
             open.attempts += 1;
