@@ -61,9 +61,14 @@ impl Report {
     /// Internal.
     #[doc(hidden)]
     pub fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup, mut tick: impl FnMut(u64)) -> Report {
-        let mut report = Report::of_run_alone(scenario, registry, drawn);
+        let (mut report, blame) = Report::with_blame(scenario, registry, drawn);
         let Report { failing, slice, .. } = &report;
         if !failing.verdict.failed() {
+            return report;
+        }
+        // A run that avoids a gap or a limit says nothing about the program, and reaching a limit again is slow.
+        if blame.is_some_and(|blame| blame != Blame::Program) {
+            report.alone = Some("the failure is not the program's, so no other run was tried".to_owned());
             return report;
         }
         match nearest::search(scenario, registry, drawn, failing, slice, &mut tick) {
@@ -132,9 +137,14 @@ impl Report {
     /// Internal.
     #[doc(hidden)]
     pub fn of_run_alone(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
+        Report::with_blame(scenario, registry, drawn).0
+    }
+
+    fn with_blame(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> (Report, Option<Blame>) {
         let course = Course::abridged(scenario, registry, drawn);
         let failing = record::along(&course, scenario, registry, drawn);
-        let sentence = sentence(&failing, &drawn.plan, course.end.blame());
+        let blame = course.end.blame();
+        let sentence = sentence(&failing, &drawn.plan, blame);
         // The next pass needs the memory and the processes of this run's programs.
         drop(course);
         let slice = causes::slice(&failing);
@@ -145,7 +155,7 @@ impl Report {
         };
         let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
         let title = scenario.title.clone();
-        Report {
+        let report = Report {
             title,
             sentence,
             about: oracle.map(|kind| kind.about),
@@ -158,7 +168,8 @@ impl Report {
             sites,
             passing: None,
             alone: None,
-        }
+        };
+        (report, blame)
     }
 }
 

@@ -50,7 +50,9 @@ fn every_report_says_whose_fault_a_failure_is() {
             assert!(read(file).contains(&format!(r#""blame":"{blame}""#)), "{file}");
         }
         let failure = fs::read_dir(project.0.path().join("out/failures")).unwrap().next().unwrap().unwrap().path();
-        assert!(fs::read_to_string(failure.join("report.html")).unwrap().contains(&format!(r#""culprit":"{culprit}"#)));
+        let page = fs::read_to_string(failure.join("report.html")).unwrap();
+        assert!(page.contains(&format!(r#""culprit":"{culprit}"#)));
+        assert_eq!(page.contains("no other run was tried"), blame != "program");
     }
 }
 
