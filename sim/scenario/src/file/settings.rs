@@ -277,8 +277,8 @@ repeated! {
         "Lets a crash or power loss wait up to 1 s, and come just before its victim's next `send`, `write`, \
          `truncate`, `name` (a change of a directory) or `sync`. `sync 3` is the third one.";
     at: Form::Span,
-        "When a single occurrence is due, in every seed. A crash or power loss may then wait for the node's next \
-         sends or writes, and so miss an idle node, unless `scope` is `zone` or `all`.";
+        "When a single occurrence is due, in every seed. A crash or power loss may then wait briefly for the node's \
+         next sends or writes, unless `scope` is `zone` or `all`.";
     lasts: Form::Span, "How long an occurrence lasts.";
     relief: Form::Span, "Another word for `lasts`.";
     chance: Form::Chance, "Probability for each message or disk call; for clock drift the fraction.";
