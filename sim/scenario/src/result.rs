@@ -13,7 +13,7 @@ use crate::running::ErrorExit;
 use crate::system_calls::Unsimulated;
 use crate::tested::Tested;
 use crate::token::quoted_for_shell;
-use crate::verdict::Verdict;
+use crate::verdict::{LIVE, Verdict};
 use crate::{host_files, program};
 use contract::plan::Plan;
 use kernel::World;
@@ -46,6 +46,9 @@ pub struct RunResult {
     /// Those of the warnings that say why the run, or one of its liveness checks, was excused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excuses: Vec<String>,
+    /// In a run that did not converge, the oracles that wait too, beside the one that reports it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_waiting: Vec<String>,
     /// Describes a stall that may be a bug, or the effect of an extreme knob. Such a run is inconclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unexplained_stall: Option<String>,
@@ -99,7 +102,9 @@ impl RunResult {
         }
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
         let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
+        let pending = if verdict.invariant.as_deref() == Some(LIVE) { judge.panel.pending() } else { Vec::new() };
         RunResult {
+            also_waiting: pending.iter().skip(1).map(|(oracle, _)| (*oracle).to_owned()).collect(),
             disk: None,
             verdict,
             host_files,
@@ -112,6 +117,13 @@ impl RunResult {
             unsimulated: judge.calls.unsimulated.clone(),
             ..RunResult::default()
         }
+    }
+
+    /// The oracle that caught the failure, or else the word for its verdict. Each oracle that waits has caught a stall,
+    /// so that is `expected` if it is among them.
+    pub fn caught_by<'a>(&'a self, expected: Option<&'a str>) -> &'a str {
+        let waiting = expected.filter(|expected| self.also_waiting.iter().any(|oracle| oracle == expected));
+        waiting.or(self.oracle.as_deref()).unwrap_or(self.exit.word())
     }
 
     /// The result as a word or two in capitals.

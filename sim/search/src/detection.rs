@@ -164,7 +164,7 @@ pub fn search_ranges(
         ..Detection::default()
     };
     for Hit { verdict, .. } in &hits {
-        let by = verdict.oracle.as_deref().unwrap_or(verdict.exit.word());
+        let by = verdict.caught_by(Some(&found.search.caught_by));
         *found.first_by.entry(by.to_owned()).or_default() += 1;
     }
     if let (Some(hit), Some(_), None) = (hits.first(), shrink, strategy) {

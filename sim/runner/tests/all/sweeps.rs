@@ -1,6 +1,8 @@
 //! Sweeps: independent of threads, sharded, grouped by signature, and with machine-readable reports.
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
+use contract::Observed;
+use oracles::{Oracle, OracleKind, Violation};
 use runner::Exit;
 use serde_json::Value;
 
@@ -82,6 +84,51 @@ fn a_negative_scenario_passes_when_its_oracle_catches_it_first() {
     let printed = command(&registry(), &["sweep", &file, "--seeds", "0..20"]);
     assert_eq!(printed.exit, Exit::Violated);
     assert!(printed.out.contains("defect T01 was missed by promise in 20 seeds"), "{}", printed.out);
+}
+
+/// An oracle that waits for ever.
+#[derive(Clone)]
+struct Insatiable;
+
+impl Oracle for Insatiable {
+    fn name(&self) -> &'static str {
+        "insatiable"
+    }
+
+    fn observe(&mut self, _: &Observed) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    fn pending(&self) -> Option<String> {
+        Some("more".to_owned())
+    }
+
+    fn judged(&self) -> u64 {
+        1
+    }
+
+    fn clone_box(&self) -> Box<dyn Oracle> {
+        Box::new(Insatiable)
+    }
+}
+
+#[test]
+fn a_stall_is_caught_by_each_oracle_that_waits() {
+    let folder = Folder::new("waiting");
+    let mut registry = registry();
+    registry.oracles.push(OracleKind { name: "insatiable", about: "", invariants: &[], make: || Box::new(Insatiable) });
+    let sweep = |oracle: &str| {
+        let text =
+            planted("T04", &format!("caught_by = '{oracle}'")).replace("\"answered\"", "'answered', 'insatiable'");
+        command(&registry, &["sweep", &folder.write("T04.toml", &text), "--seeds", "0..1"])
+    };
+    for oracle in ["answered", "insatiable"] {
+        let printed = sweep(oracle);
+        assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
+        assert!(printed.out.contains(&format!("defect T04 caught by {oracle} after 1 seed")), "{}", printed.out);
+    }
+    let printed = sweep("promise");
+    assert!(printed.out.contains("was to be caught by promise, but seed 0 was first stopped by answered"));
 }
 
 #[test]

@@ -548,7 +548,7 @@ impl Negative {
         if found.is_late() || matches!(found.blame, Some(Blame::Simulator | Blame::Machine)) {
             return (found.exit, vec![format!("the search for defect {defect} was stopped at seed {}", found.seed)]);
         }
-        let by = found.oracle.as_deref().unwrap_or(found.exit.word());
+        let by = found.caught_by(self.caught_by);
         if self.caught_by.is_none_or(|caught_by| caught_by == by) {
             return (Exit::Passed, vec![format!("defect {defect} caught by {by} after {seeds} (seed {})", found.seed)]);
         }
