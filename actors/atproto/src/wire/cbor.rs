@@ -153,3 +153,21 @@ fn put_head(major: u8, argument: u64, out: &mut Vec<u8>) {
     out.push(major << 5 | info);
     out.extend_from_slice(&bytes[8 - len..]);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Reader, put_unsigned};
+
+    #[test]
+    fn each_width_is_read_from_its_least_value_and_no_lower() {
+        for (first, len, least) in [(24, 1, 24_u64), (25, 2, 1 << 8), (26, 4, 1 << 16), (27, 8, 1 << 32)] {
+            let spelt = |value: u64| [&[first], &value.to_be_bytes()[8 - len..]].concat();
+            for value in [least - 1, least] {
+                let mut written = Vec::new();
+                put_unsigned(value, &mut written);
+                assert_eq!(Reader::new(&written).unsigned(), Some(value));
+                assert_eq!(Reader::new(&spelt(value)).unsigned(), Some(value).filter(|_| value == least));
+            }
+        }
+    }
+}

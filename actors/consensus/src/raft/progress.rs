@@ -177,3 +177,19 @@ impl LeaderState {
         Some(progress)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Progress;
+    use contract::Time;
+
+    #[test]
+    fn a_follower_that_has_lost_entries_no_longer_counts_for_them() {
+        let mut progress = Progress::new(1, Time(0));
+        progress.on_match(9);
+        progress.on_conflict(4);
+        assert_eq!((progress.match_index, progress.next_index), (4, 5));
+        progress.on_conflict(7);
+        assert_eq!(progress.match_index, 4, "a conflict proves no match");
+    }
+}

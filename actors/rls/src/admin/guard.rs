@@ -57,3 +57,17 @@ impl Protected {
         self.territories
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Guard, Holder};
+
+    #[test]
+    fn a_trim_is_refused_only_for_a_holder_that_the_graph_relies_on() {
+        let holders = [Holder::Snapshot, Holder::Egress, Holder::Proxies];
+        let allowed = |log, has_egress| holders.map(|holder| Guard::new(2, has_egress).trim(log, &[holder]).is_ok());
+        assert_eq!(allowed(1, true), [false, false, true]);
+        assert_eq!(allowed(1, false), [false, true, true]);
+        assert_eq!(allowed(2, true), [true; 3]);
+    }
+}

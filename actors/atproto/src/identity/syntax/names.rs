@@ -242,3 +242,19 @@ fn is_label(text: &str) -> bool {
 fn starts_with_letter(text: &str) -> bool {
     text.starts_with(|letter: char| letter.is_ascii_alphabetic())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{is_handle, is_nsid};
+
+    /// A name of this length, whose labels are as long as they may be.
+    fn dotted(len: usize) -> String {
+        (1..=len).map(|at| if at % 64 == 0 { '.' } else { 'a' }).collect()
+    }
+
+    #[test]
+    fn names_may_be_exactly_as_long_as_the_specification_says() {
+        assert!(is_handle(&dotted(253)) && !is_handle(&dotted(254)));
+        assert!(is_nsid(&dotted(317)) && !is_nsid(&dotted(318)));
+    }
+}

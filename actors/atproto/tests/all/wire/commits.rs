@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use atproto::identity::key::{KeyError, SigningKey};
+use atproto::stream::worker;
 use atproto::wire::car::{CarError, write_car};
 use atproto::wire::commit::CommitError;
 use atproto::wire::frame::{CommitEvent, RecordOp, SyncEvent};
 use atproto::wire::inversion::InversionError;
 use atproto::wire::mst::{MstError, entries};
 use atproto::wire::verify::Rejection;
-use atproto::wire::{Blocks, Cid, verify_commit, verify_sync};
+use atproto::wire::{Blocks, Cid, Frame, verify_commit, verify_sync};
 use proptest::prelude::{ProptestConfig, Strategy, any, prop, proptest};
 
 use crate::wire::corpus::{commits, keys, messages};
@@ -78,6 +79,17 @@ fn repository() -> (Repository, crate::wire::repository::Change) {
     let change =
         repository.commit(&BTreeMap::from([write("new", b"b"), write("old", b"c"), ("app.test/gone".into(), None)]));
     (repository, change)
+}
+
+#[test]
+fn leniency_excuses_a_missing_proof_but_not_a_wrong_one() {
+    let (repository, change) = repository();
+    let check = |prev_data, is_lenient| {
+        let message = Frame::Commit(CommitEvent { prev_data, ..change.event() }).encode();
+        worker::check(&message, &repository.key.public(), is_lenient).err()
+    };
+    assert_eq!((check(None, false), check(None, true)), (Some(Rejection::PrevDataMissing), None));
+    assert_eq!(check(Some(repository.data), true), Some(Rejection::PrevData));
 }
 
 #[test]
