@@ -40,8 +40,10 @@ fn a_quiet_cluster_leaves_nothing_behind() {
 
 #[test]
 fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
+    // Only a build with planted defects mangles objects.
+    let rare = Vec::from_iter(RARE.into_iter().filter(|mark| cfg!(feature = "planted") || *mark != "objects.mangled"));
     // A healthy disk never damages an object.
-    rig().storms(100, &RARE, &["objects.damaged"]);
+    rig().storms(100, &rare, &["objects.damaged"]);
 }
 
 #[test]
