@@ -89,6 +89,18 @@ fn a_lock_that_is_held_is_refused_by_name_and_free_when_it_is_dropped() {
 }
 
 #[test]
+fn a_snapshots_name_cannot_be_a_path() {
+    let scratch = Scratch::new();
+    let workspace = Workspace::init(&scratch.workspace()).unwrap();
+    workspace.snapshot(Some("s")).unwrap();
+    let path = "../snapshots/s";
+    let refusal = Some(Error::SnapshotName(path.to_owned()));
+    assert_eq!(workspace.snapshot(Some(path)).err(), refusal);
+    assert_eq!(workspace.restore(path).err(), refusal);
+    assert_eq!(workspace.remove_snapshot(path).err(), refusal);
+}
+
+#[test]
 fn nothing_is_left_in_the_temporary_folder_when_a_program_ends() {
     let scratch = Scratch::new();
     let workspace = Workspace::init(&scratch.workspace()).unwrap();

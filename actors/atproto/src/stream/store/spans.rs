@@ -85,6 +85,7 @@ mod tests {
                     model.extend(first..=first + more);
                 }
                 prop_assert!(spans.ranges.len() <= SPANS_MAX);
+                prop_assert!(!spans.ranges.iter().any(RangeInclusive::is_empty));
             }
             for number in 0..410 {
                 match spans.contains(number) {
