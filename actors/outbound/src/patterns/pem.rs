@@ -92,13 +92,10 @@ fn body_before(text: &[u8], within: Range<usize>) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::body_after;
-
-    const LINE: &str = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQC7VJTUt9Us8cKj";
-
     #[test]
     fn a_key_does_not_swallow_a_later_paragraph() {
-        let end = |between: &str| body_after(format!("{LINE}{between}{LINE}").as_bytes(), 0);
+        const LINE: &str = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQC7VJTUt9Us8cKj";
+        let end = |between: &str| super::body_after(format!("{LINE}{between}{LINE}").as_bytes(), 0);
         assert_eq!(end("\n"), Some(2 * LINE.len() + 1));
         assert_eq!(end("\n.\n.\n.\n"), Some(LINE.len()));
         assert_eq!(end(&" ".repeat(310)), Some(LINE.len()));

@@ -249,11 +249,9 @@ pub fn is_reference(text: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::is_key;
-
     #[test]
     fn a_key_has_at_least_sixteen_characters() {
         let key = b"q7Zk2Xw9Rb4Tn8Vd";
-        assert!(is_key(key) && !is_key(&key[1..]));
+        assert!(super::is_key(key) && !super::is_key(&key[1..]));
     }
 }
