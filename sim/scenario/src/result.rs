@@ -150,7 +150,7 @@ impl RunResult {
         let verdict = self.verdict.not_deterministic(difference);
         // An actor must be deterministic by itself, whereas it is the simulator's job to make an executable so.
         let blame = if self.host_files.is_some() { Blame::Simulator } else { Blame::Program };
-        RunResult { verdict, blame: Some(blame), excused: false, disk: None, ..self }
+        RunResult { verdict, blame: Some(blame), excused: false, disk: None, also_waiting: Vec::new(), ..self }
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.
