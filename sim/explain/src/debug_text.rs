@@ -187,9 +187,33 @@ fn indent(text: &str, width: usize, depth: usize, out: &mut String) {
     out.extend([&"  ".repeat(depth), closing]);
 }
 
+/// Any text can be split and indented, and indenting changes only its commas and white space.
+pub fn fuzz_debug_text(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    let _ = Compound::of_pretty(&text).map(|compound| compound.field("a"));
+    let content = |text: &str| text.replace(|c: char| c == ',' || c.is_whitespace(), "");
+    // What follows a value of `{:#?}` is left out, so only text of one line is compared.
+    let line = text.replace('\n', " ");
+    assert_eq!(content(&indented(&line, 0)), content(&line));
+    indented(&text, 0);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn damaged_text_is_indented_without_loss() {
+        let samples =
+            [r#"A { a: "x, \"é}", c: ['(', 'é'], d: E(1, {K: []}) }"#, "A {\n    a: [\n        B(é),\n    ],\n}"];
+        for (sample, seed) in samples.into_iter().flat_map(|sample| (0..2_000_u32).map(move |seed| (sample, seed))) {
+            let [from, to, cut, ..] = xxhash_rust::xxh3::xxh3_64(&seed.to_le_bytes()).to_le_bytes();
+            let mut bytes = sample.as_bytes().to_vec();
+            bytes[usize::from(to) % sample.len()] = bytes[usize::from(from) % sample.len()];
+            bytes.truncate(cut.into());
+            fuzz_debug_text(&bytes);
+        }
+    }
 
     #[test]
     fn commas_and_brackets_in_quotes_part_nothing() {

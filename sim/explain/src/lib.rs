@@ -50,6 +50,6 @@ pub use story::Story;
 /// Only the framework's crates use these items, and any release may change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
+    pub use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
     pub use crate::wire::fuzz_wire;
 }

@@ -1,5 +1,5 @@
 //! Text input: decoding never panics, and does not depend on where a read ends.
-//! Nor does reading the text as a history of facts or in EDN panic.
+//! Nor does reading the text as a history of facts, as EDN or as `Debug` text panic.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -7,6 +7,7 @@ use std::io::Read;
 
 fuzz_target!(|bytes: &[u8]| {
     oracles::internal::fuzz_history(bytes);
+    explain::internal::fuzz_debug_text(bytes);
     let Some((cut, bytes)) = bytes.split_first() else { return };
     let lines = |cut: usize| {
         let (first, second) = bytes.split_at(cut.min(bytes.len()));
