@@ -36,6 +36,8 @@ const ONLY_CONVERGENCE: &str = "no oracle tested a promise, so only crashes and 
     an oracle, or set `expect.oracles = [\"convergence\"]` if the programs check themselves";
 const CLIENT_AT_WORK: &str = "a client was not done within `limits.liveness` and `limits.events`: raise them, \
     or add \"convergence\" to `expect.oracles` to make that a failure";
+const CLIENT_SILENT: &str = "a client reported nothing within `limits.liveness` and `limits.events`: raise them, \
+    or let it report `workload.done` if it has nothing to do";
 
 /// The oracles of one run and what they have seen.
 #[derive(Clone)]
@@ -72,6 +74,8 @@ pub struct Judge {
     done: BTreeSet<ProcessId>,
     /// The clients that have begun work and are not done. Others only watch, and may never say that they are done.
     working: BTreeSet<ProcessId>,
+    /// The clients that have reported nothing yet, and so may still begin.
+    silent: BTreeSet<ProcessId>,
     /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
     kinds: Vec<Kind>,
     violation: Option<Violation>,
@@ -90,6 +94,8 @@ struct Kind {
     is_assertion: bool,
     /// Whether it shows that a client has work to finish.
     is_work: bool,
+    /// Whether the host emits it, and not the process.
+    is_from_host: bool,
     /// See [`Alarms::reads_undeclared`].
     concerns_alarms: bool,
 }
@@ -122,7 +128,8 @@ impl Judge {
             plan.nodes[process.node.0 as usize].kind == RoleKind::Workload && !commands.contains(&process.node)
         };
         let processes = plan.processes.iter().enumerate();
-        let clients = processes.filter(|(_, process)| is_client(process)).map(|(id, _)| ProcessId(id as u32)).collect();
+        let clients: BTreeSet<_> =
+            processes.filter(|(_, process)| is_client(process)).map(|(id, _)| ProcessId(id as u32)).collect();
         Judge {
             panel: Panel::new(&kinds),
             alarms: Alarms::default(),
@@ -141,6 +148,7 @@ impl Judge {
             logs: NodeLogs::default(),
             named,
             excused: BTreeSet::new(),
+            silent: clients.clone(),
             clients,
             done: BTreeSet::new(),
             working: BTreeSet::new(),
@@ -186,6 +194,9 @@ impl Judge {
         if kind.is_work && self.clients.contains(&seen.process) && !self.done.contains(&seen.process) {
             self.working.insert(seen.process);
         }
+        if !kind.is_from_host && !self.silent.is_empty() {
+            self.silent.remove(&seen.process);
+        }
         if kind.is_history {
             self.work.see(&seen.mark);
         } else if kind.is_assertion {
@@ -211,6 +222,7 @@ impl Judge {
                 is_history: Work::reads(name),
                 is_assertion: Assertion::may_have_kind(name),
                 is_work: matches!(&**name, BEGAN | INVOKE | "log.acked" | "delivery.acked"),
+                is_from_host: name.starts_with("system."),
                 concerns_alarms: Alarms::reads_undeclared(name),
             });
             return self.kinds.len() - 1;
@@ -236,6 +248,7 @@ impl Judge {
         self.excused.insert(process);
         self.clients.remove(&process);
         self.working.remove(&process);
+        self.silent.remove(&process);
         self.panel.excuse(process);
         self.final_checks.excuse(process);
         self.still_waits = false;
@@ -272,7 +285,12 @@ impl Judge {
     /// Internal.
     #[doc(hidden)]
     pub fn outstanding(&self) -> Option<String> {
-        if self.working.is_empty() { outstanding(&self.panel) } else { Some(CLIENT_AT_WORK.to_owned()) }
+        if !self.working.is_empty() {
+            return Some(CLIENT_AT_WORK.to_owned());
+        }
+        // If no client ever says that it is done, silence does not show that one is late.
+        let is_one_late = !self.silent.is_empty() && !self.done.is_empty();
+        outstanding(&self.panel).or_else(|| is_one_late.then(|| CLIENT_SILENT.to_owned()))
     }
 
     /// What the oracles have tested, and their own warnings.

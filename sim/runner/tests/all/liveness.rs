@@ -313,3 +313,24 @@ fn an_extreme_knob_excuses_a_stall_only_if_it_could_be_the_cause() {
     assert!(run_with("sweep", "page_bytes", 65_536).out.contains("1 of 1 run stalled, the first with seed"));
     assert!(run_with("run", "patience", 5_000_000_000).out.contains("EXCUSED"));
 }
+
+#[test]
+fn a_run_waits_for_a_client_that_begins_after_the_others_are_done() {
+    let mut registry = registry();
+    registry.roles.push(contract::plan::Role { name: "late", ..registry.roles[1] });
+    let folder = Folder::new("late");
+    let run_for = |liveness: &str| {
+        let text = format!(
+            "title = 'one client begins after a second'
+            nodes.teller = 1
+            limits = {{ requests = 1, safety = '100ms', liveness = '{liveness}' }}
+            swarm = {{ safety = false, liveness = false, knobs = false, tempo = false }}
+            workload = [{{ name = 'burst', rate = 1000.0 }}, {{ name = 'late', rate = 1.0 }}]
+            expect.oracles = ['promise', 'answered']"
+        );
+        command(&registry, &["run", &folder.write("late.toml", &text), "--seed", "0"]).out
+    };
+    let (patient, hasty) = (run_for("5s"), run_for("300ms"));
+    assert!(patient.contains("fixture.kept 2") && !patient.contains("reported nothing"), "{patient}");
+    assert!(hasty.contains("fixture.kept 1") && hasty.contains("a client reported nothing"), "{hasty}");
+}
