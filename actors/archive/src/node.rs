@@ -55,7 +55,7 @@ component::hears! {
 pub enum Timer {
     /// Connect again after the relay has refused.
     Reconnect,
-    /// Start or continue an erasure.
+    /// Start or continue an erasure, and try quarantined segments again.
     Erase,
     /// Start the repairs that are due.
     Repair,
@@ -121,6 +121,7 @@ impl Service for Node {
             Timer::Work => self.keeper.tend(ctx)?,
             Timer::Erase => {
                 if !self.keeper.store.is_behind() {
+                    keeper::report(&self.keeper.store.tend_quarantine(&mut ctx.disk())?, ctx);
                     self.erase(ctx)?;
                 }
                 ctx.set_timer(Timer::Erase, PAUSE.min(self.config.erase_every / 10));

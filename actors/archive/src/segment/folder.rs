@@ -218,19 +218,19 @@ impl Folder {
     /// It is missing or damaged, or the disk failed.
     pub fn dictionary(&self, id: DictionaryId, disk: &mut Disk<'_>) -> Result<Dictionary, SegmentError> {
         let path = format!("{}-dictionary-{id}", self.name);
-        let dictionary = Dictionary::new(read_all(&path, disk)?).filter(|dictionary| dictionary.id() == id);
-        dictionary.ok_or(SegmentError::Damaged(path))
+        until_sound(&path, || Ok(Dictionary::new(read_all(&path, disk)?).filter(|dictionary| dictionary.id() == id)))
     }
 
     /// Reads a manifest. For a merged segment, this also returns the offset of its parts.
     pub(super) fn manifest(&self, id: SegmentId, disk: &mut Disk<'_>) -> Result<(Manifest, Option<u64>), SegmentError> {
         let path = self.path_of(id, Part::Manifest);
-        let (bytes, merged_at) = match self.merged_with(id).and_then(|it| it.binary_search(&id.first_seq).ok()) {
-            Some(nth) => merged::read_manifest(&path, nth, disk).map(|(bytes, offset)| (bytes, Some(offset)))?,
-            None => (read_all(&path, disk)?, None),
-        };
-        let manifest = Manifest::read(&bytes).filter(|manifest| manifest.id == id);
-        Ok((manifest.ok_or(SegmentError::Damaged(path))?, merged_at))
+        until_sound(&path, || {
+            let (bytes, merged_at) = match self.merged_with(id).and_then(|it| it.binary_search(&id.first_seq).ok()) {
+                Some(nth) => merged::read_manifest(&path, nth, disk).map(|(bytes, offset)| (bytes, Some(offset)))?,
+                None => (read_all(&path, disk)?, None),
+            };
+            Ok(Manifest::read(&bytes).filter(|manifest| manifest.id == id).map(|manifest| (manifest, merged_at)))
+        })
     }
 
     pub(super) fn path_of(&self, id: SegmentId, part: Part) -> String {
@@ -306,10 +306,11 @@ impl Folder {
 
     /// Writes the lost list of a merged file again, and returns its segments; only the first if the file is damaged too.
     fn restore_list(&mut self, id: SegmentId, disk: &mut Disk<'_>) -> Result<Vec<SegmentId>, SegmentError> {
-        let list = merged::read_list(&self.file_of(id, MERGED), disk);
-        let list = list.or_else(|error| if error.is_loss() { Ok(None) } else { Err(error) })?;
-        let Some(first_seqs) = list.filter(|list| list[0] == id.first_seq && list.is_sorted()) else {
-            return Ok(vec![id]);
+        let path = self.file_of(id, MERGED);
+        let is_sound = |list: &Vec<u64>| list[0] == id.first_seq && list.is_sorted();
+        let first_seqs = match until_sound(&path, || Ok(merged::read_list(&path, disk)?.filter(is_sound))) {
+            Err(error) if error.is_loss() => return Ok(vec![id]),
+            list => list?,
         };
         self.publish_file(id, &merged::list_name(&first_seqs), &[], disk)?;
         let ids = first_seqs.iter().map(|&first_seq| SegmentId { first_seq, ..id }).collect();
@@ -418,6 +419,15 @@ pub(super) fn read_range(path: &str, offset: u64, len: usize, disk: &mut Disk<'_
 
 pub(super) fn read_all(path: &str, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
     read(path, disk, |disk, file| disk.read_all(file))
+}
+
+/// Repeats a read until its result passes the caller's check, because a device may return the contents of another place.
+pub(super) fn until_sound<T>(
+    path: &str,
+    mut checked_read: impl FnMut() -> Result<Option<T>, SegmentError>,
+) -> Result<T, SegmentError> {
+    let sound = (0..READ_TRIES).find_map(|_| checked_read().transpose());
+    sound.unwrap_or_else(|| Err(SegmentError::Damaged(path.to_owned())))
 }
 
 /// Repeats a read that fails with EIO. A lookup reads many files, so on a disk that fails now and then it would hardly ever

@@ -7,7 +7,7 @@ use super::SegmentError;
 use super::bytes::short_hash;
 use super::cluster::{Preset, Unpacker, split};
 use super::dictionary::Dictionary;
-use super::folder::{Folder, Part, read_all, read_range};
+use super::folder::{Folder, Part, read_all, read_range, until_sound};
 use super::index::{Index, Record};
 use super::manifest::{Manifest, SegmentId, Sum};
 use super::merkle;
@@ -170,12 +170,14 @@ impl Segment {
     /// Reads a whole part, and compares it with what the manifest says.
     pub(super) fn read_part(&self, part: Part, sum: &Sum, disk: &mut Disk<'_>) -> Result<Vec<u8>, SegmentError> {
         let path = self.store.path_of(self.manifest.id, part);
-        let contents = match self.merged_at {
-            _ if sum.len == 0 => Vec::new(),
-            Some(_) => read_range(&path, self.offset_of(part), sum.len as usize, disk)?,
-            None => read_all(&path, disk)?,
-        };
-        if Sum::of(&contents) == *sum { Ok(contents) } else { Err(SegmentError::Damaged(path)) }
+        until_sound(&path, || {
+            let contents = match self.merged_at {
+                _ if sum.len == 0 => Vec::new(),
+                Some(_) => read_range(&path, self.offset_of(part), sum.len as usize, disk)?,
+                None => read_all(&path, disk)?,
+            };
+            Ok((Sum::of(&contents) == *sum).then_some(contents))
+        })
     }
 
     /// The index of a shard.
@@ -214,9 +216,11 @@ impl Segment {
             return Ok(Vec::new());
         }
         let path = self.store.path_of(self.manifest.id, Part::Data(place.shard));
-        let packed =
-            read_range(&path, self.offset_of(Part::Data(place.shard)).saturating_add(bin_off), c_len as usize, disk)?;
-        if short_hash(&packed) == cluster.checksum { Ok(packed) } else { Err(SegmentError::Damaged(path)) }
+        let offset = self.offset_of(Part::Data(place.shard)).saturating_add(bin_off);
+        until_sound(&path, || {
+            let packed = read_range(&path, offset, c_len as usize, disk)?;
+            Ok((short_hash(&packed) == cluster.checksum).then_some(packed))
+        })
     }
 
     /// The messages of a cluster that were not removed.

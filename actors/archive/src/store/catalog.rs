@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// How often something is read before it counts as lost. A device may return the contents of another place once.
+/// How often a whole lookup is tried before its segment counts as lost. It also repeats each single read.
 const TRIES: usize = 3;
 
 /// All segments of a store, oldest first. Only the recently used ones are open.
@@ -22,6 +22,8 @@ pub struct Catalog {
     pub unindexed: BTreeSet<usize>,
     slots: Vec<Slot>,
     lost: BTreeMap<usize, Lost>,
+    /// The calls of [`Catalog::is_retry_due`] since a read last failed.
+    waited: u64,
     open: BTreeMap<usize, Opened>,
     /// The dictionaries that segments have used, with their lengths.
     dictionaries: Vec<(DictionaryId, usize)>,
@@ -85,6 +87,7 @@ impl Catalog {
             unindexed: BTreeSet::new(),
             slots: Vec::with_capacity(ids.len()),
             lost: BTreeMap::new(),
+            waited: 0,
             open: BTreeMap::new(),
             dictionaries: Vec::new(),
             news: Vec::new(),
@@ -130,6 +133,7 @@ impl Catalog {
 
     fn lose(&mut self, index: usize, shard: Option<usize>, why: SegmentError, since: u64) {
         self.news.push(News::Lost(why.clone()));
+        self.waited = 0;
         let shards = shard.map(|shard| BTreeSet::from([shard]));
         self.add_loss(index, Loss { first_seq: self.seqs(index).0, since, shards }, why);
     }
@@ -360,6 +364,12 @@ impl Catalog {
     /// The segments that are quarantined, in whole or in part.
     pub fn quarantined(&self) -> Vec<usize> {
         self.lost.keys().copied().collect()
+    }
+
+    /// Whether it is time to try the quarantined segments again: at the first call after a loss, the second, the fourth, and so on.
+    pub fn is_retry_due(&mut self) -> bool {
+        self.waited += 1;
+        self.waited.is_power_of_two()
     }
 
     /// Everything that is quarantined.

@@ -84,15 +84,26 @@ impl Store {
         Ok(self.news())
     }
 
-    /// Tries the segments that are quarantined because of EIO, less and less often. The disk may recover by itself, and their
-    /// turn may be days away.
+    /// Does the part of [`Store::tend`] that must go on while no message arrives.
+    pub(crate) fn tend_quarantine(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+        self.read_again(disk)?;
+        Ok(self.news())
+    }
+
+    /// Tries the quarantined segments, less and less often. The disk may recover by itself, and their turn may be days away.
     fn read_again(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
-        let is_refused = |index: &usize| matches!(self.catalog.why(*index), Some(SegmentError::Disk { .. }));
-        let refused: Vec<usize> = self.catalog.quarantined().into_iter().rev().filter(is_refused).collect();
-        self.waited = if refused.is_empty() { 0 } else { self.waited + 1 };
-        if !self.waited.is_power_of_two() {
+        if !self.catalog.is_retry_due() {
             return Ok(());
         }
-        refused.into_iter().try_for_each(|index| self.reinstate(index, disk))
+        // Wrong bytes cost a long read, so the first segment that still has them speaks for the others.
+        let mut is_damage_lasting = false;
+        for index in self.catalog.quarantined().into_iter().rev() {
+            let is_damaged = |store: &Store| matches!(store.catalog.why(index), Some(SegmentError::Damaged(_)));
+            if !(is_damage_lasting && is_damaged(self)) {
+                self.reinstate(index, disk)?;
+                is_damage_lasting |= is_damaged(self);
+            }
+        }
+        Ok(())
     }
 }

@@ -128,9 +128,14 @@ fn of_two_editions_the_later_one_counts_unless_it_is_damaged() {
     let compacted = archive.segment.compact(&narrow(), |record| record % 2 == 0, disk).unwrap();
     let later = archive.store.write(&compacted, disk).unwrap();
     assert!(later > archive.id);
-    let mut damaged = archive.disk.clone();
+    let manifest = "archive-segment-0000000000001000.2.manifest";
+    let (mut damaged, mut misread) = (archive.disk.clone(), archive.disk.clone());
     assert_eq!(recover(&mut archive.disk), Ok(vec![later]));
-    damaged.change("archive-segment-0000000000001000.2.manifest", |bytes| bytes[60] ^= 1);
+    for _ in 0..2 {
+        misread.misread(manifest, vec![0; archive.disk.bytes(manifest).len()]);
+    }
+    assert_eq!(recover(&mut misread), Ok(vec![later]));
+    damaged.change(manifest, |bytes| bytes[60] ^= 1);
     assert_eq!(recover(&mut damaged), Ok(vec![archive.id]));
 }
 
