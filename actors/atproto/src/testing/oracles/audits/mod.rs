@@ -32,7 +32,7 @@ pub struct Audits {
     withheld: BTreeSet<(u64, &'static str)>,
     /// Commits that servers have removed from their streams.
     purged: BTreeSet<u64>,
-    /// Commits with a number that the relay had skipped, and that it had not hidden when they got their verdict.
+    /// Commits that the relay had truly skipped when they got their verdict.
     unread: BTreeSet<u64>,
     /// The last verdict on each commit, and the event that said so.
     verdicts: BTreeMap<u64, (String, u64)>,

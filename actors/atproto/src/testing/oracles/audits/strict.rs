@@ -16,10 +16,16 @@ pub(crate) struct StrictAudits {
     audits: Audits,
     /// By the server's address.
     skipped: BTreeMap<String, Vec<RangeInclusive<u64>>>,
+    /// The last event that a server has called expired, by its address.
+    expired: BTreeMap<String, u64>,
     /// Commits that a server sent with a skipped number, after it had gone back.
     late: BTreeSet<u64>,
-    /// The address of the server that sent each commit.
-    senders: BTreeMap<u64, String>,
+    /// The address of the server that sent each commit, and its number there.
+    senders: BTreeMap<u64, (String, u64)>,
+    /// The commits that the relay hid before its last restart, and may have to read again.
+    hidden_earlier: BTreeSet<u64>,
+    /// The relay's process, once it has hidden a commit.
+    relay: Option<ProcessId>,
     gaps: Gaps,
     /// The servers and numbers of the events that the relay says it may have refused.
     refusals: BTreeSet<(String, u64)>,
@@ -35,9 +41,26 @@ impl StrictAudits {
         self.skipped.get(&address(server)).is_some_and(|all| all.iter().any(|numbers| numbers.contains(&seq)))
     }
 
+    /// A skipped commit can still be hidden: before a restart, or in a later `#sync` that repeats it.
+    fn see_skipped(&mut self, server: String, numbers: RangeInclusive<u64>) {
+        let expired = self.expired.get(&server).copied().unwrap_or(0);
+        for (commit, (sender, seq)) in &self.senders {
+            let is_credible = if self.audits.hidden.contains(commit) {
+                self.hidden_earlier.contains(commit)
+            } else {
+                *seq <= expired
+            };
+            if *sender == server && numbers.contains(seq) && is_credible && !self.audits.verdicts.contains_key(commit) {
+                self.audits.unread.insert(*commit);
+            }
+        }
+        self.skipped.entry(server).or_default().push(numbers);
+    }
+
     fn see_detail(&mut self, detail: Detail, seen: &Observed) -> Result<(), Violation> {
         match detail {
-            Detail::Numbers { server, first, last } => self.skipped.entry(server).or_default().push(first..=last),
+            Detail::Numbers { server, first, last } => self.see_skipped(server, first..=last),
+            Detail::Expired { server, seq } => _ = self.expired.insert(address(server), seq),
             Detail::BaseWanted { server } => self.gaps.want_base(server),
             Detail::Base { server, seq, gap } => {
                 self.auditor = Some(seen.process);
@@ -73,7 +96,7 @@ impl StrictAudits {
         let is_new_arrival = verdict.starts_with("arrived") && !self.audits.verdicts.contains_key(&commit);
         if is_new_arrival
             && !self.audits.has_changed(commit)
-            && let Some(server) = self.senders.get(&commit)
+            && let Some((server, _)) = self.senders.get(&commit)
         {
             self.gaps.see_arrival(server);
         }
@@ -90,6 +113,7 @@ impl StrictAudits {
 component::facts! {
     pub(crate) enum Detail {
         Numbers { server: String, first: u64, last: u64 } = "intake.numbers_skipped",
+        Expired { server: u32, seq: u64 } = "server.expired",
         BaseWanted { server: String } = "audit.base_wanted",
         Base { server: String, seq: u64, gap: u64 } = "audit.base",
         Refusal { server: String, seq: u64 } = "relay.refusal_admitted",
@@ -138,14 +162,15 @@ impl Oracle for StrictAudits {
         };
         match &fact {
             Fact::Sent { server, seq, commit, .. } => {
-                self.senders.insert(*commit, address(*server));
+                self.senders.insert(*commit, (address(*server), *seq));
                 if self.was_skipped(*server, *seq) {
                     self.late.insert(*commit);
                 }
             }
             Fact::Gap {} => self.gaps.begin(),
             Fact::Hidden { commit, .. } if !self.audits.hidden.contains(commit) => {
-                if let Some(server) = self.senders.get(commit) {
+                self.relay = Some(seen.process);
+                if let Some((server, _)) = self.senders.get(commit) {
                     self.gaps.see_hidden(server, *commit);
                 }
             }
@@ -162,6 +187,8 @@ impl Oracle for StrictAudits {
     fn ended(&mut self, process: ProcessId) {
         if self.auditor == Some(process) {
             self.gaps.restart();
+        } else if self.relay == Some(process) {
+            self.hidden_earlier.clone_from(&self.audits.hidden);
         }
     }
 

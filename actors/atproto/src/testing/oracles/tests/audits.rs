@@ -105,6 +105,36 @@ fn a_commit_with_a_skipped_number_is_unverifiable_only_until_it_is_hidden() {
 }
 
 #[test]
+fn a_hidden_commit_is_unverifiable_if_it_has_expired_when_the_restarted_relay_reads_it_again() {
+    for (restart, last, outcome) in [("relay system.boot", 5, ""), ("relay system.boot", 4, "<- M3"), ("", 5, "<- M3")]
+    {
+        after_a_sighting(&format!(
+            "relay system.boot
+            pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
+            relay relay.hidden did=anna commit=11
+            {restart}
+            relay intake.numbers_skipped server=https://pds-0.test first=3 last={last}
+            audit audit.verdict commit=11 verdict=unverifiable after_us=5
+            finish {outcome}"
+        ));
+    }
+}
+
+#[test]
+fn a_commit_that_has_expired_unread_is_unverifiable_although_its_sync_is_hidden() {
+    for (expired, outcome) in [(5, ""), (4, "<- M3")] {
+        after_a_sighting(&format!(
+            "pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
+            pds server.expired server=0 seq={expired}
+            relay intake.numbers_skipped server=https://pds-0.test first=1 last=5
+            relay relay.hidden did=anna commit=11
+            audit audit.verdict commit=11 verdict=unverifiable after_us=5
+            finish {outcome}"
+        ));
+    }
+}
+
+#[test]
 fn an_oracle_that_hears_of_no_skips_excuses_none() {
     let story = "
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
