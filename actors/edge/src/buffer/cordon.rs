@@ -165,3 +165,48 @@ fn write_marker(marker: &str, disk: &mut Disk<'_>) -> Result<(), DiskError> {
     disk.rename(DRAFT, marker)?;
     disk.sync_dir(DIRECTORY)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::{Ingested, Record};
+    use crate::places::Places;
+    use component::{Question, ReplyMessage, RequestMessage, Serving};
+    use contract::cell::{Cell, blueprint};
+    use contract::plan::Directory;
+    use contract::{ProcessId, Wall};
+    use kit::FakeHost;
+
+    const PEER: ProcessId = ProcessId(1);
+
+    fn send<Q: Question>(question: Q, cell: &mut dyn Cell, host: &mut FakeHost) {
+        let request = RequestMessage { id: 1, reply_to: Directory::known(PEER), question };
+        cell.deliver(PEER, Box::new(request), host).unwrap();
+    }
+
+    #[test]
+    fn a_cordoned_buffer_confirms_a_record_as_soon_as_it_is_delivered() {
+        let buffer = Arc::new(Config {
+            places: Places::of("edge-0"),
+            workers: vec![Directory::known(PEER)],
+            segment_bytes: 4_096,
+            record_bytes_max: 64,
+            records_max: 100,
+            volatile_max: 3,
+            batch_records: 2,
+            batch_bytes: 1_000,
+            gate_timeout: Duration::from_secs(1),
+            planted: crate::planted::Planted::default(),
+        });
+        let config = NodeConfig { buffer, cordon_for: Duration::from_secs(60), defects: Planted::default() };
+        let host = &mut FakeHost::default();
+        let cell = &mut *blueprint::<Serving<EdgeBuffer>>(Arc::new(config)).boot(host).unwrap();
+        send(Cordon::PROVISIONAL, cell, host);
+        send(Ingest(Record { id: 7, taken_at: Wall(0), payload: vec![7].into() }), cell, host);
+        assert!(host.take::<ReplyMessage<Ingest>>().is_empty());
+        send(Drain::Open, cell, host);
+        let page = host.take::<ReplyMessage<Drain>>().remove(0).1.answer.unwrap();
+        send(Commit { pass: page.pass, delivered: vec![7], failed: Vec::new() }, cell, host);
+        assert_eq!(host.take::<ReplyMessage<Ingest>>().remove(0).1.answer, Ingested::Accepted);
+    }
+}

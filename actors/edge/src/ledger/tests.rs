@@ -293,3 +293,15 @@ fn a_long_trim_takes_steps_that_each_read_a_part_of_the_index() {
         assert_eq!(rig.ask(Submit(Record { id, ..record(id) })), Some(Submitted::Duplicate(id)));
     }
 }
+
+#[test]
+fn a_log_that_has_one_id_twice_is_damaged() {
+    let mut rig = Rig::boot(config(), FakeDisk::default()).unwrap();
+    rig.submit(1..=2, Submitted::Applied);
+    rig.disk.process_crash();
+    let disk = &mut Disk::new(&mut rig.disk);
+    let mut log = Log::reopen((LOG, u64::MAX), 7, disk, |_, _: Record| {}).unwrap();
+    log.append_all(&[record(1)], disk).unwrap();
+    let why = rig.restart(0).err().unwrap();
+    assert!(why.contains("damaged"), "{why}");
+}

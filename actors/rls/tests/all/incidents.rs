@@ -138,6 +138,16 @@ impl Cluster {
 }
 
 #[test]
+fn a_healthy_cluster_appends_without_waiting_for_a_retry() {
+    let mut cluster = Cluster::with_ledgers_of(1_000, 1);
+    cluster.append(10, 1);
+    let commits = cluster.stepper.marks().iter().filter(|seen| seen.mark.kind == "rls.committed");
+    let times = Vec::from_iter(commits.map(|seen| seen.at));
+    let took = times[9].since(times[0]);
+    assert!(took < Duration::from_millis(100), "{took:?}");
+}
+
+#[test]
 fn full_bookies_restart_serve_reads_and_take_records_after_a_trim() {
     for free in [0, 5_000] {
         let mut cluster = Cluster::new();

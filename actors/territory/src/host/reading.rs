@@ -36,17 +36,41 @@ impl Seat {
         let (current, mut changed): (Vec<_>, Vec<_>) = self.state.subgraphs.iter().partition(is_known);
         // Round robin, so that busy subgraphs do not starve the others.
         changed.sort_by_key(|(subgraph, _)| (*subgraph <= after, *subgraph));
-        let mut sketches = Vec::new();
-        let mut vertices = 0;
-        for (&subgraph, found) in changed {
+        let sketches = changed.into_iter().map(|(&subgraph, found)| {
             let sketch = sketch_within(&found.graph, subgraphs, limits.page_edges());
-            vertices += sketch.vertices();
-            sketches.push(Sketch { subgraph, territory, version: found.head.version, ..sketch });
-            if vertices >= SURVEY_VERTICES.min(limits.page_edges() / 2) {
-                break;
-            }
-        }
+            Sketch { subgraph, territory, version: found.head.version, ..sketch }
+        });
+        let sketches = first_that_fit(sketches, limits.page_edges());
         let current = current.into_iter().map(|(subgraph, _)| *subgraph).collect();
         Seen { host: (territory, epoch), subgraphs, current, sketches }
+    }
+}
+
+/// The sketches of one reply to an observer.
+fn first_that_fit(sketches: impl Iterator<Item = Sketch>, page_edges: usize) -> Vec<Sketch> {
+    let mut taken = Vec::new();
+    let mut vertices = 0;
+    for sketch in sketches {
+        vertices += sketch.vertices();
+        taken.push(sketch);
+        if vertices >= SURVEY_VERTICES.min(page_edges / 2) {
+            break;
+        }
+    }
+    taken
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::graph::Graph;
+
+    #[test]
+    fn a_reply_to_an_observer_ends_before_it_outgrows_a_message() {
+        let mut graph = Graph::default();
+        graph.change(1, 2, |_| 1);
+        let sketches = std::iter::repeat_n(sketch_within(&graph, 1, 100), SURVEY_VERTICES);
+        let counts = [0, 100, usize::MAX].map(|page_edges| first_that_fit(sketches.clone(), page_edges).len());
+        assert_eq!(counts, [1, 25, SURVEY_VERTICES / 2]);
     }
 }

@@ -438,3 +438,26 @@ fn written<T: schema::Record>(transaction: &Transaction, step: usize) -> Result<
     let row = Row { key, value, created: 0, modified: 0, version: 0, lease: 0 };
     Ok(Found::read(&row)?.record)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_destination_of_a_migration_is_in_use_until_that_is_committed() {
+        for (state, in_use) in [(State::Pending, 4), (State::Committed, 0)] {
+            let record = Migration {
+                subgraph_id: name(0),
+                migration_epoch: 1,
+                source_territory_id: name(1),
+                destination_territory_id: name(3),
+                state,
+                snapshot_lsn: None,
+                last_acknowledged_lsn_by_dest: None,
+                last_updated_ts: String::new(),
+            };
+            let view = View { migrations: [(0, Found { record, modified: 1 })].into(), ..View::default() };
+            assert_eq!(view.territories_in_use(), in_use);
+        }
+    }
+}

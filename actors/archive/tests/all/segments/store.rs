@@ -12,9 +12,12 @@ use archive::message::{Read, Shown, What};
 use archive::planted::Planted;
 use archive::segment::{self, Message, SegmentError};
 use archive::store::{Config, News, Store, StoreError};
+use atproto::message::{Batch, Subscribe};
 use atproto::wire::Frame;
-use atproto::wire::frame::Notice;
+use atproto::wire::frame::{IdentityEvent, Notice};
 use component::alone::Alone;
+use component::{ReplyMessage, RequestMessage, Serving};
+use contract::cell::blueprint;
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, ProcessId};
 use kit::FakeDisk;
@@ -208,6 +211,22 @@ fn a_segment_comes_back_soon_after_its_disk_has_recovered() {
     assert_eq!((&seen[..3], missing), (&[2, 3, 4][..], vec![]), "without what was deleted meanwhile");
 }
 
+#[test]
+fn a_segment_comes_back_soon_after_its_disk_has_stopped_returning_wrong_bytes() {
+    let (messages, mut archive) = (stream(), Archive::open(FakeDisk::default()));
+    archive.take(&messages[..8]);
+    let is_hit = |path: &&str| path.contains("segment-0000000000000001") && path.ends_with(".data");
+    let hit: Vec<String> = archive.disk.paths().into_iter().filter(is_hit).map(str::to_owned).collect();
+    let flip = |disk: &mut FakeDisk| hit.iter().for_each(|path| disk.change(path, |bytes| bytes[0] ^= 1));
+    flip(&mut archive.disk);
+    assert_eq!(archive.stream().1, [(1, 4)]);
+    archive.take(&messages[8..9]);
+    flip(&mut archive.disk);
+    archive.take(&messages[9..10]);
+    let (seen, missing) = archive.stream();
+    assert_eq!((&seen[..3], missing), (&[2, 3, 4][..], vec![]), "without what was deleted meanwhile");
+}
+
 /// Starts a node, twice, on an archive of the first `messages` that lacks the files of `log`.
 fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
     let mut archive = Archive::open(FakeDisk::default());
@@ -218,6 +237,19 @@ fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
     }
     let config = Archive::keeper();
     [config.clone(), config].map(|config| Alone::<Keeper>::boot(config, disk).map(drop))
+}
+
+#[test]
+fn a_new_node_says_that_it_has_missed_even_one_message() {
+    for (first, reports) in [(1, 0), (2, 1)] {
+        let host = &mut kit::FakeHost::default();
+        let mut node = blueprint::<Serving<Keeper>>(Arc::new(Archive::keeper())).boot(host).unwrap();
+        let id = host.take::<RequestMessage<Subscribe>>().remove(0).1.id;
+        let event = Frame::Identity(IdentityEvent { seq: first, did: DIDS[0], time: "", handle: None });
+        let answer = Batch { messages: vec![event.encode().into()], cursor: first };
+        node.deliver(ProcessId(1), Box::new(ReplyMessage::<Subscribe> { id, answer }), host).unwrap();
+        assert_eq!(host.count("archive.began_late"), reports);
+    }
 }
 
 #[test]

@@ -24,6 +24,10 @@ struct World {
     calls: Vec<String>,
     /// The method that the server lacks.
     missing: &'static str,
+    /// The method that the server does not answer.
+    ignored: Option<&'static str>,
+    /// Whether the next reply comes from a new connection.
+    is_reconnected: bool,
     /// The time that the server wants between two requests.
     spacing: Duration,
     ready_at: Time,
@@ -48,6 +52,8 @@ impl World {
             expired: 0,
             calls: Vec::new(),
             missing: "",
+            ignored: None,
+            is_reconnected: false,
             spacing: Duration::ZERO,
             ready_at: Time::ZERO,
             refusals: 0,
@@ -95,6 +101,13 @@ impl World {
         self.expired = self.stream.len() as u64;
     }
 
+    /// Replaces the server with an empty one that numbers its events from 1 again.
+    fn reset_server(&mut self) {
+        self.repositories.clear();
+        self.stream.clear();
+        (self.expired, self.is_reconnected) = (0, true);
+    }
+
     fn set_status(&mut self, name: char, status: Option<&str>) {
         let event = AccountEvent {
             seq: self.stream.len() as u64 + 1,
@@ -135,7 +148,11 @@ impl World {
         if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Subscribe>>() {
             let cursor = question.cursor.unwrap();
             let batch = match ChunkRequest::of(question) {
+                Some(request) if self.ignored.is_some_and(|method| request.url.contains(method)) => return,
                 Some(request) => self.get(request.url).into(),
+                None if std::mem::take(&mut self.is_reconnected) => {
+                    Batch { messages: vec![parts::reconnected()], cursor }
+                }
                 None if cursor < self.expired => Batch { messages: vec![outlet::outdated("")], cursor: self.expired },
                 None => parts::page(cursor, (1..).zip(self.stream.clone()).skip(cursor as usize), 1 << 20),
             };
@@ -150,9 +167,8 @@ impl World {
         }
     }
 
-    /// Lets 30 s pass, and returns the relay's stream: a commit as its account's letter, `!` for `#sync`, `+` and `-` for a status.
-    fn run(&mut self) -> String {
-        for _ in 0..300 {
+    fn wait(&mut self, seconds: u32) {
+        for _ in 0..seconds * 10 {
             for (_, request) in std::mem::take(&mut self.rig.host.sent) {
                 self.answer(&*request.into_any());
             }
@@ -161,6 +177,11 @@ impl World {
                 self.rig.cell.fire(alarm, &mut self.rig.host).unwrap();
             }
         }
+    }
+
+    /// Lets 30 s pass, and returns the relay's stream: a commit as its account's letter, `!` for `#sync`, `+` and `-` for a status.
+    fn run(&mut self) -> String {
+        self.wait(30);
         let open = std::mem::take(&mut self.rig.host.sent);
         let batch = self.rig.ask(Subscribe { server: FEED.to_owned(), connection: 1, cursor: Some(0) });
         self.rig.host.sent = open;
@@ -269,4 +290,41 @@ fn a_throttled_account_that_takes_its_place_by_itself_gets_a_sync() {
     assert_eq!(world.run(), "a a b !b");
     world.set_status('c', None);
     assert_eq!(world.run(), "a a b !b +c !c");
+}
+
+#[test]
+fn a_server_that_goes_back_is_noticed_after_its_very_first_event() {
+    let mut world = World::new("", 9);
+    world.post("a");
+    world.run();
+    world.reset_server();
+    world.post("b");
+    assert_eq!(world.run(), "a b -a");
+}
+
+#[test]
+fn a_server_that_goes_back_is_noticed_after_a_probe_that_showed_nothing() {
+    let mut world = World::new("", 9);
+    world.post("a");
+    world.run();
+    world.lose("a");
+    world.post("a");
+    world.is_reconnected = true;
+    let before = world.run();
+    world.reset_server();
+    world.post("bbb");
+    assert_eq!(world.run(), format!("{before} b b b -a"));
+}
+
+#[test]
+fn a_check_that_a_status_overtakes_begins_again() {
+    let mut world = World::new("", 9);
+    world.post("a");
+    world.run();
+    world.lose("a");
+    world.ignored = Some("getRepoStatus");
+    world.wait(3);
+    world.set_status('a', None);
+    world.ignored = None;
+    assert_eq!(world.run(), "a +a !a");
 }
