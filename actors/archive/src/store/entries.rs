@@ -199,3 +199,19 @@ impl Recovered {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_entries_of_0_1_2_keep_their_bytes() {
+        let entries = [
+            Entry::Deferred(Mark { did: "a".to_owned(), rev: "r".to_owned(), is_urgent: true }),
+            Entry::Backfill(Backfill { cursor: Some("a".to_owned()), checked: 2, is_due: true }),
+            Entry::LostRange { first_seq: 1, last_seq: 2, since: 3 },
+        ];
+        let released: [&[u8]; 3] = [&[15, 1, b'a', 1, b'r', 1], &[16, 1, 1, b'a', 2, 1], &[17, 1, 2, 3]];
+        assert_eq!(entries.map(|entry| contract::codec::encode(&entry).unwrap()), released);
+    }
+}

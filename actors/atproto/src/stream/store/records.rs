@@ -290,3 +290,36 @@ pub struct Server {
 impl Record for Server {
     const TAG: u8 = b's';
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rows_of_0_1_2_keep_their_bytes() {
+        let mut spans = Spans::default();
+        spans.add(3..=5);
+        let rows = [
+            TakenDown(spans.clone()).row("a"),
+            Refused(spans).row("a"),
+            Contact::Empty.row("a"),
+            Contact::Missed.row("a"),
+            Contact::Late { microseconds: 9, is_calibrated: true }.row("a"),
+            ListedIn(6).row("a"),
+            GapCount(7).row("a"),
+            GapsAtLookup(8).row(&GapsAtLookup::name("a", "https://b.test:443")),
+        ];
+        let stored = rows.map(|row| format!("{} {:?}", row.key.escape_ascii(), row.value));
+        let released = [
+            "da [1, 3, 5, 0]",
+            "ra [1, 3, 5, 0]",
+            "ca [0]",
+            "ca [1]",
+            "ca [2, 9, 1]",
+            "ia [6]",
+            "na [7]",
+            "la https://b.test [8]",
+        ];
+        assert_eq!(stored, released);
+    }
+}
