@@ -32,7 +32,8 @@ const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 const FIRST: &str = "a085d81";
 const SECOND: &str = "6e590f6";
 const THIRD: &str = "1ecfe18";
-const RELEASES: [&str; 3] = [FIRST, SECOND, THIRD];
+const FOURTH: &str = "0.1.2";
+const RELEASES: [&str; 4] = [FIRST, SECOND, THIRD, FOURTH];
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -51,25 +52,25 @@ fn check(release: &str, fixture: &str) {
     transcript::replay(&mut Sandbox::copy_of(release, fixture)).unwrap_or_else(|error| panic!("{error}"));
 }
 
-fn check_all_releases(fixture: &str) {
-    for release in RELEASES {
+fn check_up_to_third(fixture: &str) {
+    for release in [FIRST, SECOND, THIRD] {
         check(release, fixture);
     }
 }
 
 #[test]
 fn a_workspace_opens() {
-    check_all_releases("workspace");
+    check_up_to_third("workspace");
 }
 
 #[test]
 fn an_archive_opens() {
-    check_all_releases("archive");
+    check_up_to_third("archive");
 }
 
 #[test]
 fn keys_logs_snapshots_and_edge_records_open() {
-    check_all_releases("services");
+    check_up_to_third("services");
 }
 
 #[test]
@@ -89,13 +90,14 @@ fn old_folders_get_an_identity() {
 
 #[test]
 fn territories_open() {
-    check_all_releases("territories");
+    check_up_to_third("territories");
 }
 
 #[test]
 fn a_relay_opens() {
     check(FIRST, "atproto");
     check(SECOND, "atproto");
+    check(FOURTH, "atproto");
 }
 
 #[test]
@@ -106,7 +108,7 @@ fn outbound_evidence_and_budgets_open() {
 
 #[test]
 fn scenarios_tokens_recordings_and_sweeps_open() {
-    check_all_releases("simulator");
+    check_up_to_third("simulator");
 }
 
 #[test]
@@ -168,6 +170,21 @@ fn an_intake_resumes_at_its_position() {
 #[test]
 fn members_remember_that_all_are_upgraded() {
     check(THIRD, "members");
+}
+
+#[test]
+fn a_backlog_and_a_sealed_ledger_open() {
+    check(FOURTH, "edge");
+}
+
+#[test]
+fn names_are_found_through_their_index() {
+    check(FOURTH, "vertices");
+}
+
+#[test]
+fn prices_of_searches_and_regions_are_accepted() {
+    check(FOURTH, "prices");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Replays the shrunk files and tokens of an executable and of a hosted function.
 
 use super::sandbox::Sandbox;
-use super::{FIXTURES, THIRD, transcript};
+use super::{FIXTURES, FOURTH, THIRD, check, transcript};
 use runner::run::{self, Keep};
 use runner::{Registry, Scenario};
 use std::fs::{self, File};
@@ -15,6 +15,11 @@ fn shrunk_files_and_tokens_of_executables_replay() {
     // Rust links with this compiler, so every machine that builds the test has it.
     assert!(Command::new("cc").args(["list.c", "-o", "list"]).current_dir(&sandbox.folder).status().unwrap().success());
     transcript::replay(&mut sandbox).unwrap_or_else(|error| panic!("{error}"));
+}
+
+#[test]
+fn shrunk_files_tokens_and_sweeps_of_an_application_open() {
+    check(FOURTH, "simulator");
 }
 
 /// Stores a value without a sync, and then durably records that it has. The fixture was shrunk on exactly this code.
