@@ -106,11 +106,10 @@ fn a_commit_with_a_skipped_number_is_unverifiable_only_until_it_is_hidden() {
 
 #[test]
 fn a_hidden_commit_is_unverifiable_if_it_has_expired_when_the_restarted_relay_reads_it_again() {
-    for (restart, last, outcome) in [("relay system.boot", 5, ""), ("relay system.boot", 4, "<- M3"), ("", 5, "<- M3")]
+    for (restart, last, outcome) in [("relay system.exit", 5, ""), ("relay system.exit", 4, "<- M3"), ("", 5, "<- M3")]
     {
         after_a_sighting(&format!(
-            "relay system.boot
-            pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
+            "pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
             relay relay.hidden did=anna commit=11
             {restart}
             relay intake.numbers_skipped server=https://pds-0.test first=3 last={last}
