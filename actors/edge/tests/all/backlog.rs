@@ -114,15 +114,12 @@ fn an_error_and_a_crash_at_every_effect_of_a_spill_lose_nothing() {
 }
 
 #[test]
-fn a_record_that_a_crash_leaves_in_the_backlog_and_in_staging_counts_once() {
-    let mut rig = rig();
-    rig.accept_up_to(2);
-    pass(&mut rig, 0);
+fn a_record_that_a_crash_leaves_in_the_backlog_and_in_the_active_log_counts_once() {
     for cut in 0..30 {
-        let mut rig = Rig::off(plan(Config { segment_bytes: 45, ..config(&[]) }), rig.world.disk.clone());
-        rig.boot().unwrap();
+        let mut rig = rig();
+        rig.accept_up_to(4);
         rig.world.disk.fuel = Some(cut);
-        rig.ingest(3);
+        rig.ingest(5);
         rig.world.disk.relieve();
         rig.boot().unwrap();
         let held = rig.ask(A, 0, Locate(Vec::new())).unwrap().total();
