@@ -162,7 +162,7 @@ doc: ## Builds the API documentation; a warning is an error.
 book: ## Builds the book into target/book; needs `cargo install mdbook` and Python 3.
 	mdbook build book
 
-picture: run ## Takes the README's screenshot of a report; needs Chromium.
+picture: run ## Takes the guide's screenshot of a report; needs Chromium.
 	chromium --headless $(if $(filter 0,$(shell id -u)),--no-sandbox) --disable-gpu --no-first-run --disable-background-networking \
 		--disable-component-update --disable-sync --hide-scrollbars --window-size=1400,900 --virtual-time-budget=1500 \
 		--screenshot=book/src/report.png "file://$(abspath $(TARGET))/demo/report.html"
