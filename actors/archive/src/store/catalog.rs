@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// How often a whole lookup is tried before its segment counts as lost. It also repeats each single read.
+/// How often a whole lookup is tried before its segment counts as lost. Within a try, each failed read is repeated too.
 const TRIES: usize = 3;
 
 /// All segments of a store, oldest first. Only the recently used ones are open.
@@ -22,7 +22,7 @@ pub struct Catalog {
     pub unindexed: BTreeSet<usize>,
     slots: Vec<Slot>,
     lost: BTreeMap<usize, Lost>,
-    /// The calls of [`Catalog::is_retry_due`] since a read last failed.
+    /// The calls of [`Catalog::is_retry_due`] since a segment was last lost.
     waited: u64,
     open: BTreeMap<usize, Opened>,
     /// The dictionaries that segments have used, with their lengths.

@@ -95,7 +95,7 @@ impl Store {
         if !self.catalog.is_retry_due() {
             return Ok(());
         }
-        // Wrong bytes cost a long read, so the first segment that still has them speaks for the others.
+        // Finding damage takes a long read. So once a segment is still damaged, older damaged ones wait for their turn.
         let mut is_damage_lasting = false;
         for index in self.catalog.quarantined().into_iter().rev() {
             let is_damaged = |store: &Store| matches!(store.catalog.why(index), Some(SegmentError::Damaged(_)));
