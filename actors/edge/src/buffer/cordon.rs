@@ -170,7 +170,6 @@ fn write_marker(marker: &str, disk: &mut Disk<'_>) -> Result<(), DiskError> {
 mod tests {
     use super::*;
     use crate::message::{Ingested, Record};
-    use crate::places::Places;
     use component::{Question, ReplyMessage, RequestMessage, Serving};
     use contract::cell::{Cell, blueprint};
     use contract::plan::Directory;
@@ -186,18 +185,7 @@ mod tests {
 
     #[test]
     fn a_cordoned_buffer_confirms_a_record_as_soon_as_it_is_delivered() {
-        let buffer = Arc::new(Config {
-            places: Places::of("edge-0"),
-            workers: vec![Directory::known(PEER)],
-            segment_bytes: 4_096,
-            record_bytes_max: 64,
-            records_max: 100,
-            volatile_max: 3,
-            batch_records: 2,
-            batch_bytes: 1_000,
-            gate_timeout: Duration::from_secs(1),
-            planted: crate::planted::Planted::default(),
-        });
+        let buffer = Arc::new(crate::testing::crash_points::buffer::config());
         let config = NodeConfig { buffer, cordon_for: Duration::from_secs(60), defects: Planted::default() };
         let host = &mut FakeHost::default();
         let cell = &mut *blueprint::<Serving<EdgeBuffer>>(Arc::new(config)).boot(host).unwrap();

@@ -51,7 +51,7 @@ pub struct Model {
     pass: Vec<u64>,
 }
 
-fn config() -> Config {
+pub(crate) fn config() -> Config {
     Config {
         places: Places::of("edge"),
         workers: Vec::new(),

@@ -6,7 +6,7 @@
 //! | [`BacklogFiles`] | the same buffer with a segment of one record: spill, delivery from the backlog, boot | the same |
 //! | [`LedgerFiles`] | [`crate::ledger`]: append, repair at boot | an applied record is found once, at its number (E2) |
 
-mod buffer;
+pub(crate) mod buffer;
 pub(crate) mod ledger;
 
 pub use buffer::{BacklogFiles, BufferFiles};
