@@ -69,8 +69,8 @@ pub struct Outlet {
     gone: u64,
     /// Consumers who have everything, and wait for more.
     waiting: Vec<Waiting>,
-    /// Connections that were up to date.
-    current: BTreeSet<u64>,
+    /// Connections that were up to date, each with its cursor at that time.
+    current: BTreeMap<u64, u64>,
     /// The size of `events`.
     bytes: usize,
     /// Numbers that were skipped after restores.
@@ -132,7 +132,7 @@ impl Outlet {
 
     /// The connections that have been up to date.
     pub(crate) fn connections(&self) -> BTreeSet<u64> {
-        self.current.clone()
+        self.current.keys().copied().collect()
     }
 
     fn trim(&mut self, config: &Config) {
@@ -159,14 +159,17 @@ impl Outlet {
             return call.reply(refusal("FutureCursor", cursor), ctx);
         }
         let behind = (self.events.len() - self.index_after(cursor)) as u64;
-        if behind > config.buffer && ask.question.server != FEED && self.current.remove(&connection) {
+        // A consumer that steps back is not slow. Over a real network, it makes a new connection for that.
+        let was_up_to_date = self.current.get(&connection).is_some_and(|&then| then <= cursor);
+        if behind > config.buffer && ask.question.server != FEED && was_up_to_date {
+            self.current.remove(&connection);
             ctx.mark(mark!("outlet.consumer_full", limit = "buffer"));
             return call.reply(refusal("ConsumerTooSlow", cursor), ctx);
         }
         if behind == 0 {
             self.waiting.retain(|waiting| waiting.call.id != call.id);
             self.waiting.push(Waiting { call, cursor });
-            self.current.insert(connection);
+            self.current.insert(connection, cursor);
             if self.current.len() > CONNECTIONS {
                 self.current.pop_first();
             }
