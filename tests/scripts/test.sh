@@ -13,19 +13,11 @@ export STORMPROOF_RESULTS=$target/results.tsv STORMPROOF_SKIPS=$target/skipped.t
 : >"$STORMPROOF_RESULTS"
 : >"$STORMPROOF_SKIPS"
 
-# The compiler's allocator is faster with huge pages, which many distributions give only on request. With one arena
-# that keeps its freed memory, Linux clears fewer of them.
-huge_pages=${MALLOC_CONF-thp:always,narenas:1,dirty_decay_ms:-1}
-
-profile=(--config "$PWD/tests/scripts/profile.toml")
-# These variables would replace the profile's flags, without which its levels are too slow.
-if [[ -v RUSTFLAGS || -v CARGO_ENCODED_RUSTFLAGS ]]; then
-    echo 'RUSTFLAGS is set, so the tests are built with full optimisation. Unset it for a shorter build.'
-    profile=()
-fi
+# The compiler's allocator is faster with huge pages, which many distributions give only on request.
+huge_pages=${MALLOC_CONF-thp:always,metadata_thp:always}
 
 # tests/unoptimised has the test programs of these crates.
-selection=("${profile[@]}" --workspace --locked --tests)
+selection=(--workspace --locked --tests)
 while read -r crate; do
     selection+=(--exclude "stormproof-$crate")
 done < <(sed -n 's|.* path = "\.\./\.\./[a-z]*/\([a-z]*\)/.*|\1|p' tests/unoptimised/Cargo.toml | sort -u)
@@ -46,7 +38,7 @@ run_lanes() {
 
 run_doc_tests() {
     local code=0 said=$target/doc-tests.txt
-    MALLOC_CONF=$huge_pages cargo test --quiet "${profile[@]}" --workspace --locked --doc --no-fail-fast >"$said" 2>&1 || code=$?
+    MALLOC_CONF=$huge_pages cargo test --quiet --workspace --locked --doc --no-fail-fast >"$said" 2>&1 || code=$?
     printf '%s\tdoc tests\t%s\n' $code "$(grep '^test result: ' "$said" | xargs)" >>"$STORMPROOF_RESULTS"
     if ((code == 0)); then
         echo 'ok      doc tests'
