@@ -11,6 +11,8 @@ use std::sync::Arc;
 
 /// Room for the other fields of a message.
 const FIELDS: usize = 64;
+/// The questions of a case with strikes. A busy host strikes late, and must still hit a conversation.
+const ENDLESS: u64 = u64::MAX;
 
 /// All promises.
 pub fn cases() -> Vec<Case> {
@@ -43,7 +45,7 @@ pub fn cases() -> Vec<Case> {
         },
         Case {
             promise: "after a cut, messages pass again",
-            nodes: vec![vec![asks(&[1, 2], 60)], vec![echo()], vec![echo()]],
+            nodes: vec![vec![asks(&[1, 2], ENDLESS)], vec![echo()], vec![echo()]],
             strikes: vec![
                 (10, Strike::Cut { node: 1, lasts: Duration::from_millis(300) }),
                 (30, Strike::Cut { node: 0, lasts: Duration::from_millis(300) }),
@@ -52,7 +54,7 @@ pub fn cases() -> Vec<Case> {
         },
         Case {
             promise: "a killed process starts again, with all that it has synced, and is reachable",
-            nodes: vec![vec![asks(&[1], 60)], vec![store(None)]],
+            nodes: vec![vec![asks(&[1], ENDLESS)], vec![store(None)]],
             strikes: vec![(10, Strike::Kill { node: 1 }), (30, Strike::Kill { node: 1 })],
             steps: 60,
         },

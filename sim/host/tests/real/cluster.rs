@@ -13,7 +13,7 @@ use host::{
     Assignment, Cluster, ClusterConfig, Injection, Limits, LinkFault, Outage, Planned, ProcessConfig, Seat, drive,
     identity, run_process,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
@@ -425,6 +425,36 @@ fn injections(case: &Case, injection: conformance::Strike) -> Vec<Injection> {
     }
 }
 
+/// Shows the marks one at a time, so that steps which precede a late strike do not count as recovery from it.
+fn run_case(case: &Case, cluster: &mut Cluster) {
+    let (mut run, mut known, mut unseen) = (conformance::Run::of(case), 0, VecDeque::new());
+    let mut read_marks = |cluster: &mut Cluster, unseen: &mut VecDeque<_>| {
+        cluster.poll().unwrap();
+        let marks = cluster.marks_after(known);
+        known += marks.len();
+        unseen.extend(marks);
+    };
+    loop {
+        match run.see(unseen.pop_front().as_slice()).unwrap() {
+            Next::Passed => break,
+            Next::Strike(strike) => {
+                for injection in injections(case, strike) {
+                    cluster.inject(injection).unwrap();
+                }
+                read_marks(cluster, &mut unseen);
+                unseen.retain(|seen| seen.mark.kind != "conformance.step");
+            }
+            Next::Wait if unseen.is_empty() => {
+                assert!(cluster.elapsed() < TIMEOUT, "not within {:?}: {}", TIMEOUT, case.promise);
+                std::thread::sleep(Duration::from_millis(2));
+                read_marks(cluster, &mut unseen);
+            }
+            Next::Wait => {}
+        }
+    }
+    assert_eq!(run.see(unseen.make_contiguous()), Ok(Next::Passed));
+}
+
 #[test]
 fn this_host_keeps_what_every_host_promises() {
     for (number, case) in conformance::cases().iter().enumerate() {
@@ -435,24 +465,7 @@ fn this_host_keeps_what_every_host_promises() {
         };
         let config = ClusterConfig { seats: case.processes().map(seat).collect(), ..config(&dir) };
         let mut cluster = Cluster::start(config, command(format!("{CASE}{number}"))).unwrap();
-        let (mut run, mut known) = (conformance::Run::of(case), 0);
-        loop {
-            let seen = cluster.marks_after(known);
-            known += seen.len();
-            match run.see(&seen).unwrap() {
-                Next::Passed => break,
-                Next::Strike(injection) => {
-                    for injection in injections(case, injection) {
-                        cluster.inject(injection).unwrap();
-                    }
-                }
-                Next::Wait => {
-                    assert!(cluster.elapsed() < TIMEOUT, "not within {:?}: {}", TIMEOUT, case.promise);
-                    cluster.poll().unwrap();
-                    std::thread::sleep(Duration::from_millis(2));
-                }
-            }
-        }
+        run_case(case, &mut cluster);
         let log = cluster.finish().unwrap();
         assert!(log.faults.iter().all(|tally| tally.fired > 0), "{:?}: {}", log.faults, case.promise);
     }
