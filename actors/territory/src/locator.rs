@@ -1,8 +1,9 @@
 //! Finds the host of a subgraph by asking one after the other. Those that do not have it say so at once.
 
+use crate::detour::{Detours, Relayable};
 use component::{Backoff, Ctx, Question, Reply, Service, To, once};
-use contract::Duration;
 use contract::calls::Retry;
+use contract::{Duration, Time};
 use std::collections::BTreeMap;
 
 /// How far the wait for one host grows: the default of the knob `longest`.
@@ -33,18 +34,52 @@ impl Locator {
         retry: &Retry,
         ctx: &mut Ctx<'_, S>,
     ) -> u64 {
-        assert!(!hosts.is_empty(), "there is a host to ask");
-        let next = self.next.entry(subgraph).or_default();
-        let place = std::mem::replace(next, (*next + 1) % (hosts.len() + 1));
-        if let Some(host) = hosts.get(place) {
-            return ctx.request(*host, question, once(self.backoff.timeout(retry.longest, ctx.now())));
+        match self.take_turn(subgraph, hosts.len()) {
+            Some(host) => ctx.request(hosts[host], question, self.attempt(retry, ctx.now())),
+            None => self.pause(hosts[0], question, retry, ctx),
         }
+    }
+
+    /// Like [`Locator::ask`], but also reaches a silent host through a manager.
+    pub(crate) fn ask_with<Q: Relayable, S: Service<Heard: From<Reply<Q>>>>(
+        &mut self,
+        detours: &mut Detours,
+        subgraph: u32,
+        hosts: &[To<Q>],
+        question: Q,
+        retry: &Retry,
+        ctx: &mut Ctx<'_, S>,
+    ) -> u64 {
+        match self.take_turn(subgraph, hosts.len()) {
+            Some(host) => detours.request(hosts, host, question, self.attempt(retry, ctx.now()), ctx),
+            None => self.pause(hosts[0], question, retry, ctx),
+        }
+    }
+
+    /// The host to ask; `None` after the last one.
+    fn take_turn(&mut self, subgraph: u32, hosts: usize) -> Option<usize> {
+        assert!(hosts > 0, "there is a host to ask");
+        let next = self.next.entry(subgraph).or_default();
+        Some(std::mem::replace(next, (*next + 1) % (hosts + 1))).filter(|host| *host < hosts)
+    }
+
+    fn attempt(&self, retry: &Retry, now: Time) -> Retry {
+        once(self.backoff.timeout(retry.longest, now))
+    }
+
+    /// Opens a request that is not sent, and so ends with the pause.
+    fn pause<Q: Question, S: Service<Heard: From<Reply<Q>>>>(
+        &mut self,
+        host: To<Q>,
+        question: Q,
+        retry: &Retry,
+        ctx: &mut Ctx<'_, S>,
+    ) -> u64 {
         // The right host may have replied too late.
         self.backoff.timed_out(ctx.now());
-        // A request that is not sent, and so ends with the pause.
-        let (pause, wait): (u64, Duration) = (ctx.random(), retry.first);
-        ctx.wait_on(pause, hosts[0], question, wait);
-        pause
+        let id = ctx.random();
+        ctx.wait_on(id, host, question, retry.first);
+        id
     }
 
     /// This host has the subgraph.

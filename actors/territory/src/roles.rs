@@ -1,5 +1,6 @@
 //! The roles that scenario files can name.
 
+use crate::detour::WithDetours;
 use crate::host::HostRole;
 use crate::hubs::broker::Broker;
 use crate::hubs::egress::Egress;
@@ -33,9 +34,11 @@ component::roles! {
     system "proxy": "caches the edges of supernodes, and serves reads in place of their hosts"
         core contract::plan::Core::AtLeast(1),
     {
-        "proxy" => Proxy,
+        "proxy" => WithDetours<Proxy>,
     }
-    system "observer": "watches the whole graph, and proposes edges between parts of it" { "observer" => Observer }
+    system "observer": "watches the whole graph, and proposes edges between parts of it" {
+        "observer" => WithDetours<Observer>,
+    }
     system "shadow": "repeats a territory's writes on a candidate log to measure it; one node for each territory" {
         "shadow" => Versioned<Shadow>,
     }
@@ -46,8 +49,8 @@ component::roles! {
         "reader"[readers = count(2, 0..=64, "readers")] => Reader,
     }
     client "territory_client": "clients who change subgraphs, and operators who move them" {
-        "client"[clients = count(2, 0..=64, "clients")] => Client<Random>,
-        "gardener"[gardeners = count(0, 0..=16, "clients that start sagas and set policies")] => Gardener,
+        "client"[clients = count(2, 0..=64, "clients")] => WithDetours<Client<Random>>,
+        "gardener"[gardeners = count(0, 0..=16, "clients that start sagas and set policies")] => WithDetours<Gardener>,
         "operator"[operators = count(1, 0..=16, "operators")] => Operator,
     }
     client "territory_check": "a command that waits until every territory is up, and reads the whole graph" only 1 node, {

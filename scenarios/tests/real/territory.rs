@@ -349,6 +349,21 @@ fn commands_say_what_is_wrong_and_what_to_do() {
     let status = setup.check(&["territory", "status"], 0);
     assert!(status.contains("territory-9") && status.contains("without a territory"), "{status}");
     an_export_is_imported_without_a_change(&setup);
+    commands_reach_silent_hosts_through_a_manager(&setup);
+}
+
+/// The commands get a cluster file in which no host answers. The nodes keep the true one.
+fn commands_reach_silent_hosts_through_a_manager(setup: &Running) {
+    let silent: Vec<_> = setup.nodes.iter().map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+    let text = std::fs::read_to_string(setup.folder.join("cluster.toml")).unwrap();
+    let mut silent = silent.iter().map(|listener| listener.local_addr().unwrap());
+    let cut = |line: &str| match line.split_once(" = ") {
+        Some((node, _)) if node.starts_with("territory-") => format!("{node} = \"{}\"\n", silent.next().unwrap()),
+        _ => format!("{line}\n"),
+    };
+    std::fs::write(setup.folder.join("cut.toml"), text.lines().map(cut).collect::<String>()).unwrap();
+    setup.expect("territory grow 7 11 --weight 2 --cluster cut.toml", 0, "the edge has grown");
+    setup.expect("territory query 7 --cluster cut.toml", 0, "7 -> 11\t2\n");
 }
 
 fn an_export_is_imported_without_a_change(setup: &Running) {

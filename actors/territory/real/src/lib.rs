@@ -33,6 +33,7 @@ pub mod kafka;
 mod loading;
 mod naming;
 pub mod plan;
+mod route;
 pub mod table;
 
 pub use client::{Cluster, ClusterError, Node};
@@ -55,12 +56,14 @@ use component::Question;
 use consensus::rcs::schema::keys;
 use contract::Duration;
 use contract::calls::Retry;
+use route::Route;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use territory::directory::End;
 use territory::event::{Change, by_subgraph};
 use territory::graph::subgraph_of;
 use territory::hubs::message::{Peek, Terminals};
+use territory::internal::Relayable;
 use territory::message::{Inspect, Mandate, Mandated, Ordain, Page, Read, Relocate, Reply, Request};
 use territory::observer::message::Look;
 use territory::shadow::message::Appraise;
@@ -81,6 +84,8 @@ const AGAIN: Retry = Retry { first: Duration::from_millis(100), longest: Duratio
 #[derive(Clone, Debug)]
 pub struct Graph {
     hosts: Vec<(Node, client::Client)>,
+    /// One for each host.
+    routes: Vec<Route>,
     each_proxy: Vec<(Node, client::Client)>,
     observer: Option<client::Client>,
     /// The shadows, if there are any.
@@ -113,12 +118,14 @@ impl Graph {
             let one = |node: &Node| (node.clone(), client::Client::new(&role.alone(node)));
             role.nodes().iter().map(one).collect::<Vec<_>>()
         };
+        let (hosts, managers) = (alone(&hosts), client::Client::new(&cluster.role("manager")?));
         Ok(Graph {
-            hosts: alone(&hosts),
+            routes: Route::to_each(&hosts, &managers),
+            hosts,
             each_proxy: cluster.role("proxy").as_ref().map_or_else(|_| Vec::new(), alone),
             observer: cluster.role("observer").ok().map(|observer| client::Client::new(&observer)),
             shadows: cluster.role("shadow").as_ref().map_or_else(|_| Vec::new(), alone),
-            managers: client::Client::new(&cluster.role("manager")?),
+            managers,
             proxies: cluster.role("proxy").ok().map(|proxies| client::Client::new(&proxies)),
             seen: Arc::default(),
             service: rcs::Client::unguarded(cluster)?,
@@ -393,7 +400,7 @@ impl Graph {
     }
 
     /// Asks the host of a subgraph, wherever that is, until `fits` says that it was the right one.
-    async fn at_host<Q: Question>(
+    async fn at_host<Q: Relayable>(
         &self,
         subgraph: u32,
         question: Q,
@@ -406,12 +413,12 @@ impl Graph {
             // Before each attempt, because the one before may have failed while the cluster was restored.
             naming::confirm(self, self.names).await?;
             let left = expires.saturating_duration_since(Instant::now());
-            let host = view.host_of(subgraph).and_then(|host| self.hosts.get(host as usize));
+            let host = view.host_of(subgraph).and_then(|host| self.hosts.iter().zip(&self.routes).nth(host as usize));
             let why = match host {
                 None => "it has no host".to_owned(),
-                Some((node, host)) => {
+                Some(((node, _), route)) => {
                     let retry = Retry { deadline: Some(NODE_TIMEOUT.min(left)), ..AGAIN };
-                    match host.ask(question.clone(), retry).await {
+                    match route.ask(&question, retry).await {
                         Ok(answer) if fits(&answer) => return Ok(answer),
                         Ok(_) => format!("{} does not have it", node.name),
                         Err(AskError::Unsendable(why)) => return Err(Error::Invalid(why)),

@@ -3,10 +3,12 @@
 //! Every manager relays, elected or not. It sends each request once, and leaves retries to the caller.
 
 use super::Manager;
+use crate::detour::{Relayable, Relayed};
 use crate::hubs::message::Barrier;
 use crate::message::{Feed, Fetch, Reply, Request};
-use component::{Call, Ctx, Question, To, once};
-use contract::mark;
+use component::{Call, Ctx, Question, ReplyMessage, Service, To, once};
+use contract::plan::Directory;
+use contract::{ProcessId, mark};
 use std::collections::BTreeMap;
 
 /// The callers of relayed requests, by the id of the manager's own request.
@@ -16,6 +18,8 @@ pub(super) struct Relays {
     barriers: BTreeMap<u64, Call<Barrier>>,
     pub requests: BTreeMap<u64, Call<Request>>,
     pub feeds: BTreeMap<u64, Call<Feed>>,
+    /// Those that [name their host](crate::detour), each with the id of its request.
+    detours: BTreeMap<u64, (ProcessId, u64)>,
 }
 
 impl Manager {
@@ -67,6 +71,33 @@ impl Manager {
         if self.is_leading() || reply != Reply::Elsewhere {
             call.reply(reply, ctx);
         }
+    }
+
+    pub(super) fn relay_to_host<Q: Relayable, S: Service<Heard: From<component::Reply<Q>>>>(
+        &mut self,
+        component::Request { call, question: Relayed { host, question } }: component::Request<Relayed<Q>>,
+        ctx: &mut Ctx<'_, S>,
+    ) {
+        if let Some(host) = self.config.peers.get(host as usize) {
+            let id = ctx.request(Directory::known(host.process()), question, once(self.config.host_timeout()));
+            self.relays.detours.insert(id, (call.reply_to().process(), call.id));
+        }
+    }
+
+    /// Returns the reply to a [`Relayed`] request. Its type is that of the host's own reply, for which the caller waits.
+    pub(super) fn return_from_host<Q: Relayable, S: Service>(
+        &mut self,
+        reply: component::Reply<Q>,
+        ctx: &mut Ctx<'_, S>,
+    ) {
+        if let (Some((caller, id)), Some(answer)) = (self.relays.detours.remove(&reply.id), reply.answer) {
+            ctx.send(Directory::known(caller), ReplyMessage::<Q> { id, answer });
+        }
+    }
+
+    /// Whether the manager has sent this request for a [`Relayed`] one.
+    pub(super) fn is_detour(&self, id: u64) -> bool {
+        self.relays.detours.contains_key(&id)
     }
 
     /// The host of a subgraph, or all hosts if this manager does not know it.

@@ -3,8 +3,10 @@
 use super::downtime::millis;
 use super::standby::{Route, Standby};
 use super::{Config, Heard, Manager, Timer};
+use crate::detour::Relayed;
 use crate::hubs::message::{Barrier, Pulse};
-use crate::message::{Feed, Fetch, Ordain, Order, Relocate, Request};
+use crate::message::{Feed, Fetch, Mandate, Ordain, Order, Read, Relocate, Request};
+use crate::observer::message::Survey;
 use crate::planted::storage;
 use crate::shadow::message::Appraise;
 use crate::upgrade::{FORMAT, Format, FullOrder};
@@ -77,6 +79,13 @@ component::hears! {
         Fed(Reply<Feed>),
         Relocated(Reply<Relocate>),
         Ordained(Reply<Ordain>),
+        RelayedRequest(component::Request<Relayed<Request>>),
+        RelayedRead(component::Request<Relayed<Read>>),
+        RelayedMandate(component::Request<Relayed<Mandate>>),
+        RelayedSurvey(component::Request<Relayed<Survey>>),
+        Page(Reply<Read>),
+        Mandated(Reply<Mandate>),
+        Seen(Reply<Survey>),
         Reported(Reply<Order>),
         Relocate(component::Request<Relocate>),
         Ordain(component::Request<Ordain>),
@@ -120,6 +129,7 @@ impl Service for ManagerRole {
 
     fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let is_standby = !self.manager.is_leading();
+        let is_detour = matches!(&input, Input::Replied(reply) if self.manager.is_detour(reply.id));
         let mut forward = |heard| self.manager.hear(heard, &mut ctx.lend());
         match input {
             Input::Format(answer) => self.on_format(&answer, ctx),
@@ -142,6 +152,14 @@ impl Service for ManagerRole {
             Input::Ordain(ask) if is_standby => self.policies.refuse_or_relay(&ask, &self.settings.route(), ctx),
             Input::Relocated(reply) => self.relocations.on_reply(reply, ctx),
             Input::Ordained(reply) => self.policies.on_reply(reply, ctx),
+            Input::RelayedRequest(ask) => self.manager.relay_to_host(ask, ctx),
+            Input::RelayedRead(ask) => self.manager.relay_to_host(ask, ctx),
+            Input::RelayedMandate(ask) => self.manager.relay_to_host(ask, ctx),
+            Input::RelayedSurvey(ask) => self.manager.relay_to_host(ask, ctx),
+            Input::Replied(reply) if is_detour => self.manager.return_from_host(reply, ctx),
+            Input::Page(reply) => self.manager.return_from_host(reply, ctx),
+            Input::Mandated(reply) => self.manager.return_from_host(reply, ctx),
+            Input::Seen(reply) => self.manager.return_from_host(reply, ctx),
             Input::Reported(it) => forward(Heard::Reported(it))?,
             Input::Relocate(it) => forward(it.into())?,
             Input::Ordain(it) => forward(it.into())?,

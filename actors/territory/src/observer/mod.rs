@@ -14,6 +14,7 @@ pub mod message;
 pub mod model;
 pub mod sketch;
 
+use crate::detour::{AsksHosts, Detours};
 use crate::fact::Fact;
 use crate::graph::{Edge, subgraph_of};
 use crate::locator::Locator;
@@ -70,6 +71,7 @@ pub struct Observer {
     /// Proposed edges, by the name of the part that they connect.
     wants: BTreeMap<u32, Mandate>,
     locator: Locator,
+    detours: Detours,
 }
 
 impl Service for Observer {
@@ -87,25 +89,29 @@ impl Service for Observer {
             apart: None,
             wants: BTreeMap::new(),
             locator: Locator::default(),
+            detours: Detours::default(),
             config: Arc::clone(config),
         })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Seen(Reply { id, to, answer, .. }) => {
-                let asked = self.asked.remove(&id);
-                if let Some((asked, seen)) = asked.zip(answer.flatten()) {
-                    self.learn(asked, to, seen);
+            Heard::Seen(reply) => {
+                self.detours.observe(&reply, ctx);
+                let asked = self.asked.remove(&reply.id);
+                if let Some((asked, seen)) = asked.zip(reply.answer.flatten()) {
+                    self.learn(asked, reply.to, seen);
                 }
             }
-            Heard::Grown(Reply { question, answer, to, .. }) => {
+            Heard::Grown(reply) => {
+                self.detours.observe(&reply, ctx);
+                let Reply { question, answer, to, .. } = reply;
                 if !matches!(answer, None | Some(Mandated::Elsewhere)) {
                     self.locator.found(question.subgraph, &self.config.growers, to);
                     // If it has not grown, the next look leads to another one.
                     self.wants.retain(|_, wanted| wanted.id != question.id);
                 } else if self.wants.values().any(|wanted| wanted.id == question.id) {
-                    self.locator.ask(question.subgraph, &self.config.growers, question, &self.config.retry, ctx);
+                    self.grow(question, ctx);
                 }
             }
             Heard::Look(Request { call, .. }) => {
@@ -118,13 +124,19 @@ impl Service for Observer {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.look(ctx);
         let known = self.model.known();
-        for (host, after) in self.config.hosts.iter().zip(&self.turns) {
+        for (host, after) in self.turns.iter().enumerate() {
             let question = Survey { known: known.clone(), after: *after };
-            let id = ctx.request(*host, question, once(2 * self.config.look_every));
+            let id = self.detours.request(&self.config.hosts, host, question, once(2 * self.config.look_every), ctx);
             self.asked.insert(id, ctx.now());
         }
         ctx.set_timer_about((), self.config.look_every);
         Ok(())
+    }
+}
+
+impl AsksHosts for Observer {
+    fn detours(&mut self) -> &mut Detours {
+        &mut self.detours
     }
 }
 
@@ -206,7 +218,12 @@ impl Observer {
         ctx.emit(Fact::Proposed { growth: mandate.id, from, to, size: fragment.size });
         self.wants.insert(name, mandate);
         if self.config.repairs {
-            self.locator.ask(subgraph, &self.config.growers, mandate, &self.config.retry, ctx);
+            self.grow(mandate, ctx);
         }
+    }
+
+    fn grow(&mut self, mandate: Mandate, ctx: &mut Ctx<'_, Self>) {
+        let Config { growers, retry, .. } = &*self.config;
+        self.locator.ask_with(&mut self.detours, mandate.subgraph, growers, mandate, retry, ctx);
     }
 }

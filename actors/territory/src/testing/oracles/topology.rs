@@ -3,7 +3,7 @@
 //! - **O1** If the graph has not changed for as long as the observer's picture may be old, the picture is exact. A host that was replaced
 //!   may not know that yet, so nothing is compared for a while after a territory has got another one.
 //! - **O2** If the graph has been in several parts for ten seconds, and the observer knows it, an edge is proposed. In the end, the
-//!   graph is in one part, unless the observer does not reach some host, or has tried every vertex and the policy allows no edge.
+//!   graph is in one part, unless the observer has tried every vertex and the policy allows no edge.
 
 use crate::fact::Fact;
 use crate::testing::oracles::decay::splitmix64;
@@ -37,8 +37,6 @@ pub struct Topology {
     /// The observer, and when it was heard last.
     observer: Option<ProcessId>,
     heard: Time,
-    /// Whether its last picture was not older than ten seconds.
-    can_see: bool,
     /// The target of each proposed edge, until it is asked for a synapse.
     targets: BTreeMap<u64, u32>,
     /// The vertices that have refused a proposed edge under the current policy.
@@ -146,7 +144,6 @@ impl Oracle for Topology {
                 }
                 self.surveyed += 1;
                 self.observer = Some(seen.process);
-                self.can_see = u128::from(age_ms) < LASTS.as_millis();
                 let is_settled = self.replaced.is_none_or(|at| seen.at.since(at) > UNNOTICED)
                     && self.lasts.iter().all(|(territory, last)| self.hosts[territory].1 == *last);
                 if is_settled && seen.at.since(self.changed).as_millis() > u128::from(age_ms) {
@@ -165,7 +162,7 @@ impl Oracle for Topology {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let parts = if self.can_see && !self.is_saturated() { self.truth().0 } else { 1 };
+        let parts = if self.observer.is_some() && !self.is_saturated() { self.truth().0 } else { 1 };
         (parts > 1).then(|| format!("the graph is in {parts} parts"))
     }
 

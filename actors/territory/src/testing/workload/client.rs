@@ -1,6 +1,7 @@
 //! A client: imports a graph, changes random edges one after the other, and reads. It finds the host of a subgraph in the
 //! routing service.
 
+use crate::detour::{AsksHosts, Detours};
 use crate::event::{Change, Edit, Weight, by_subgraph};
 use crate::fact::Fact;
 use crate::graph::{Draw, Edge, hub, subgraph_of};
@@ -86,6 +87,7 @@ pub struct Client<S = Random> {
     done: u64,
     open: Option<Open>,
     backoff: Backoff,
+    detours: Detours,
     source: PhantomData<S>,
 }
 
@@ -139,6 +141,7 @@ impl<S: Source> Service for Client<S> {
             done,
             open: None,
             backoff: Backoff::default(),
+            detours: Detours::default(),
             source: PhantomData,
         };
         ctx.set_timer_about((), client.config.rate);
@@ -161,6 +164,12 @@ impl<S: Source> Service for Client<S> {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.go_on(ctx);
         Ok(())
+    }
+}
+
+impl<S: Source> AsksHosts for Client<S> {
+    fn detours(&mut self) -> &mut Detours {
+        &mut self.detours
     }
 }
 
@@ -237,10 +246,10 @@ impl<S: Source> Client<S> {
         let retry = self.backoff.retry(service.retry, ctx.now());
         match (&self.open, host) {
             (Some(Open::Request(open)), Some(host)) if host < hosts.len() => {
-                _ = ctx.request(hosts[host], open.clone(), retry);
+                _ = self.detours.request(hosts, host, open.clone(), retry, ctx);
             }
             (Some(Open::Read(open, _)), Some(host)) if host < hosts.len() => {
-                _ = ctx.request(readers[host], *open, retry);
+                _ = self.detours.request(readers, host, *open, retry, ctx);
             }
             _ => {
                 let listing = view::listing();
@@ -268,6 +277,7 @@ impl<S: Source> Client<S> {
 
     fn on_reply(&mut self, answer: &component::Reply<Request>, ctx: &mut Ctx<'_, Self>) {
         self.backoff.observe(answer, ctx.now());
+        self.detours.observe(answer, ctx);
         let Some(Open::Request(open)) = &self.open else { return };
         if *open != answer.question {
             return;
@@ -296,6 +306,7 @@ impl<S: Source> Client<S> {
 
     fn on_page(&mut self, answer: component::Reply<Read>, ctx: &mut Ctx<'_, Self>) {
         self.backoff.observe(&answer, ctx.now());
+        self.detours.observe(&answer, ctx);
         let Some(Open::Read(read, before)) = self.open else { return };
         if read != answer.question {
             return;

@@ -1,5 +1,6 @@
 //! A gardener: wants edges to grow between random vertices, and new policies now and then. Some of those are invalid.
 
+use crate::detour::{AsksHosts, Detours};
 use crate::graph::{Edge, hub, subgraph_of};
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated, Ordain};
@@ -41,6 +42,7 @@ pub struct Gardener {
     done: u64,
     wants: Option<Mandate>,
     locator: Locator,
+    detours: Detours,
     /// The elected manager, under 0.
     managers: Locator,
 }
@@ -58,11 +60,15 @@ impl Service for Gardener {
             done: 0,
             wants: None,
             locator: Locator::default(),
+            detours: Detours::default(),
             managers: Locator::default(),
         })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if let Heard::Grown(reply) = &heard {
+            self.detours.observe(reply, ctx);
+        }
         match heard {
             Heard::Ordained(Reply { question, answer, .. }) => {
                 if answer.flatten().is_none() {
@@ -122,11 +128,17 @@ impl Service for Gardener {
     }
 }
 
+impl AsksHosts for Gardener {
+    fn detours(&mut self) -> &mut Detours {
+        &mut self.detours
+    }
+}
+
 impl Gardener {
     fn ask(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(wants) = self.wants else { return };
         // A growth may take longer than a request.
-        self.locator.ask(wants.subgraph, &self.config.hosts, wants, &self.config.retry, ctx);
+        self.locator.ask_with(&mut self.detours, wants.subgraph, &self.config.hosts, wants, &self.config.retry, ctx);
     }
 
     fn ordain(&mut self, question: Ordain, ctx: &mut Ctx<'_, Self>) {

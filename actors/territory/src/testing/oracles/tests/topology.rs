@@ -56,6 +56,14 @@ fn an_edge_is_proposed_for_a_graph_in_parts() {
 }
 
 #[test]
+fn an_observer_that_has_lost_sight_of_a_host_still_owes_a_connected_graph() {
+    topology(
+        "observer territory.surveyed components=1 crossing=0 age_ms=60000 growing=0
+        pending the graph is in 2 parts",
+    );
+}
+
+#[test]
 fn a_graph_may_stay_in_parts_only_if_every_vertex_is_full() {
     let vertices = (0..2).flat_map(|subgraph| (1..1_000).filter(move |it| subgraph_of(*it, 2) == subgraph).take(2));
     let refusal = |(growth, to)| {
