@@ -27,6 +27,8 @@ pub(super) struct Maintenance {
     pub indexing: Indexing,
     /// The cost of sealing the messages that were taken since the last step.
     pub new_work: usize,
+    /// The last retry has left out the damaged segments before this one.
+    untried_before: usize,
     /// Whether the last step ran out of budget.
     is_unfinished: bool,
 }
@@ -84,9 +86,15 @@ impl Store {
         Ok(self.news())
     }
 
-    /// Does the part of [`Store::tend`] that must go on while no message arrives.
+    /// Does the part of [`Store::tend`] that must go on while no message arrives, and tries one segment that a retry left out.
     pub(crate) fn tend_quarantine(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
-        self.read_again(disk)?;
+        let untried = self.catalog.quarantined().into_iter().rfind(|index| *index < self.maintenance.untried_before);
+        if let Some(index) = untried {
+            self.maintenance.untried_before = index;
+            self.reinstate(index, disk)?;
+        } else {
+            self.read_again(disk)?;
+        }
         Ok(self.news())
     }
 
@@ -95,15 +103,16 @@ impl Store {
         if !self.catalog.is_retry_due() {
             return Ok(());
         }
-        // Finding damage takes a long read. So once a segment is still damaged, older damaged ones wait for their turn.
-        let mut is_damage_lasting = false;
+        // Finding damage takes a long read. So once a segment is still damaged, older damaged ones are tried one by one.
+        let mut still_damaged = None;
         for index in self.catalog.quarantined().into_iter().rev() {
             let is_damaged = |store: &Store| matches!(store.catalog.why(index), Some(SegmentError::Damaged(_)));
-            if !(is_damage_lasting && is_damaged(self)) {
+            if !(still_damaged.is_some() && is_damaged(self)) {
                 self.reinstate(index, disk)?;
-                is_damage_lasting |= is_damaged(self);
+                still_damaged = still_damaged.or(is_damaged(self).then_some(index));
             }
         }
+        self.maintenance.untried_before = still_damaged.unwrap_or(0);
         Ok(())
     }
 }

@@ -173,6 +173,21 @@ fn a_damaged_merged_file_comes_back_without_what_was_deleted_meanwhile() {
 }
 
 #[test]
+fn an_idle_archive_gets_a_segment_back_although_newer_ones_stay_damaged() {
+    let (_, mut fake) = archive(3);
+    let manifests = files(&fake, ".manifest");
+    let flip = |fake: &mut FakeDisk, file: &str| fake.change(file, |bytes| bytes[20] ^= 1);
+    manifests.iter().for_each(|file| flip(&mut fake, file));
+    let mut store = open(&mut fake).unwrap();
+    assert_eq!((visible(&mut store, &mut fake), store.catalog.quarantined()), (vec![], vec![0, 1, 2]));
+    flip(&mut fake, &manifests[0]);
+    for _ in 0..8 {
+        store.tend_quarantine(&mut Disk::new(&mut fake)).unwrap();
+    }
+    assert_eq!(store.catalog.quarantined(), [1, 2]);
+}
+
+#[test]
 fn missing_segment_files_are_reported_and_come_back_without_what_was_deleted_meanwhile() {
     let (_, start) = archive(3);
     let cases = [
