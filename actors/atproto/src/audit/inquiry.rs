@@ -121,6 +121,8 @@ impl Auditor {
             && let Some(position) = find_redated(&self.state, open)
         {
             self.apply(Change::Redated { id, position });
+        } else if inquiry.reason.as_deref() == Some(UNKNOWN) {
+            self.give_up(id, "unknown", ctx);
         } else if let Some(verdict) = verdict_by_reason(&event.kind, inquiry.reason.as_deref()) {
             self.judge(id, verdict, ctx);
         } else if inquiry.is_by_account && was_reinstated(&self.state, open) {
@@ -222,7 +224,7 @@ fn verdict_by_reason(kind: &Kind, reason: Option<&str>) -> Option<Verdict> {
     match (kind, reason) {
         (_, Some(THROTTLED)) => Some(Verdict::Throttled),
         // An `#identity` is a hint that any server may send, and no relay promises to pass on every one.
-        (_, Some(UNKNOWN)) | (Kind::Identity { .. }, None) => Some(Verdict::Unverifiable),
+        (Kind::Identity { .. }, None) => Some(Verdict::Unverifiable),
         // A status that the relay has from the server is no reason to keep a change of that status from consumers.
         (Kind::Account { .. }, Some("deleted" | "deactivated")) | (_, None) => None,
         (Kind::Account { status, .. }, _) if status.as_deref() == reason => None,

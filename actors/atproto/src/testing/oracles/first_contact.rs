@@ -1,5 +1,6 @@
 //! The oracle `streams` as scenarios get it: the mesh owes no commit that had left its server's window before the mesh
-//! first asked for it. That needs more facts than the released [`Streams`] can read.
+//! asked for it, and nobody owes one whose server would not say that its account is active. That needs more facts than
+//! the released [`Streams`] can read.
 
 use super::streams::Streams;
 use crate::fact::Fact;
@@ -7,13 +8,15 @@ use crate::testing::server::address;
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
 use contract::{Mark, Observed, ProcessId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 component::facts! {
     pub(crate) enum Contact {
-        /// A consumer asks for everything, but the events up to this one have left the window during the run.
-        Expired { server: u32, seq: u64 } = "server.expired",
         JoinedLate { server: String } = "intake.joined_late",
+        LeftWindow { server: u32, seq: u64 } = "server.left_window",
+        EventsLost { server: String, why: String } = "intake.events_lost",
+        /// A consumer has asked whether an active account is active, and its server has not said so.
+        StatusWithheld { server: String, did: String } = "server.status_withheld",
     }
 }
 
@@ -49,6 +52,8 @@ pub(crate) struct SinceFirstContact {
     late: Vec<(ProcessId, u32, u64)>,
     /// The mesh's process, once it has dealt with a commit.
     mesh: Option<ProcessId>,
+    /// The servers that have withheld a status, each with the account.
+    withheld: BTreeSet<(String, String)>,
 }
 
 impl Oracle for SinceFirstContact {
@@ -63,11 +68,20 @@ impl Oracle for SinceFirstContact {
                 if matches!(&fact, Fact::Seen { .. }) || matches!(&fact, Fact::Refused { by, .. } if by == "mesh") {
                     self.mesh = Some(seen.process);
                 }
-                self.streams.see(fact, seen)?;
+                match fact {
+                    Fact::Refused { by, server, did, commit, why, .. }
+                        if why == "inactive" && self.withheld.contains(&(server.clone(), did.clone())) =>
+                    {
+                        self.streams.accept_refusal(&by, &server, commit);
+                    }
+                    fact => self.streams.see(fact, seen)?,
+                }
             }
-            AnyFact::Contact(Contact::Expired { server, seq }) => _ = self.expired.insert(server, seq),
-            AnyFact::Contact(Contact::JoinedLate { server: joined }) => {
-                let expired = self.expired.iter().find(|(server, _)| address(**server) == joined);
+            AnyFact::Contact(Contact::StatusWithheld { server, did }) => _ = self.withheld.insert((server, did)),
+            AnyFact::Contact(Contact::LeftWindow { server, seq }) => _ = self.expired.insert(server, seq),
+            AnyFact::Contact(Contact::EventsLost { why, .. }) if why != "OutdatedCursor" => {}
+            AnyFact::Contact(Contact::JoinedLate { server: from } | Contact::EventsLost { server: from, .. }) => {
+                let expired = self.expired.iter().find(|(server, _)| address(**server) == from);
                 self.late.extend(expired.map(|(server, seq)| (seen.process, *server, *seq)));
             }
         }

@@ -138,10 +138,15 @@ impl Streams {
             "signature" | "server" => {}
             _ => return broken("K2", "a right commit is called invalid"),
         }
-        if by == "mesh" && is_original {
+        self.accept_refusal(by, from, commit);
+        Ok(())
+    }
+
+    /// A commit was rightly refused on the stream `from`. If the mesh refused it on its sender's stream, it is no longer awaited.
+    pub(super) fn accept_refusal(&mut self, by: &str, from: &str, commit: u64) {
+        if by == "mesh" && self.sent.get(&commit).is_some_and(|sent| from == address(sent.server)) {
             self.missing.remove(&commit);
         }
-        Ok(())
     }
 }
 

@@ -15,7 +15,7 @@ use crate::wire::car::write_car;
 use crate::wire::frame::{AccountEvent, COMMIT_BLOCKS_BYTES_MAX, CommitEvent, IdentityEvent};
 use crate::wire::{Blocks, Cid, Frame};
 use component::{Ctx, Request};
-use contract::{Blob, Duration, Halt, Time};
+use contract::{Blob, Duration, Halt, Time, mark};
 use std::collections::BTreeSet;
 
 /// An event that will be lost is numbered downwards from here. No later one catches up with it, so a consumer that has seen it
@@ -35,6 +35,8 @@ pub(super) struct Faults {
     pub(super) expiring: u64,
     /// The commits that were sent while their accounts were inactive.
     pub(super) careless: BTreeSet<u64>,
+    /// The accounts of those commits.
+    pub(super) careless_accounts: BTreeSet<String>,
     /// Whether the next event is left out silently.
     pub(super) is_omitting: bool,
     /// How many of the next HTTP responses are errors, cut off or forged.
@@ -138,7 +140,7 @@ impl ServerV2 {
             if self.past.awaits_commit {
                 self.past.awaits_commit = !matches!(Frame::decode(&message), Ok(Frame::Commit(_)));
             }
-            return self.outlet.add(seq, message, &self.config.outlet);
+            return self.add_to_window(seq, message, ctx);
         }
         let server = address(self.config.index);
         if let Ok(Frame::Commit(event)) = Frame::decode(&message) {
@@ -147,7 +149,16 @@ impl ServerV2 {
         if !is_omitted {
             self.faults.expiring -= 1;
             ctx.emit(Fact::WentBack { server });
-            self.outlet.add(seq, outlet::outdated(outlet::TOO_OLD), &self.config.outlet);
+            self.add_to_window(seq, outlet::outdated(outlet::TOO_OLD), ctx);
+        }
+    }
+
+    /// Also tells the oracle which events no consumer can get any more.
+    fn add_to_window(&mut self, seq: u64, message: Blob, ctx: &mut Ctx<'_, Self>) {
+        let gone = self.outlet.gone();
+        self.outlet.add(seq, message, &self.config.outlet);
+        if self.outlet.gone() > gone {
+            ctx.mark(mark!("server.left_window", server = self.config.index, seq = self.outlet.gone()));
         }
     }
 
@@ -249,10 +260,18 @@ impl ServerV2 {
         }
     }
 
-    /// A server that sends commits of inactive accounts does not say: after a reactivation, it would vouch for them.
+    /// After a commit of an inactive account, the server does not say: once the account is active, it would vouch for that commit.
     pub(super) fn status(&self, request: StatusRequest<'_>, ctx: &mut Ctx<'_, Self>) -> Batch {
         let is_active = self.accounts.get(request.did).is_some_and(|account| account.status == Status::Active);
-        let reply = request.reply(is_active && self.config.forged == 0, &date(ctx));
+        let is_withheld = is_active && self.faults.careless_accounts.contains(request.did);
+        if is_withheld {
+            ctx.mark(mark!(
+                "server.status_withheld",
+                server = address(self.config.index),
+                did = request.did.to_owned()
+            ));
+        }
+        let reply = request.reply(is_active && !is_withheld, &date(ctx));
         let events = reply.messages.iter().filter_map(|message| Frame::decode(message).ok());
         for event in events {
             self.report(&event, 0, ctx);

@@ -373,6 +373,7 @@ impl ServerV2 {
                 if !is_known {
                     if self.account(event.repo).status == Status::Deactivated {
                         self.faults.careless.insert(commit);
+                        self.faults.careless_accounts.insert(did.clone());
                     }
                     ctx.emit(Fact::Forged { server, seq, did, commit });
                 }

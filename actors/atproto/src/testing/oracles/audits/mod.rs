@@ -2,8 +2,8 @@
 //!
 //! - What is called hidden, the relay had hidden by then.
 //! - What was hidden is called hidden, unless the audit could not know it: because the commit fell into a gap in the relay's
-//!   stream, because the server has removed it, or because the relay may have refused it after a change of key or server.
-//!   Nor can it know that the relay will hide a commit whose number the server had skipped.
+//!   stream, because it left the server's window or was removed from it, or because the relay may have refused it after a
+//!   change of key or server. Nor can it know that the relay will hide a commit whose number the server had skipped.
 //! - What the relay does not pass on by its policy is called that.
 //! - A restart excuses nothing, and takes no finding back.
 //! - Every commit that the mesh has seen gets a verdict.

@@ -16,7 +16,7 @@ pub(crate) struct StrictAudits {
     audits: Audits,
     /// By the server's address.
     skipped: BTreeMap<String, Vec<RangeInclusive<u64>>>,
-    /// The last event that a server has called expired, by its address.
+    /// The last event that has left a server's window, by its address.
     expired: BTreeMap<String, u64>,
     /// Commits that a server sent with a skipped number, after it had gone back.
     late: BTreeSet<u64>,
@@ -37,19 +37,20 @@ pub(crate) struct StrictAudits {
 }
 
 impl StrictAudits {
-    fn was_skipped(&self, server: u32, seq: u64) -> bool {
-        self.skipped.get(&address(server)).is_some_and(|all| all.iter().any(|numbers| numbers.contains(&seq)))
+    fn was_skipped(&self, server: &str, seq: u64) -> bool {
+        self.skipped.get(server).is_some_and(|all| all.iter().any(|numbers| numbers.contains(&seq)))
     }
 
-    /// A skipped commit can still be hidden: before a restart, or in a later `#sync` that repeats it.
+    /// Whether the relay has asked for an event too late. It can still hide its commit: in a `#sync` that repeats it, or
+    /// before it reads that part of the stream again.
+    fn was_missed(&self, server: &str, seq: u64) -> bool {
+        self.was_skipped(server, seq) && self.expired.get(server).is_some_and(|last| seq <= *last)
+    }
+
+    /// After a restart, the relay may skip a commit that it had hidden.
     fn see_skipped(&mut self, server: String, numbers: RangeInclusive<u64>) {
-        let expired = self.expired.get(&server).copied().unwrap_or(0);
         for (commit, (sender, seq)) in &self.senders {
-            let is_credible = if self.audits.hidden.contains(commit) {
-                self.hidden_earlier.contains(commit)
-            } else {
-                *seq <= expired
-            };
+            let is_credible = self.hidden_earlier.contains(commit);
             if *sender == server && numbers.contains(seq) && is_credible && !self.audits.verdicts.contains_key(commit) {
                 self.audits.unread.insert(*commit);
             }
@@ -60,7 +61,7 @@ impl StrictAudits {
     fn see_detail(&mut self, detail: Detail, seen: &Observed) -> Result<(), Violation> {
         match detail {
             Detail::Numbers { server, first, last } => self.see_skipped(server, first..=last),
-            Detail::Expired { server, seq } => _ = self.expired.insert(address(server), seq),
+            Detail::LeftWindow { server, seq } => _ = self.expired.insert(address(server), seq),
             Detail::BaseWanted { server } => self.gaps.want_base(server),
             Detail::Base { server, seq, gap } => {
                 self.auditor = Some(seen.process);
@@ -72,6 +73,7 @@ impl StrictAudits {
                     "gap" => self.audits.has_gap && self.gaps.contains(&(server, gap), seq, commit),
                     "refused" => self.audits.has_changed(commit) && self.refusals.contains(&(server, seq)),
                     "identity" => self.audits.has_changed(commit),
+                    "unknown" => self.was_missed(&server, seq),
                     _ => false,
                 };
                 if is_true {
@@ -113,7 +115,7 @@ impl StrictAudits {
 component::facts! {
     pub(crate) enum Detail {
         Numbers { server: String, first: u64, last: u64 } = "intake.numbers_skipped",
-        Expired { server: u32, seq: u64 } = "server.expired",
+        LeftWindow { server: u32, seq: u64 } = "server.left_window",
         BaseWanted { server: String } = "audit.base_wanted",
         Base { server: String, seq: u64, gap: u64 } = "audit.base",
         Refusal { server: String, seq: u64 } = "relay.refusal_admitted",
@@ -163,7 +165,7 @@ impl Oracle for StrictAudits {
         match &fact {
             Fact::Sent { server, seq, commit, .. } => {
                 self.senders.insert(*commit, (address(*server), *seq));
-                if self.was_skipped(*server, *seq) {
+                if self.was_skipped(&address(*server), *seq) {
                     self.late.insert(*commit);
                 }
             }

@@ -121,12 +121,13 @@ fn a_hidden_commit_is_unverifiable_if_it_has_expired_when_the_restarted_relay_re
 
 #[test]
 fn a_commit_that_has_expired_unread_is_unverifiable_although_its_sync_is_hidden() {
-    for (expired, outcome) in [(5, ""), (4, "<- M3")] {
+    for (expired, skipped, outcome) in [(5, 5, ""), (4, 5, "<- M3"), (5, 4, "<- M3")] {
         after_a_sighting(&format!(
             "pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
-            pds server.expired server=0 seq={expired}
-            relay intake.numbers_skipped server=https://pds-0.test first=1 last=5
+            pds server.left_window server=0 seq={expired}
+            relay intake.numbers_skipped server=https://pds-0.test first=1 last={skipped}
             relay relay.hidden did=anna commit=11
+            audit audit.excuse commit=11 why=unknown server=https://pds-0.test seq=5 gap=0
             audit audit.verdict commit=11 verdict=unverifiable after_us=5
             finish {outcome}"
         ));

@@ -43,16 +43,38 @@ fn an_account_that_has_moved_is_known_from_its_new_server() {
 }
 
 #[test]
-fn the_mesh_owes_every_commit_but_those_that_expired_before_its_first_contact() {
+fn the_mesh_owes_every_commit_but_those_that_expired_before_it_asked() {
     let missing = "1 commits have not reached the mesh";
-    for (consumer, expired, pending) in [("mesh", 3, "nothing"), ("mesh", 2, missing), ("relay", 3, missing)] {
+    for (report, expired, pending) in [
+        ("mesh intake.joined_late", 3, "nothing"),
+        ("mesh intake.joined_late", 2, missing),
+        ("relay intake.joined_late", 3, missing),
+        ("mesh intake.events_lost why=OutdatedCursor", 3, "nothing"),
+        ("mesh intake.events_lost why=OutdatedCursor", 2, missing),
+        ("mesh intake.events_lost why=FutureCursor", 3, missing),
+        ("relay intake.events_lost why=OutdatedCursor", 3, missing),
+    ] {
         let history = format!(
             "{START}
-            pds0 server.expired server=0 seq={expired}
-            {consumer} intake.joined_late server=https://pds-0.test
+            pds0 server.left_window server=0 seq={expired}
+            {report} server=https://pds-0.test
             mesh mesh.seen number=1 did=anna rev=r2 commit=12
             pending {pending}"
         );
+        check(oracle::<SinceFirstContact>(), &history);
+    }
+}
+
+#[test]
+fn an_active_account_may_count_as_inactive_only_if_its_server_withholds_the_status() {
+    let refused = "mesh intake.refused by=mesh server=https://pds-0.test did=anna rev=r1 commit=11 why=";
+    for (withheld, outcome) in [
+        ("server=https://pds-0.test did=anna", "inactive\npending 1 commits have not reached the mesh"),
+        ("server=https://pds-0.test did=anna", "signature   <- K2"),
+        ("server=https://pds-0.test did=bert", "inactive   <- K2"),
+        ("server=https://pds-1.test did=anna", "inactive   <- K2"),
+    ] {
+        let history = format!("{START}pds0 server.status_withheld {withheld}\n{refused}{outcome}");
         check(oracle::<SinceFirstContact>(), &history);
     }
 }
