@@ -33,7 +33,7 @@ impl Intake {
             source.contact = match before {
                 Some(Contact::Empty) if has_notice => Some(Contact::Missed),
                 None | Some(Contact::Empty) if has_past => {
-                    ctx.mark(mark!("intake.joined_late", server = source.address.clone()));
+                    ctx.mark(mark!("intake.joined_late", by = self.owner, server = source.address.clone()));
                     let microseconds = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
                     Some(Contact::Late { microseconds, is_calibrated: false })
                 }

@@ -155,6 +155,7 @@ impl Intake {
             (_, Some(true)) => Some(TAKEN_DOWN),
             // No policy explains a commit that the relay may never have read.
             _ if !was_read => Some(UNKNOWN),
+            _ if omissions.refusals.may_be_local(commit.server, commit.seq) => Some(UNKNOWN),
             _ if barred == Some(TAKEN_DOWN) && may_lack_record => Some(TAKEN_DOWN),
             (Some(false), Some(false)) => {
                 let is_full = barred == Some(THROTTLED);

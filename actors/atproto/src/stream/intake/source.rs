@@ -33,6 +33,8 @@ const INACTIVE_MAX: usize = 1 << 16;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Source {
     pub(super) address: String,
+    /// Who follows it: the mesh or the relay.
+    pub(super) owner: &'static str,
     pub(super) connection: Option<u64>,
     pub(super) contact: Option<Contact>,
     /// Events that were invalid.
@@ -255,7 +257,7 @@ impl Source {
     }
 
     pub(super) fn report_loss<S: Service>(&self, why: &str, ctx: &mut Ctx<'_, S>) {
-        ctx.mark(mark!("intake.events_lost", server = self.address.clone(), why = why.to_owned()));
+        ctx.mark(mark!("intake.events_lost", by = self.owner, server = self.address.clone(), why = why.to_owned()));
     }
 
     fn end_reread(&mut self) {

@@ -38,7 +38,7 @@ impl Intake {
         let number = self.sources.len() as u32;
         let before = self.names.insert(address.to_owned(), number);
         assert!(before.is_none(), "a server has one number, and so one set of limits");
-        self.sources.push(Source { address: address.to_owned(), ..Source::default() });
+        self.sources.push(Source { address: address.to_owned(), owner: self.owner, ..Source::default() });
         number
     }
 

@@ -174,6 +174,14 @@ impl Record for Refused {
     const TAG: u8 = b'r';
 }
 
+/// Those of [`Refused`] whose cause the directory does not show, such as the relay's clock or the account's status.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RefusedLocally(pub Spans);
+
+impl Record for RefusedLocally {
+    const TAG: u8 = b'o';
+}
+
 /// The sequence numbers for which a server has sent no readable event.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Skipped(pub Spans);

@@ -7,16 +7,16 @@ use crate::fact::Fact;
 use crate::testing::server::address;
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
-use contract::{Mark, Observed, ProcessId};
-use std::collections::{BTreeMap, BTreeSet};
+use contract::{Mark, Observed};
+use std::collections::BTreeMap;
 
 component::facts! {
     pub(crate) enum Contact {
-        JoinedLate { server: String } = "intake.joined_late",
+        JoinedLate { by: String, server: String } = "intake.joined_late",
         LeftWindow { server: u32, seq: u64 } = "server.left_window",
-        EventsLost { server: String, why: String } = "intake.events_lost",
-        /// A consumer has asked whether an active account is active, and its server has not said so.
-        StatusWithheld { server: String, did: String } = "server.status_withheld",
+        EventsLost { by: String, server: String, why: String } = "intake.events_lost",
+        /// A consumer has asked whether an account is active, and after this event its server has not said so.
+        StatusDenied { server: String, did: String, seq: u64 } = "server.status_denied",
     }
 }
 
@@ -48,12 +48,16 @@ pub(crate) struct SinceFirstContact {
     streams: Streams,
     /// The last event that has left each server's window.
     expired: BTreeMap<u32, u64>,
-    /// The consumers that came too late for a server's events up to a number.
-    late: Vec<(ProcessId, u32, u64)>,
-    /// The mesh's process, once it has dealt with a commit.
-    mesh: Option<ProcessId>,
-    /// The servers that have withheld a status, each with the account.
-    withheld: BTreeSet<(String, String)>,
+    /// The event after which a server has last not called an account active, by server and account.
+    denied: BTreeMap<(String, String), u64>,
+}
+
+impl SinceFirstContact {
+    /// Whether a consumer that missed the account's reactivation could not learn of it, when it asked about this commit.
+    fn was_denied(&self, server: &str, did: &str, commit: u64) -> bool {
+        let denied = self.denied.get(&(server.to_owned(), did.to_owned()));
+        self.streams.number_of(commit).zip(denied).is_some_and(|(sent, denied)| sent <= *denied)
+    }
 }
 
 impl Oracle for SinceFirstContact {
@@ -64,30 +68,23 @@ impl Oracle for SinceFirstContact {
 
     fn see(&mut self, fact: AnyFact, seen: &Observed) -> Result<(), Violation> {
         match fact {
-            AnyFact::Stream(fact) => {
-                if matches!(&fact, Fact::Seen { .. }) || matches!(&fact, Fact::Refused { by, .. } if by == "mesh") {
-                    self.mesh = Some(seen.process);
-                }
-                match fact {
-                    Fact::Refused { by, server, did, commit, why, .. }
-                        if why == "inactive" && self.withheld.contains(&(server.clone(), did.clone())) =>
-                    {
-                        self.streams.accept_refusal(&by, &server, commit);
-                    }
-                    fact => self.streams.see(fact, seen)?,
-                }
+            AnyFact::Stream(Fact::Refused { by, server, did, commit, why, .. })
+                if why == "inactive" && self.was_denied(&server, &did, commit) =>
+            {
+                self.streams.accept_refusal(&by, &server, commit);
             }
-            AnyFact::Contact(Contact::StatusWithheld { server, did }) => _ = self.withheld.insert((server, did)),
+            AnyFact::Stream(fact) => self.streams.see(fact, seen)?,
+            AnyFact::Contact(Contact::StatusDenied { server, did, seq }) => _ = self.denied.insert((server, did), seq),
             AnyFact::Contact(Contact::LeftWindow { server, seq }) => _ = self.expired.insert(server, seq),
             AnyFact::Contact(Contact::EventsLost { why, .. }) if why != "OutdatedCursor" => {}
-            AnyFact::Contact(Contact::JoinedLate { server: from } | Contact::EventsLost { server: from, .. }) => {
-                let expired = self.expired.iter().find(|(server, _)| address(**server) == from);
-                self.late.extend(expired.map(|(server, seq)| (seen.process, *server, *seq)));
-            }
-        }
-        if let Some(mesh) = self.mesh {
-            for (_, server, seq) in self.late.drain(..).filter(|(consumer, ..)| *consumer == mesh) {
-                self.streams.stop_expecting(server, seq);
+            AnyFact::Contact(
+                Contact::JoinedLate { by, server: from } | Contact::EventsLost { by, server: from, .. },
+            ) => {
+                if by == "mesh"
+                    && let Some((server, seq)) = self.expired.iter().find(|(server, _)| address(**server) == from)
+                {
+                    self.streams.stop_expecting(*server, *seq);
+                }
             }
         }
         Ok(())

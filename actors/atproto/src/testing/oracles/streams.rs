@@ -70,6 +70,11 @@ impl Streams {
         self.unreachable += expired.filter(|(commit, _)| self.missing.remove(commit)).count();
     }
 
+    /// The number of a commit on the stream of the server that sent it.
+    pub(super) fn number_of(&self, commit: u64) -> Option<u64> {
+        self.sent.get(&commit).map(|sent| sent.seq)
+    }
+
     /// An operation of the directory.
     fn identify(&mut self, did: String, home: Option<(String, String)>, operation: u64) {
         if operation <= self.operation {

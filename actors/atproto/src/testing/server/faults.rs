@@ -209,6 +209,10 @@ impl ServerV2 {
         } else if ask.question.cursor == Some(0) && self.past.expired > 0 {
             // The reference server makes no exception for the cursor 0.
             ask.call.reply(Batch { messages: vec![outlet::outdated(outlet::TOO_OLD)], cursor: self.past.expired }, ctx);
+        } else if ask.question.cursor == Some(0) && self.outlet.oldest().is_none() && self.outlet.gone() > 0 {
+            // No event is left whose number would show that others came before it.
+            ask.call
+                .reply(Batch { messages: vec![outlet::outdated(outlet::TOO_OLD)], cursor: self.outlet.gone() }, ctx);
         } else {
             self.outlet.serve(ask, &self.config.outlet, ctx);
         }
@@ -263,15 +267,12 @@ impl ServerV2 {
     /// After a commit of an inactive account, the server does not say: once the account is active, it would vouch for that commit.
     pub(super) fn status(&self, request: StatusRequest<'_>, ctx: &mut Ctx<'_, Self>) -> Batch {
         let is_active = self.accounts.get(request.did).is_some_and(|account| account.status == Status::Active);
-        let is_withheld = is_active && self.faults.careless_accounts.contains(request.did);
-        if is_withheld {
-            ctx.mark(mark!(
-                "server.status_withheld",
-                server = address(self.config.index),
-                did = request.did.to_owned()
-            ));
+        let vouches = is_active && !self.faults.careless_accounts.contains(request.did);
+        if !vouches {
+            let (server, did) = (address(self.config.index), request.did.to_owned());
+            ctx.mark(mark!("server.status_denied", server = server, did = did, seq = self.outlet.seq()));
         }
-        let reply = request.reply(is_active && !is_withheld, &date(ctx));
+        let reply = request.reply(vouches, &date(ctx));
         let events = reply.messages.iter().filter_map(|message| Frame::decode(message).ok());
         for event in events {
             self.report(&event, 0, ctx);

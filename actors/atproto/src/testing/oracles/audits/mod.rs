@@ -6,7 +6,7 @@
 //!   change of key or server. Nor can it know that the relay will hide a commit whose number the server had skipped.
 //! - What the relay does not pass on by its policy is called that.
 //! - A restart excuses nothing, and takes no finding back.
-//! - Every commit that the mesh has seen gets a verdict.
+//! - Every commit that the mesh has seen gets a verdict, unless it left the server's window before the relay read it.
 
 mod gaps;
 mod strict;
@@ -48,6 +48,13 @@ pub struct Audits {
 impl Audits {
     fn has_changed(&self, commit: u64) -> bool {
         self.seen.get(&commit).is_some_and(|did| self.changed.contains(did))
+    }
+
+    /// Describes the commits that lack a verdict, among those that are due one.
+    fn unjudged<'a>(&'a self, is_due: impl Fn(&'a u64) -> bool) -> Option<String> {
+        let mut open = self.seen.keys().filter(|commit| !self.verdicts.contains_key(commit) && is_due(commit));
+        let commit = open.next()?;
+        Some(format!("{} commits have no verdict, such as {commit}", 1 + open.count()))
     }
 
     fn check(&self, commit: u64) -> Result<(), Violation> {
@@ -128,9 +135,7 @@ impl Oracle for Audits {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let open = self.seen.keys().filter(|commit| !self.verdicts.contains_key(commit));
-        let count = open.clone().count();
-        open.min().map(|commit| format!("{count} commits have no verdict, such as {commit}"))
+        self.unjudged(|_| true)
     }
 
     fn promises(&self) -> Option<Promises> {

@@ -29,6 +29,10 @@ pub(crate) struct StrictAudits {
     gaps: Gaps,
     /// The servers and numbers of the events that the relay says it may have refused.
     refusals: BTreeSet<(String, u64)>,
+    /// The commits that the relay has refused, other than as known. It can still hide one in a `#sync` that repeats it.
+    refused: BTreeSet<u64>,
+    /// The commits that the relay had not reached when the audit asked.
+    overdue: BTreeSet<u64>,
     /// The commits for which the audit has given a true excuse.
     excused: BTreeSet<u64>,
     /// The commits that were called hidden since the operator last took a disk back.
@@ -62,6 +66,7 @@ impl StrictAudits {
         match detail {
             Detail::Numbers { server, first, last } => self.see_skipped(server, first..=last),
             Detail::LeftWindow { server, seq } => _ = self.expired.insert(address(server), seq),
+            Detail::Late { commit } => _ = self.overdue.insert(commit),
             Detail::BaseWanted { server } => self.gaps.want_base(server),
             Detail::Base { server, seq, gap } => {
                 self.auditor = Some(seen.process);
@@ -73,7 +78,7 @@ impl StrictAudits {
                     "gap" => self.audits.has_gap && self.gaps.contains(&(server, gap), seq, commit),
                     "refused" => self.audits.has_changed(commit) && self.refusals.contains(&(server, seq)),
                     "identity" => self.audits.has_changed(commit),
-                    "unknown" => self.was_missed(&server, seq),
+                    "unknown" => self.was_missed(&server, seq) || self.refused.contains(&commit),
                     _ => false,
                 };
                 if is_true {
@@ -116,6 +121,7 @@ component::facts! {
     pub(crate) enum Detail {
         Numbers { server: String, first: u64, last: u64 } = "intake.numbers_skipped",
         LeftWindow { server: u32, seq: u64 } = "server.left_window",
+        Late { commit: u64 } = "audit.late",
         BaseWanted { server: String } = "audit.base_wanted",
         Base { server: String, seq: u64, gap: u64 } = "audit.base",
         Refusal { server: String, seq: u64 } = "relay.refusal_admitted",
@@ -169,6 +175,9 @@ impl Oracle for StrictAudits {
                     self.late.insert(*commit);
                 }
             }
+            Fact::Refused { by, commit, why, .. } if by == "relay" && why != "known" => {
+                _ = self.refused.insert(*commit)
+            }
             Fact::Gap {} => self.gaps.begin(),
             Fact::Hidden { commit, .. } if !self.audits.hidden.contains(commit) => {
                 self.relay = Some(seen.process);
@@ -200,7 +209,9 @@ impl Oracle for StrictAudits {
     }
 
     fn waits_for(&self) -> Option<String> {
-        self.audits.waits_for()
+        // Until its server sends another event, a relay has not passed one that it missed, so the audit calls it unread.
+        let is_missed = |commit| self.senders.get(commit).is_some_and(|(server, seq)| self.was_missed(server, *seq));
+        self.audits.unjudged(|commit| !(self.overdue.contains(commit) && is_missed(commit)))
     }
 
     fn promises(&self) -> Option<Promises> {

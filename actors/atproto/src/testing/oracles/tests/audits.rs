@@ -135,6 +135,37 @@ fn a_commit_that_has_expired_unread_is_unverifiable_although_its_sync_is_hidden(
 }
 
 #[test]
+fn a_refused_commit_is_unverifiable_although_its_sync_is_hidden() {
+    for (refusal, outcome) in
+        [("by=relay why=future", ""), ("by=relay why=known", "<- M3"), ("by=mesh why=future", "<- M3")]
+    {
+        after_a_sighting(&format!(
+            "relay intake.refused {refusal} server=https://pds-0.test did=anna rev=r1 commit=11
+            relay relay.hidden did=anna commit=11
+            audit audit.excuse commit=11 why=unknown server=https://pds-0.test seq=5 gap=0
+            audit audit.verdict commit=11 verdict=unverifiable after_us=5
+            finish {outcome}"
+        ));
+    }
+}
+
+#[test]
+fn only_a_commit_that_the_relay_has_missed_needs_no_verdict() {
+    let open = "1 commits have no verdict";
+    for (expired, skipped, late, pending) in
+        [(5, 5, 11, "nothing"), (4, 5, 11, open), (5, 4, 11, open), (5, 5, 12, open)]
+    {
+        after_a_sighting(&format!(
+            "pds server.sent server=0 seq=5 did=anna rev=r1 commit=11 key=k1
+            pds server.left_window server=0 seq={expired}
+            relay intake.numbers_skipped server=https://pds-0.test first=1 last={skipped}
+            audit audit.late commit={late}
+            pending {pending}"
+        ));
+    }
+}
+
+#[test]
 fn an_oracle_that_hears_of_no_skips_excuses_none() {
     let story = "
         mesh mesh.seen number=1 did=anna rev=r1 commit=11

@@ -28,7 +28,9 @@ fn each_commit_reaches_the_mesh_once() {
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
         mesh mesh.seen number=2 did=anna rev=r1 commit=11      <- M2",
     );
-    after_start("mesh intake.refused by=mesh server=https://pds-0.test did=anna rev=r2 commit=12 why=known      <- M1");
+    after_start(
+        "mesh intake.refused by=mesh by=mesh server=https://pds-0.test did=anna rev=r2 commit=12 why=known      <- M1",
+    );
 }
 
 #[test]
@@ -46,13 +48,13 @@ fn an_account_that_has_moved_is_known_from_its_new_server() {
 fn the_mesh_owes_every_commit_but_those_that_expired_before_it_asked() {
     let missing = "1 commits have not reached the mesh";
     for (report, expired, pending) in [
-        ("mesh intake.joined_late", 3, "nothing"),
-        ("mesh intake.joined_late", 2, missing),
-        ("relay intake.joined_late", 3, missing),
-        ("mesh intake.events_lost why=OutdatedCursor", 3, "nothing"),
-        ("mesh intake.events_lost why=OutdatedCursor", 2, missing),
-        ("mesh intake.events_lost why=FutureCursor", 3, missing),
-        ("relay intake.events_lost why=OutdatedCursor", 3, missing),
+        ("mesh intake.joined_late by=mesh", 3, "nothing"),
+        ("mesh intake.joined_late by=mesh", 2, missing),
+        ("relay intake.joined_late by=relay", 3, missing),
+        ("mesh intake.events_lost by=mesh why=OutdatedCursor", 3, "nothing"),
+        ("mesh intake.events_lost by=mesh why=OutdatedCursor", 2, missing),
+        ("mesh intake.events_lost by=mesh why=FutureCursor", 3, missing),
+        ("relay intake.events_lost by=relay why=OutdatedCursor", 3, missing),
     ] {
         let history = format!(
             "{START}
@@ -66,15 +68,16 @@ fn the_mesh_owes_every_commit_but_those_that_expired_before_it_asked() {
 }
 
 #[test]
-fn an_active_account_may_count_as_inactive_only_if_its_server_withholds_the_status() {
+fn a_commit_may_be_refused_as_inactive_only_if_its_server_has_since_denied_the_status() {
     let refused = "mesh intake.refused by=mesh server=https://pds-0.test did=anna rev=r1 commit=11 why=";
-    for (withheld, outcome) in [
-        ("server=https://pds-0.test did=anna", "inactive\npending 1 commits have not reached the mesh"),
-        ("server=https://pds-0.test did=anna", "signature   <- K2"),
-        ("server=https://pds-0.test did=bert", "inactive   <- K2"),
-        ("server=https://pds-1.test did=anna", "inactive   <- K2"),
+    for (denied, outcome) in [
+        ("server=https://pds-0.test did=anna seq=3", "inactive\npending 1 commits have not reached the mesh"),
+        ("server=https://pds-0.test did=anna seq=3", "signature   <- K2"),
+        ("server=https://pds-0.test did=anna seq=2", "inactive   <- K2"),
+        ("server=https://pds-0.test did=bert seq=3", "inactive   <- K2"),
+        ("server=https://pds-1.test did=anna seq=3", "inactive   <- K2"),
     ] {
-        let history = format!("{START}pds0 server.status_withheld {withheld}\n{refused}{outcome}");
+        let history = format!("{START}pds0 server.status_denied {denied}\n{refused}{outcome}");
         check(oracle::<SinceFirstContact>(), &history);
     }
 }
