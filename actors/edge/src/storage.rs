@@ -1,5 +1,6 @@
 //! Record files: the buffer's three stores.
 
+use crate::leftovers::Leftovers;
 use crate::message::Record;
 use contract::{Disk, DiskError, Open};
 use journal::{Failure, Name, Names, Segment};
@@ -54,12 +55,13 @@ pub struct Store {
     ids: BTreeSet<u64>,
     /// The size of the seals behind its appends.
     seal_bytes: u64,
+    pub(crate) leftovers: Leftovers,
 }
 
 impl Store {
     /// A store without a file.
     pub const fn absent(place: &'static str, log: &'static str) -> Self {
-        Store { place, log, file: None, ids: BTreeSet::new(), seal_bytes: 0 }
+        Store { place, log, file: None, ids: BTreeSet::new(), seal_bytes: 0, leftovers: Leftovers::new() }
     }
 
     /// Whether the file exists.
@@ -144,7 +146,7 @@ impl Store {
 
     /// Removes the file. After an error it may remain; the next boot then reads its records as duplicates.
     pub fn remove(&mut self, disk: &mut Disk<'_>) -> Result<(), DiskError> {
-        self.take_file().map_or(Ok(()), |file| file.remove(disk))
+        self.release(disk).map_or(Ok(()), |name| self.leftovers.unlink(name, disk))
     }
 
     fn drop_file(&mut self, disk: &mut Disk<'_>) {

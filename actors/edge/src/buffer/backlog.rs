@@ -13,6 +13,7 @@
 
 use super::drain::discard;
 use super::{Buffer, Config};
+use crate::leftovers::Leftovers;
 use crate::message::Record;
 use crate::places::Places;
 use crate::storage::{DIRECTORY, Store, create_sealed, split};
@@ -45,6 +46,7 @@ pub(super) struct Backlog {
     ids: BTreeSet<u64>,
     /// The records that the latest pass took from the first file.
     yielded: Vec<u64>,
+    pub(super) leftovers: Leftovers,
 }
 
 /// One file. Its name is also its place in marks.
@@ -99,7 +101,7 @@ impl Backlog {
         ids.retain(|id| !stores.iter().any(|store| store.holds(*id)));
         places.found(&name.to_string(), &ids, ctx);
         if ids.is_empty() {
-            remove(name, places, ctx);
+            remove(name, &mut self.leftovers, places, ctx);
             return Ok(None);
         }
         self.ids.extend(ids);
@@ -142,7 +144,7 @@ impl Backlog {
                 return Ok(records);
             }
             self.files.pop_front();
-            remove(file.name, places, ctx);
+            remove(file.name, &mut self.leftovers, places, ctx);
         }
         Ok(Vec::new())
     }
@@ -155,7 +157,7 @@ impl Backlog {
         let yielded = std::mem::take(&mut self.yielded);
         let is_done = !yielded.is_empty() && yielded.iter().all(|id| !self.ids.contains(id));
         if is_done && let Some(file) = self.files.pop_front() {
-            remove(file.name, places, ctx);
+            remove(file.name, &mut self.leftovers, places, ctx);
         }
     }
 
@@ -286,10 +288,9 @@ fn read(name: Name, disk: &mut Disk<'_>) -> Result<Contents<Record>, DiskError> 
 }
 
 /// If the file stays or reappears, the next boot reads it again, and the ledger drops the duplicates.
-fn remove(name: Name, places: &Places, ctx: &mut Ctx<'_, Buffer>) {
-    let path = name.to_string();
-    places.removed(&path, ctx);
-    if let Err(error) = ctx.disk().unlink(&path) {
+fn remove(name: Name, leftovers: &mut Leftovers, places: &Places, ctx: &mut Ctx<'_, Buffer>) {
+    places.removed(&name.to_string(), ctx);
+    if let Err(error) = leftovers.unlink(name, &mut ctx.disk()) {
         ctx.mark(mark!("edge.unlink_failed", place = "backlog", error = error.to_string()));
     }
     let _ = ctx.disk().sync_dir(DIRECTORY);

@@ -78,6 +78,7 @@ impl Buffer {
 
     /// The records of a new pass.
     fn collect(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Record>, Failure> {
+        self.remove_leftovers(ctx);
         self.spill_oversized(ctx);
         let may_strand = !self.defects.has(storage::Defect::NeedsSpaceToDeliver);
         let mut records = match self.prepare(ctx) {
@@ -98,6 +99,13 @@ impl Buffer {
             }
         }
         Ok(if records.len() == staged { records } else { unique(records) })
+    }
+
+    fn remove_leftovers(&mut self, ctx: &mut Ctx<'_, Self>) {
+        for store in [&mut self.active, &mut self.quarantine, &mut self.staging] {
+            store.leftovers.retry(&mut ctx.disk());
+        }
+        self.backlog.leftovers.retry(&mut ctx.disk());
     }
 
     /// Moves everything into staging, durably, and reads back the records that the pass yields.

@@ -64,7 +64,7 @@ impl Buffer {
         self.config.places.removed(PLACE, ctx);
         // If a file stays or reappears, the next boot reads it again, and the ledger drops the duplicates.
         for file in std::mem::take(&mut self.stranded).files {
-            if let Err(error) = ctx.disk().unlink(&file.to_string()) {
+            if let Err(error) = self.staging.leftovers.unlink(file, &mut ctx.disk()) {
                 ctx.mark(mark!("edge.unlink_failed", place = PLACE, error = error.to_string()));
             }
         }
