@@ -15,8 +15,9 @@
 //! **Seals.** When writes pause, one more record follows the last. Damage before it is corruption, not a torn write.
 //!
 //! **Errors.** A failed append (no space, a device error) is cut off and retried after [`Config::retry_after`]; to the
-//! member the disk looks slow. After a failed sync or rename it is unknown what is durable, so the process halts, and
-//! its next start writes everything to new files ([`recovery`] lists what a start may find).
+//! member the disk looks slow. Only a snapshot of the log itself is given up if it does not fit: the session then ends, and
+//! the member starts over without it. After a failed sync or rename it is unknown what is durable, so the process
+//! halts, and its next start writes everything to new files ([`recovery`] lists what a start may find).
 //!
 //! **Sessions.** A member that starts opens a session, which ends every earlier one. So the writes of at most one
 //! member are done, each once, in the order of their numbers.
@@ -36,7 +37,7 @@ use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
 use contract::mark::Meaning;
-use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, limit, mark};
+use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, Time, limit, mark};
 use journal::{Failure, Names, Reserve, Segment};
 use kept::{Kept, Snapshot};
 use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
@@ -50,6 +51,9 @@ use std::sync::Arc;
 
 /// A snapshot up to this size is taken at once, and as often as the settings say.
 const SMALL_SNAPSHOT_BYTES: usize = 256 << 10;
+
+/// How long a snapshot may keep later writes waiting for space.
+const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The member and its append process must agree on which snapshots are small.
 pub(crate) fn small_snapshot_bytes<A: Actor>(ctx: &mut Context<'_, A>) -> usize {
@@ -98,6 +102,8 @@ pub struct Log {
     session: Option<Session>,
     ahead: Ahead,
     spare: Spare,
+    /// Since when the next task has found no space.
+    full_since: Option<Time>,
 }
 
 /// Why a task was not done.
@@ -170,6 +176,7 @@ impl Service for Log {
             session: None,
             ahead: Ahead::default(),
             spare,
+            full_since: None,
         })
     }
 
@@ -296,6 +303,15 @@ impl Log {
                 Task::Found(founding) => self.found(founding, &mut ctx.disk()),
                 Task::Write(write) => self.write(write, pages, ctx),
             };
+            let is_full = matches!(done, Err(TaskError::Disk(Failure::Refused(DiskError::NoSpace))));
+            self.full_since = is_full.then(|| self.full_since.unwrap_or(ctx.now()));
+            if self.full_since.is_some_and(|since| ctx.now().since(since) >= SNAPSHOT_PATIENCE) && self.compacts(&task)
+            {
+                ctx.mark(mark!("wal.snapshot_given_up"));
+                call.reply(Answer::Ended, ctx);
+                (self.session, self.full_since) = (None, None);
+                break;
+            }
             let Some(session) = &mut self.session else { unreachable!("its task was taken") };
             match done {
                 Ok(()) => {
@@ -317,6 +333,13 @@ impl Log {
             }
         }
         Ok(())
+    }
+
+    /// Whether a task has a snapshot of entries that the log still holds. It may never fit, because the entries that came while
+    /// it was written need a second copy, and the deletes that would make room wait behind it.
+    fn compacts(&self, task: &Task) -> bool {
+        let Task::Write(Write { snapshot: Some((meta, _)), .. }) = task else { return false };
+        meta.at.index <= self.kept.log.last().index
     }
 
     fn found(&mut self, founding: &Founding, disk: &mut Disk<'_>) -> Result<(), TaskError> {
