@@ -24,8 +24,10 @@ impl Behaviour {
     pub const APPLICATIONS: Behaviour = Behaviour(6);
     /// The processes of an executable are paused at accesses to shared memory, and seeds vary the pace and the mix of its steps.
     pub const RACES: Behaviour = Behaviour(7);
+    /// A timer follows its node's clock when a drift begins or ends, so it never fires early or out of order.
+    pub const EXACT_TIMERS: Behaviour = Behaviour(8);
     /// The highest version that this build knows.
-    pub const LATEST: Behaviour = Behaviour::RACES;
+    pub const LATEST: Behaviour = Behaviour::EXACT_TIMERS;
 
     /// The value of the key.
     pub const fn number(self) -> u32 {

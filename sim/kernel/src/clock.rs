@@ -82,6 +82,12 @@ impl Error {
     }
 }
 
+/// The most that a clock with this drift counts in `span` true nanoseconds.
+pub(crate) fn counted(span: u64, drift_ppm: i64) -> u64 {
+    let nanos = (u128::from(span) * (1_000_000 + drift_ppm) as u128).div_ceil(1_000_000);
+    u64::try_from(nanos).unwrap_or(u64::MAX)
+}
+
 impl Clock {
     /// The correct date.
     pub(crate) fn truth(&self, now: u64) -> i64 {

@@ -1,10 +1,12 @@
 //! Notices to running programs, planned stops, and the end of a process that halts.
 
-use crate::clock::Clock;
+use crate::behaviour::Behaviour;
+use crate::clock::{Clock, counted};
 use crate::draw::{Identity, Step};
 use crate::event::Event;
 use crate::narration::Narrated;
 use crate::process::{Exit, KILLED, PlannedStop};
+use crate::queue::Revision;
 use crate::syscall::ProcessHost;
 use crate::trace::{Record, What};
 use crate::world::World;
@@ -46,14 +48,29 @@ impl World {
         self.finish(process, cell, local, result);
     }
 
-    /// Changes a node's clock, and tells its programs if the date jumps.
+    /// Changes a node's clock. Moves its timers if the rate changes, and tells its programs if the date jumps.
     pub(crate) fn change_clock(&mut self, node: NodeId, change: impl FnOnce(&mut Clock)) {
         let clock = &mut self.nodes[node].clock;
-        let before = clock.wall(self.now);
+        let (date, drift_ppm) = (clock.wall(self.now), clock.drift_ppm());
         change(clock);
-        if clock.wall(self.now) != before {
+        let (has_jumped, has_new_rate) = (clock.wall(self.now) != date, clock.drift_ppm() != drift_ppm);
+        if has_new_rate && Behaviour::of(self.conditions) >= Behaviour::EXACT_TIMERS {
+            self.move_timers(node, drift_ppm);
+        }
+        if has_jumped {
             self.announce_jump(node, self.now);
         }
+    }
+
+    /// The queue has true times, and those of this node's timers assume that its clock still drifts by `earlier_ppm`.
+    fn move_timers(&mut self, node: NodeId, earlier_ppm: i64) {
+        let (now, clock) = (self.now, &self.nodes[node].clock);
+        self.queue.revise(|time, event| match event {
+            Event::Alarm { process, .. } if time > now && self.topology.node_of(*process) == node => {
+                Revision::Move(now.saturating_add(clock.true_span(counted(time - now, earlier_ppm))))
+            }
+            _ => Revision::Keep,
+        });
     }
 
     /// Tells a node's programs at the time `at` that the date has jumped.

@@ -66,7 +66,7 @@ fn a_shrunk_file_keeps_its_behaviour_without_quirks() {
     let text = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap().text;
     assert!(["quirks", "overlap", "preempt"].iter().all(|key| !text.contains(&format!("\n{key} ="))), "{text}");
     let fails = |key: &str| {
-        let edited = Scenario::parse("test.toml", &text.replace("behaviour = 7", key), &registry).unwrap();
+        let edited = Scenario::parse("test.toml", &text.replace("behaviour = 8", key), &registry).unwrap();
         run::run(&edited, &registry, 0, Keep::LITTLE).unwrap().verdict.failed()
     };
     assert_eq!(["", "behaviour = 1", "behaviour = 2", "behaviour = 3"].map(fails), [false, false, true, true]);

@@ -251,10 +251,11 @@ impl World {
     }
 
     fn set_drift(&mut self, slot: usize, target: NodeId, ppm: i64) {
+        let now = self.now;
         if self.has_faithful_faults() {
-            self.nodes[target].clock.set_drift_of(slot, self.now, ppm);
+            self.change_clock(target, |clock| clock.set_drift_of(slot, now, ppm));
         } else {
-            self.nodes[target].clock.set_drift(self.now, ppm);
+            self.change_clock(target, |clock| clock.set_drift(now, ppm));
         }
     }
 

@@ -1,9 +1,10 @@
 //! A requested fault happens, and the end of one fault does not cancel another.
 
 use crate::{probe, scripted};
+use contract::cell::blueprint;
 use contract::machine::Conditions;
 use contract::plan::Plan;
-use contract::{Duration, NodeId, ProcessId, Time};
+use contract::{Actor, Context, Duration, Halt, NodeId, ProcessId, Time};
 use kernel::FaultKind::{self, *};
 use kernel::internal::{Behaviour, Slot, world_with_slots};
 use kernel::{FaultVariant, Scope, Settings, Span, World};
@@ -102,6 +103,47 @@ fn overlapping_drifts_add_up() {
         let [first, both, second, none] =
             [20, 60, 120, 160].map(|at| run_to(world, at).clocks(NodeId(0)).unwrap().drift_ppm);
         second != 0 && both == first + second && none == 0 && all_fired(world)
+    });
+}
+
+/// Sets a timer for each second of its own clock, all at its start. Counts those that fire on time.
+#[derive(Clone, Debug)]
+struct Sleeper {
+    began: Time,
+    on_time: u32,
+}
+
+impl Actor for Sleeper {
+    type Config = ();
+    type Inbox = probe::Inbox;
+    type Timer = u64;
+
+    fn boot((): &(), ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        (1..=3).for_each(|second| ctx.set_timer(second, Duration::from_secs(second)));
+        Ok(Sleeper { began: ctx.now(), on_time: 0 })
+    }
+
+    fn on_message(&mut self, _: ProcessId, _: probe::Inbox, _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+
+    fn on_timer(&mut self, second: u64, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
+        let late = ctx.now().since(self.began).checked_sub(Duration::from_secs(second));
+        self.on_time += u32::from(late.is_some_and(|late| late < Duration::from_micros(1)));
+        Ok(())
+    }
+}
+
+#[test]
+fn timers_follow_a_clock_whose_drift_begins_or_ends() {
+    let mut plan = Plan::clone(&idle());
+    plan.processes[0].blueprint = blueprint::<Sleeper>(());
+    let plan = Arc::new(plan);
+    let is_on_time = |world: &mut World| run_to(world, 4_000).inspect(ProcessId(0)).unwrap().contains("on_time: 3");
+    check(&plan, &[timed(ClockDrift, 500, 2_000)], is_on_time);
+    check(&plan, &[timed(ClockDrift, 500, 9_000)], |world| {
+        run_to(world, 1_500).heal();
+        is_on_time(world)
     });
 }
 
