@@ -114,7 +114,10 @@ impl TerritoryLog {
                 let mut sources = self.list.chain.find(part.from).map_or(Vec::new(), |(_, ensemble)| ensemble.to_vec());
                 sources.retain(|source| *source != member);
                 let part = Stretch { from: lsn.max(part.from), ..part };
-                self.fetch(Fetch { target: Target::Copy(member), part, sources }, ctx);
+                // An earlier repair may have made a copy and ended before it changed the list. That may now be the last one.
+                let is_asked = |slot: &u32| *slot == member.slot || sources.iter().any(|source| source.slot == *slot);
+                let others = self.bookies.replying_slots().filter(|slot| !is_asked(slot)).collect();
+                self.fetch(Fetch { target: Target::Copy(member), part, sources, others }, ctx);
             }
             Some(BookieReply::Added) => self.check(part, member, ctx),
             // It is asked again after the next poll of the bookies.

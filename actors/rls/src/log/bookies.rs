@@ -58,7 +58,12 @@ impl Bookies {
 
     /// How many bookies reply, full or not.
     pub fn replying(&self) -> usize {
-        self.0.iter().filter(|peer| peer.up || peer.full).count()
+        self.replying_slots().count()
+    }
+
+    /// The slots of those bookies.
+    pub fn replying_slots(&self) -> impl Iterator<Item = u32> {
+        (0..self.0.len() as u32).filter(|slot| self.replies(*slot))
     }
 
     /// Whether some bookie has no room for records.

@@ -5,6 +5,7 @@ use super::{Phase, TerritoryLog};
 use crate::chain::{Member, Stretch};
 use crate::message::{BookieReply, BookieRequest, Record, Reply, Request};
 use component::{Call, Ctx};
+use contract::mark;
 use std::collections::BTreeMap;
 
 /// The reads that are under way.
@@ -31,6 +32,8 @@ pub(super) struct Fetch {
     pub part: Stretch,
     /// The bookies that were not asked yet; the last one is next.
     pub sources: Vec<Member>,
+    /// The slots of other bookies, to ask after those.
+    pub others: Vec<u32>,
 }
 
 /// The receiver of fetched records.
@@ -74,8 +77,12 @@ impl TerritoryLog {
         }
         let Some((part, ensemble)) = self.list.chain.find(from) else { unreachable!("the list begins at its start") };
         let until = part.until.min(end).min(from.saturating_add(limit.max(1)));
-        let fetch =
-            Fetch { target: Target::Reader(call), part: Stretch { from, until, ..part }, sources: ensemble.to_vec() };
+        let fetch = Fetch {
+            target: Target::Reader(call),
+            part: Stretch { from, until, ..part },
+            sources: ensemble.to_vec(),
+            others: Vec::new(),
+        };
         self.fetch(fetch, ctx);
     }
 
@@ -83,14 +90,16 @@ impl TerritoryLog {
     /// log, and the bookies have dropped what this one knows.
     pub(super) fn fetch(&mut self, mut fetch: Fetch, ctx: &mut Ctx<'_, Self>) {
         fetch.sources.sort_by_key(|member| (self.bookies.is_readable(*member), self.bookies.replies(member.slot)));
-        let Some(source) = fetch.sources.pop() else {
+        let listed = fetch.sources.pop().map(|source| source.slot);
+        let Some(slot) = listed.or_else(|| fetch.others.pop().inspect(|_| ctx.mark(mark!("rls.unlisted_asked"))))
+        else {
             if let Target::Reader(call) = fetch.target {
                 call.reply(Reply::NotOpen, ctx);
             }
             return self.audit.stop_if(fetch.target);
         };
         let Stretch { ledger, from, until } = fetch.part;
-        match self.ask(source.slot as usize, BookieRequest::Fetch { ledger, from, until }, ctx) {
+        match self.ask(slot as usize, BookieRequest::Fetch { ledger, from, until }, ctx) {
             Some(id) => _ = self.reading.fetches.insert(id, fetch),
             None => self.fetch(fetch, ctx),
         }
