@@ -13,7 +13,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Defects that occasionally need more than 200 seeds of a sound scenario.
-const RARE: [&str; 6] = ["P36", "P37", "P62", "P63", "P68", "P213"];
+const RARE: [&str; 7] = ["P36", "P37", "P62", "P63", "P66", "P68", "P213"];
 
 #[test]
 fn every_planted_defect_is_caught_by_its_oracle() {

@@ -177,12 +177,7 @@ impl Intake {
         let key = match self.home(server, event, ctx) {
             Home::Here(key) => key,
             Home::Asked => return Next::Lookup,
-            Home::Elsewhere => return self.refuse(server, event, signed, "server", ctx),
-            Home::Nowhere => {
-                // The directory may have been out of reach.
-                self.note_local_refusal(server, event.seq);
-                return self.refuse(server, event, signed, "server", ctx);
-            }
+            Home::Elsewhere | Home::Nowhere => return self.refuse(server, event, signed, "server", ctx),
         };
         // The account's status of today says nothing about an old commit. As at the first reading, its server is asked.
         let was_inactive = event.is_replayed && self.sources[server].inactive_in_replay.contains(&event.did);
@@ -358,7 +353,7 @@ impl Intake {
         if !matches!(why, "known" | "server") {
             self.resync.mark_account(server, &event.did, ctx.now());
         }
-        if !matches!(why, "known" | "server" | "signature") {
+        if !matches!(why, "known" | "server" | "signature") || matches!(event.resolved, Some(Resolved::GivenUp)) {
             self.note_local_refusal(server, event.seq);
         }
         let source = &mut self.sources[server];
