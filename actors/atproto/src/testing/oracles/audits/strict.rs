@@ -176,7 +176,7 @@ impl Oracle for StrictAudits {
                 }
             }
             Fact::Refused { by, commit, why, .. } if by == "relay" && why != "known" => {
-                _ = self.refused.insert(*commit)
+                _ = self.refused.insert(*commit);
             }
             Fact::Gap {} => self.gaps.begin(),
             Fact::Hidden { commit, .. } if !self.audits.hidden.contains(commit) => {
