@@ -74,9 +74,7 @@ impl Topology {
             );
             return Err(Self::broken("O1", "an observer has a wrong picture of the graph", facts));
         }
-        if components < 2 {
-            self.apart = None;
-        } else if now.since(*self.apart.get_or_insert(now)) > LASTS {
+        if components > 1 && now.since(*self.apart.get_or_insert(now)) > LASTS {
             let facts = format!("it is in {components} parts");
             return Err(Self::broken("O2", "a graph stays in several parts, and nobody proposes an edge", facts));
         }
@@ -139,7 +137,9 @@ impl Oracle for Topology {
             }
             Fact::Ordained { .. } => self.full.clear(),
             Fact::Surveyed { components, crossing, age_ms, growing } => {
-                if seen.at.since(std::mem::replace(&mut self.heard, seen.at)) > AWAY || growing > 0 {
+                let was_away = seen.at.since(std::mem::replace(&mut self.heard, seen.at)) > AWAY;
+                // Between two comparisons, the graph may have been in one part. An observer that only claims so breaks O1.
+                if was_away || growing > 0 || components < 2 {
                     self.apart = None;
                 }
                 self.surveyed += 1;

@@ -53,6 +53,10 @@ fn an_edge_is_proposed_for_a_graph_in_parts() {
     let proposed = "observer territory.proposed growth=1 from=1 to=2 size=2";
     topology(&format!("{}\n{proposed}\n{ten_seconds}\n{}", says(0), says(0)));
     topology(&format!("{}\n{ten_seconds}\n{}", says(0), says(1)));
+    // A picture that is too old to compare interrupts the wait only if it shows one part.
+    let old = |parts| format!("observer territory.surveyed components={parts} crossing=0 age_ms=1000 growing=0");
+    topology(&format!("{}\n{}\n{ten_seconds}\n{}", says(0), old(1), says(0)));
+    topology(&format!("{}\n{}\n{ten_seconds}\n{}      <- O2", says(0), old(2), says(0)));
 }
 
 #[test]
