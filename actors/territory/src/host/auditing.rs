@@ -70,6 +70,7 @@ impl Seat {
         self.snapshots.is_backing_off = false;
         self.load_snapshot(ctx);
         self.snapshot_if_due(ctx);
+        self.retry_spare(ctx);
         self.audit(ctx);
     }
 

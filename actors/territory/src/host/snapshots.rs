@@ -3,15 +3,16 @@
 //! 1. Capture the state. The copy shares its pages with the original, so the host goes on serving.
 //! 2. Upload each part, and add it to the [spare](super::spare) on the host's own disk.
 //! 3. Commit the snapshot. The spare is durable by then, so the snapshot survives the loss of the store's disk.
+//!    If the host's disk fails, the snapshot goes on, and the spare is written later.
 //! 4. [Audit](super::auditing) the store, and only then release the log: until then the log is the fallback (R4).
 
-use super::spare::SpareWriter;
+use super::spare::{SYNC_BYTES, SpareWriter};
 use super::{Host, Mode, Phase, Retained, Seat, name, planted};
 use crate::limits::Limits;
 use crate::planted::{Defect, storage};
 use crate::state::{Location, State};
 use component::Ctx;
-use contract::{Halt, mark};
+use contract::{Duration, Halt, Time, mark};
 use dss::access::Reply;
 use dss::objects::Answer;
 use dss::upload::{self, Source, Upload};
@@ -20,6 +21,9 @@ use std::sync::Arc;
 
 /// Beyond this size, a territory takes snapshots less often.
 const LARGE_EDGES: u64 = 2_000_000;
+/// The pause after a spare has failed. It doubles each time, so that a disk that stays full is not filled again and again.
+const SPARE_PAUSE: Duration = Duration::from_secs(1);
+const SPARE_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Log entries between two snapshots. A snapshot writes every edge, so a fixed interval would make imports quadratic.
 fn snapshot_interval(entries: u64, edges: u64) -> u64 {
@@ -55,11 +59,13 @@ impl Snapshots {
     }
 }
 
-/// The unfinished spare of the snapshot that is being uploaded.
+/// The unfinished spare of the newest snapshot.
 #[derive(Clone, Debug)]
 struct SpareCopy {
     capture: Capture,
     writer: SpareWriter,
+    /// When it failed last, and for how long it pauses. From then on, the timer writes its parts instead of the upload.
+    failure: Option<(Time, Duration)>,
 }
 
 /// A state that is being uploaded.
@@ -98,7 +104,9 @@ impl Seat {
         if matches!(self.recovery.phase, Phase::Loading(Some(_))) {
             return self.on_loading(reply, retained, ctx);
         }
-        if matches!(reply, Reply::Objects(Answer::Stored | Answer::Exists)) {
+        // The spare keeps pace with the upload, and is therefore durable before the snapshot is committed.
+        let keeps_pace = self.snapshots.spare.as_ref().is_some_and(|spare| spare.failure.is_none());
+        if keeps_pace && matches!(reply, Reply::Objects(Answer::Stored | Answer::Exists)) {
             self.write_spare(ctx);
         }
         let Some(upload) = &mut self.snapshots.upload else { return Ok(()) };
@@ -119,9 +127,19 @@ impl Seat {
         Ok(())
     }
 
-    /// Adds the part that the store has just taken to the spare, which is therefore durable before the snapshot is committed.
-    fn write_spare(&mut self, ctx: &mut Ctx<'_, Host>) {
-        let Some(SpareCopy { capture, mut writer }) = self.snapshots.spare.take() else { return };
+    /// Goes on with a spare that has failed. An idle territory takes no snapshot that would replace it.
+    pub(super) fn retry_spare(&mut self, ctx: &mut Ctx<'_, Host>) {
+        let now = ctx.now();
+        let is_due = |spare: &SpareCopy| spare.failure.is_some_and(|(at, pause)| now.since(at) >= pause);
+        let mut bytes = 0;
+        while bytes < SYNC_BYTES && self.snapshots.spare.as_ref().is_some_and(is_due) {
+            bytes += self.write_spare(ctx);
+        }
+    }
+
+    /// Adds the next part to the spare, and returns that part's size.
+    fn write_spare(&mut self, ctx: &mut Ctx<'_, Host>) -> usize {
+        let Some(SpareCopy { capture, mut writer, failure }) = self.snapshots.spare.take() else { return 0 };
         let Some(part) = capture.part(writer.parts) else { unreachable!("the draft ends with the last part") };
         let is_last = (writer.parts as usize + 1) * capture.part_pieces >= capture.locations.len();
         let mut written = writer.append(&part, is_last, &mut ctx.disk());
@@ -129,13 +147,19 @@ impl Seat {
             written = writer.finish(self.duty.territory, capture.lsn(), &mut ctx.disk());
         }
         match written {
-            Ok(()) => self.snapshots.spare = (!is_last).then_some(SpareCopy { capture, writer }),
+            Ok(()) if !is_last => self.snapshots.spare = Some(SpareCopy { capture, writer, failure }),
+            Ok(()) if failure.is_some() => ctx.mark(mark!("territory.spare_retried", lsn = capture.lsn())),
+            Ok(()) => {}
             // The snapshot goes on: otherwise a fault of this disk would keep the log from being trimmed.
             Err(error) => {
                 SpareWriter::discard(&mut ctx.disk());
                 ctx.mark(mark!("territory.spare_failed", why = error.to_string()));
+                let pause = failure.map_or(SPARE_PAUSE, |(_, pause)| SPARE_PAUSE_MAX.min(2 * pause));
+                let failure = Some((ctx.now(), pause));
+                self.snapshots.spare = Some(SpareCopy { capture, writer: SpareWriter::default(), failure });
             }
         }
+        part.len()
     }
 
     /// The size to which heads are split.
@@ -192,7 +216,8 @@ impl Seat {
         let part_pieces = fitting.clamp(1, self.config.part_pieces);
         let capture = Capture { name: name(self.duty.territory), state: Arc::new(state), locations, part_pieces };
         if !self.planted.has(storage::Defect::NoSpare) {
-            self.snapshots.spare = Some(SpareCopy { capture: capture.clone(), writer: SpareWriter::default() });
+            let writer = SpareWriter::default();
+            self.snapshots.spare = Some(SpareCopy { capture: capture.clone(), writer, failure: None });
         }
         self.snapshots.upload = Some(Box::new(Upload::begin(&self.config.transfer, capture, &mut self.access, ctx)));
     }

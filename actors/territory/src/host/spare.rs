@@ -13,7 +13,7 @@ const PREFIX: &str = "cache.spare1-";
 /// The spare that is being written.
 const TEMPORARY: &str = "cache.spare-draft";
 /// One sync of a whole large snapshot would keep the host from answering the manager.
-const SYNC_BYTES: usize = 4 << 20;
+pub(super) const SYNC_BYTES: usize = 4 << 20;
 
 /// A complete spare.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,7 +112,7 @@ impl SpareWriter {
     }
 
     pub fn discard(disk: &mut Disk<'_>) {
-        // The next spare tries again.
+        // The next attempt begins with this too.
         _ = disk.unlink(TEMPORARY);
     }
 }
