@@ -39,6 +39,9 @@ struct Lane {
     missing: Option<u64>,
     /// The account has had all events up to this one.
     done: Stamp,
+    /// The first event that had to make room, without its message. It collects the replies to its lookups. Otherwise two
+    /// accounts could evict each other for ever, each while it repeats its lookup.
+    evicted: Option<Box<Event>>,
 }
 
 impl Lane {
@@ -75,7 +78,7 @@ impl Held {
     }
 
     pub(super) fn events(&mut self, did: &str) -> impl Iterator<Item = &mut Event> + use<'_> {
-        self.lanes.get_mut(did).into_iter().flat_map(|lane| &mut lane.events)
+        self.lanes.get_mut(did).into_iter().flat_map(|lane| lane.events.iter_mut().chain(lane.evicted.as_deref_mut()))
     }
 
     fn lane(&mut self, did: &str) -> &mut Lane {
@@ -175,7 +178,11 @@ impl Held {
         if self.bytes > budget / 2 {
             for (_, lane) in self.lanes.iter_mut().filter(|(did, _)| is_stuck(did)) {
                 lane.missing = lane.first();
-                self.bytes -= std::mem::take(&mut lane.events).iter().map(Event::bytes).sum::<usize>();
+                self.bytes -= lane.events.iter().map(Event::bytes).sum::<usize>();
+                if let Some(mut first) = std::mem::take(&mut lane.events).pop_front() {
+                    first.message = Vec::new().into();
+                    lane.evicted = Some(Box::new(first));
+                }
             }
         }
         (self.bytes <= budget / 2).then(|| {
@@ -190,6 +197,10 @@ impl Held {
         let Some(lane) = lane.filter(|lane| lane.missing.is_some_and(|missing| missing <= event.seq)) else { return };
         lane.missing = Some(event.seq + 1);
         event.is_replayed &= event.stamp() <= lane.done;
+        let is_this = |evicted: &Event| evicted.seq == event.seq && evicted.fingerprint() == event.fingerprint();
+        if let Some(evicted) = lane.evicted.take().filter(|evicted| is_this(evicted)) {
+            (event.lookups, event.resolved, event.status) = (evicted.lookups, evicted.resolved, evicted.status);
+        }
         self.bytes += event.bytes();
         self.ready.insert(event.did.clone());
         lane.events.push_back(event);
@@ -231,7 +242,7 @@ impl Held {
             *self = Held::default();
         }
         for (did, Start { first, done }) in starts {
-            *self.lane(&did) = Lane { events: VecDeque::new(), missing: first, done };
+            *self.lane(&did) = Lane { events: VecDeque::new(), missing: first, done, evicted: None };
             self.moved_on(&did);
         }
     }
