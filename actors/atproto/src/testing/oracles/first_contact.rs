@@ -48,15 +48,15 @@ pub(crate) struct SinceFirstContact {
     streams: Streams,
     /// The last event that has left each server's window.
     expired: BTreeMap<u32, u64>,
-    /// The event after which a server has last not called an account active, by server and account.
-    denied: BTreeMap<(String, String), u64>,
+    /// When a server has last not called an account active, by server and account: on its stream, and in the run.
+    denied: BTreeMap<(String, String), (u64, u64)>,
 }
 
 impl SinceFirstContact {
     /// Whether a consumer that missed the account's reactivation could not learn of it, when it asked about this commit.
     fn was_denied(&self, server: &str, did: &str, commit: u64) -> bool {
         let denied = self.denied.get(&(server.to_owned(), did.to_owned()));
-        self.streams.number_of(commit).zip(denied).is_some_and(|(sent, denied)| sent <= *denied)
+        denied.is_some_and(|(seq, event)| self.streams.was_sent_by(commit, server, *seq, *event))
     }
 }
 
@@ -74,7 +74,9 @@ impl Oracle for SinceFirstContact {
                 self.streams.accept_refusal(&by, &server, commit);
             }
             AnyFact::Stream(fact) => self.streams.see(fact, seen)?,
-            AnyFact::Contact(Contact::StatusDenied { server, did, seq }) => _ = self.denied.insert((server, did), seq),
+            AnyFact::Contact(Contact::StatusDenied { server, did, seq }) => {
+                self.denied.insert((server, did), (seq, seen.event));
+            }
             AnyFact::Contact(Contact::LeftWindow { server, seq }) => _ = self.expired.insert(server, seq),
             AnyFact::Contact(Contact::EventsLost { why, .. }) if why != "OutdatedCursor" => {}
             AnyFact::Contact(

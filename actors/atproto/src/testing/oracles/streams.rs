@@ -70,9 +70,12 @@ impl Streams {
         self.unreachable += expired.filter(|(commit, _)| self.missing.remove(commit)).count();
     }
 
-    /// The number of a commit on the stream of the server that sent it.
-    pub(super) fn number_of(&self, commit: u64) -> Option<u64> {
-        self.sent.get(&commit).map(|sent| sent.seq)
+    /// Whether a commit was sent by the time that `server` had reached `seq`, which was at that event of the run.
+    pub(super) fn was_sent_by(&self, commit: u64, server: &str, seq: u64, event: u64) -> bool {
+        // After a move, the new server restates a commit that has a number only on the old one.
+        self.sent
+            .get(&commit)
+            .is_some_and(|sent| if address(sent.server) == server { sent.seq <= seq } else { sent.event <= event })
     }
 
     /// An operation of the directory.

@@ -68,6 +68,14 @@ fn the_mesh_owes_every_commit_but_those_that_expired_before_it_asked() {
 }
 
 #[test]
+fn the_numbers_of_another_server_do_not_date_a_denied_status() {
+    let denied = |seq| format!("pds1 server.status_denied server=https://pds-1.test did=anna seq={seq}");
+    let refused = "mesh intake.refused by=mesh server=https://pds-1.test did=anna rev=r1 commit=11 why=inactive";
+    check(oracle::<SinceFirstContact>(), &format!("{START}{}\n{refused}", denied(1)));
+    check(oracle::<SinceFirstContact>(), &format!("{}\n{START}{refused}   <- K2", denied(9)));
+}
+
+#[test]
 fn a_commit_may_be_refused_as_inactive_only_if_its_server_has_since_denied_the_status() {
     let refused = "mesh intake.refused by=mesh server=https://pds-0.test did=anna rev=r1 commit=11 why=";
     for (denied, outcome) in [
