@@ -185,6 +185,9 @@ impl Mesh {
                 }
                 Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
             }
+            if let Entry::Framed { server, did, origin: Origin::Dated(time), .. } = &entry {
+                mesh.intake.replay_date(number, server, did, *time);
+            }
             mesh.add_sighting(number, entry, ctx);
         }
         mesh.intake.trim(mesh.log.next() - 1, ctx)?;

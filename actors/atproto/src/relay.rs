@@ -11,7 +11,7 @@ mod entry;
 mod tests;
 mod window;
 
-use crate::audit::internal::{Introduction, WasRefused};
+use crate::audit::internal::{Introduction, WasRefused, microseconds};
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
@@ -118,6 +118,9 @@ impl Service for Relay {
                 Recovered::Event { event, progress, statuses } => {
                     relay.intake.replay_statuses(event.seq, &event.server.0, &statuses, ctx)?;
                     relay.intake.replay(event.seq, &event.server, &event.did, &event.what, progress, ctx)?;
+                    if let Some(time) = date_of_change(&event) {
+                        relay.intake.replay_date(event.seq, &event.server, &event.did, time);
+                    }
                     state_relayed(*event, ctx);
                 }
                 Recovered::Recalled(recalled) => relay.intake.migrate(recalled, ctx)?,
@@ -437,6 +440,18 @@ impl Relay {
 fn since(message: &[u8]) -> Option<Tid> {
     let Ok(Frame::Commit(event)) = Frame::decode(message) else { return None };
     Tid::parse(event.since?).ok()
+}
+
+/// The date of an `#identity` or `#account`.
+fn date_of_change(event: &Event) -> Option<i64> {
+    if !matches!(event.what, What::Identity | What::Account(_)) {
+        return None;
+    }
+    match Frame::decode(&event.message).ok()? {
+        Frame::Identity(change) => Some(microseconds(change.time)),
+        Frame::Account(change) => Some(microseconds(change.time)),
+        _ => None,
+    }
 }
 
 fn state_relayed(Event { seq, did, what, .. }: Event, ctx: &mut Ctx<'_, Relay>) {

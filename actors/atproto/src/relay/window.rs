@@ -90,8 +90,9 @@ impl Window {
             }
             Entry::Recalled(recalled) => each(Recovered::Recalled(recalled)),
             Entry::Part { offset, bytes } => parts.add(offset, &bytes),
-            Entry::Event { event, offset, progress } => {
-                messages.insert(event.seq, parts.finish(offset, event.message.clone()));
+            Entry::Event { mut event, offset, progress } => {
+                event.message = parts.finish(offset, event.message);
+                messages.insert(event.seq, event.message.clone());
                 let statuses = std::mem::take(&mut statuses);
                 each(Recovered::Event { event: Box::new(event), progress: Some(progress), statuses });
             }

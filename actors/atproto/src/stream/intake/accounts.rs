@@ -138,7 +138,7 @@ impl Accounts {
     }
 
     /// The last event that the store covers.
-    fn covered(&self) -> u64 {
+    pub(super) fn covered(&self) -> u64 {
         self.store.as_ref().map_or(0, Store::position)
     }
 }
@@ -194,6 +194,7 @@ impl Intake {
             self.accounts.servers.push(server);
             true
         })?;
+        self.read_postdated(&store, disk)?;
         self.accounts.gaps = Gaps::read(&store, disk)?;
         self.accounts.store = Some(store);
         self.accounts.keys = Keys::open(disk);
@@ -319,10 +320,13 @@ impl Intake {
         let current: Vec<Server> = (0..self.sources.len() as u32).map(server).collect();
         let Accounts { cached, store: Some(store), servers, .. } = &mut self.accounts else { return Ok(()) };
         servers.resize(current.len(), Server::default());
-        for ((stored, current), source) in servers.iter_mut().zip(current).zip(&self.sources) {
+        for ((stored, current), source) in servers.iter_mut().zip(current).zip(&mut self.sources) {
             if *stored != current {
                 store.put(current.row(&source.address));
                 *stored = current;
+            }
+            if std::mem::take(&mut source.is_postdated_dirty) {
+                store.put(source.postdated.row(&source.address));
             }
         }
         for (did, known) in cached.iter_mut().filter(|(_, known)| known.is_dirty) {

@@ -47,6 +47,8 @@ enum Finding {
     /// The server no longer keeps events that old.
     Expired,
     WentBack,
+    /// The anchor was dated too far ahead, and is not remembered or differs.
+    Unsure,
     /// An error is at this index.
     Error(usize),
     Nothing,
@@ -122,6 +124,9 @@ impl Source {
             // Nothing shows whether the server has gone back, so its accounts are checked.
             Finding::Expired => (self.continuity, self.has_gap) = (Continuity::Returning, true),
             Finding::WentBack => self.rewind("the server has gone back to earlier numbers", ctx),
+            Finding::Unsure => {
+                self.rewind("the server may have gone back, and its dates are too far ahead to tell", ctx)
+            }
             Finding::Error(index) => {
                 return Some(Batch { messages: batch.messages.split_off(index), cursor: self.cursor });
             }
@@ -147,14 +152,19 @@ impl Source {
             if event.seq > self.anchor() {
                 return Finding::Skipped(earlier);
             }
+            let is_anchor = event.seq == self.anchor();
             let is_new = match &self.last_queued {
-                Some(known) if event.seq == self.anchor() => *known != event.fingerprint(),
-                _ => latest.seq != CLAMPED && event.stamp() > latest && event.time <= horizon,
+                Some(known) if is_anchor => *known != event.fingerprint(),
+                None if is_anchor && latest.seq == CLAMPED && event.stamp() != self.postdated.last => {
+                    return Finding::Unsure;
+                }
+                // `latest` omits earlier events that were dated too far ahead. It would say if the anchor was one of them.
+                _ => latest.seq != CLAMPED && event.stamp() > latest && (is_anchor || event.time <= horizon),
             };
             if is_new {
                 return Finding::WentBack;
             }
-            if event.seq == self.anchor() {
+            if is_anchor {
                 return Finding::Anchor(index);
             }
             probe.has_seen_earlier = true;

@@ -36,6 +36,10 @@ enum Home {
 
 impl Intake {
     pub(super) fn decide<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Next {
+        if self.sources[server].repeats_postdated(event) {
+            ctx.mark(mark!("intake.postdated_repeat"));
+            event.is_replayed = true;
+        }
         let next = self.apply_rules(server, event, ctx);
         if matches!(next, Next::Pass(_) | Next::Drop) && !matches!(event.kind, Kind::Other) {
             self.note_decision(server as u32, event.seq, matches!(next, Next::Drop));

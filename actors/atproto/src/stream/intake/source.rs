@@ -9,7 +9,7 @@ use crate::planted::trust;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
 use crate::stream::store::progress::{Rewound, Stamp};
-use crate::stream::store::records::Contact;
+use crate::stream::store::records::{Contact, Postdated};
 use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
@@ -56,6 +56,9 @@ pub(super) struct Source {
     pub(super) seq: u64,
     /// The latest event up to there.
     pub(super) latest: Stamp,
+    pub(super) postdated: Postdated,
+    /// Whether that differs from the last checkpoint.
+    pub(super) is_postdated_dirty: bool,
     /// The last event that was queued.
     pub(super) queued: u64,
     /// The fingerprint of that event. After a restart, only `latest` can tell it from a new one.
@@ -313,6 +316,7 @@ impl Source {
         self.latest = self.latest.max(Stamp { time, seq: event.seq });
         if time < event.time {
             self.latest.seq = CLAMPED;
+            self.note_postdated(event.stamp());
         }
     }
 

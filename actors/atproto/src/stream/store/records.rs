@@ -1,6 +1,6 @@
 //! The rows of the store. A key is a tag, followed by a DID or a server's address.
 
-use super::progress::{Head, Progress};
+use super::progress::{Head, Progress, Stamp};
 use super::spans::Spans;
 use super::{Row, Store, keys};
 use crate::identity::document::{ADDRESS_BYTES_MAX, without_default_port};
@@ -8,7 +8,7 @@ use crate::message::Repo;
 use contract::{Disk, Halt, Wall, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A key is trusted for one to two of these, in case its `#identity` event never arrives.
 pub const DAY_NANOS: i64 = 86_400_000_000_000;
@@ -180,6 +180,19 @@ pub(crate) struct RefusedLocally(pub Spans);
 
 impl Record for RefusedLocally {
     const TAG: u8 = b'o';
+}
+
+/// A server's events that were dated too far ahead for its [`Progress`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Postdated {
+    /// The last one of any kind.
+    pub last: Stamp,
+    /// The last `#identity` and `#account` events that were passed on, each with a hash of its DID.
+    pub changes: VecDeque<(Stamp, u64)>,
+}
+
+impl Record for Postdated {
+    const TAG: u8 = b'p';
 }
 
 /// The sequence numbers for which a server has sent no readable event.
