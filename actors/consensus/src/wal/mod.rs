@@ -15,9 +15,11 @@
 //! **Seals.** When writes pause, one more record follows the last. Damage before it is corruption, not a torn write.
 //!
 //! **Errors.** A failed append (no space, a device error) is cut off and retried after [`Config::retry_after`]; to the
-//! member the disk looks slow. Only a snapshot of the log itself is given up if it does not fit: the session then ends, and
-//! the member starts over without it. After a failed sync or rename it is unknown what is durable, so the process
-//! halts, and its next start writes everything to new files ([`recovery`] lists what a start may find).
+//! member the disk looks slow. After a failed sync or rename it is unknown what is durable, so the process halts, and
+//! its next start writes everything to new files ([`recovery`] lists what a start may find).
+//!
+//! A snapshot that the member has taken itself is given up if it does not fit, because the writes that would make room wait
+//! behind it. The session then ends, and the member starts over from its disk.
 //!
 //! **Sessions.** A member that starts opens a session, which ends every earlier one. So the writes of at most one
 //! member are done, each once, in the order of their numbers.
