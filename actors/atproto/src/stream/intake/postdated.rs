@@ -8,8 +8,9 @@
 
 use super::Intake;
 use super::event::{Event, Kind};
+use super::probe::CLAMPED;
 use super::source::Source;
-use crate::stream::store::progress::Stamp;
+use crate::stream::store::progress::{Rewound, Stamp};
 use crate::stream::store::records::{Postdated, Record};
 use crate::stream::store::{Store, keys};
 use contract::{Disk, Halt};
@@ -33,7 +34,8 @@ impl Source {
 
     fn note_change(&mut self, stamp: Stamp, did: &str) {
         // An event that was held when its server went back is read again, and compared with the `latest` of that moment.
-        let is_unknown_to_replay = stamp.seq <= self.rewound.seq && stamp > self.rewound.latest;
+        let Rewound { seq, latest } = self.rewound;
+        let is_unknown_to_replay = latest.seq == CLAMPED && stamp.seq <= seq && stamp > latest;
         if stamp > self.latest || is_unknown_to_replay {
             let changes = &mut self.postdated.changes;
             if changes.len() >= REMEMBERED {
