@@ -125,7 +125,7 @@ impl Source {
             Finding::Expired => (self.continuity, self.has_gap) = (Continuity::Returning, true),
             Finding::WentBack => self.rewind("the server has gone back to earlier numbers", ctx),
             Finding::Unsure => {
-                self.rewind("the server may have gone back, and its dates are too far ahead to tell", ctx)
+                self.rewind("the server may have gone back, and its dates are too far ahead to tell", ctx);
             }
             Finding::Error(index) => {
                 return Some(Batch { messages: batch.messages.split_off(index), cursor: self.cursor });
