@@ -265,6 +265,22 @@ impl Judge {
         self.clients.is_subset(&self.done)
     }
 
+    /// The clients that have not reported that they are done.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn unfinished_clients(&self) -> impl Iterator<Item = ProcessId> {
+        self.clients.difference(&self.done).copied()
+    }
+
+    /// Whether some client is done, and the others have reported something, but no work.
+    ///
+    /// Internal.
+    #[doc(hidden)]
+    pub fn are_only_watchers_left(&self) -> bool {
+        !self.clients.is_disjoint(&self.done) && self.working.is_empty() && self.silent.is_empty()
+    }
+
     /// Whether no oracle is waiting, except those that need the list of files first.
     pub fn is_settled(&mut self) -> bool {
         self.still_waits = self.still_waits || !self.panel.is_settled();

@@ -119,6 +119,32 @@ fn growth_is_a_warning_of_long_sweeps_until_it_is_learned() {
 }
 
 #[test]
+fn growth_is_measured_beside_a_client_that_only_watches() {
+    let folder = Folder::new("watched-growth");
+    let learn = ["sweep", "--seeds=0..2", "--learn"];
+    let printed = run(&folder, Mistake::KeepsOrders, "[[workload]]\nname = 'visitor'\n", &learn);
+    check(&printed, Exit::Passed, "`shop/main field recent` grows with the requests: 12, 48 and 192 at rest");
+}
+
+#[test]
+fn growth_is_not_measured_if_no_client_ever_finishes() {
+    let folder = Folder::new("only-watched");
+    let scenario = shop::scenario(Mistake::KeepsOrders, "").replace("'buyer'", "'visitor'");
+    let file = folder.write("shop.toml", &scenario.replace("['convergence']", "['assertions']"));
+    let printed = command(&shop::registry(), &["sweep", &file, "--seeds=0..2", "--learn"]);
+    let why = "does not finish its work (visitor-0/main has not reported `workload.done`)";
+    assert!(printed.out.contains(why), "{}{}", printed.out, printed.err);
+}
+
+#[test]
+fn growth_is_measured_if_the_only_workload_is_a_command() {
+    let folder = Folder::new("commanded-growth");
+    let action = "[[operator]]\naction = 'run'\ntarget = 'buyer'\nat = '1ms'\n";
+    let printed = run(&folder, Mistake::KeepsOrders, action, &["sweep", "--seeds=0..2", "--learn"]);
+    check(&printed, Exit::Passed, "`shop/main field recent` grows with the requests: 12, 48 and 192 at rest");
+}
+
+#[test]
 fn timers_open_files_and_files_are_measured_too() {
     let folder = Folder::new("holdings");
     let mistakes = [

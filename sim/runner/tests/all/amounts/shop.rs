@@ -199,6 +199,31 @@ impl Actor for Buyer {
     }
 }
 
+/// Looks at the shop for ever, and never reports that it is done.
+#[derive(Clone, Debug)]
+struct Visitor;
+
+impl Actor for Visitor {
+    type Config = ();
+    type Inbox = BuyerInbox;
+    type Timer = ();
+
+    fn boot((): &(), ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
+        Visitor.on_timer((), ctx)?;
+        Ok(Visitor)
+    }
+
+    fn on_message(&mut self, _: ProcessId, _: BuyerInbox, _: &mut Context<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+
+    fn on_timer(&mut self, (): (), ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
+        ctx.mark(mark!("visitor.looked"));
+        ctx.set_timer((), Duration::from_secs(1));
+        Ok(())
+    }
+}
+
 const SHOP: Role = Role {
     name: "shop",
     about: "takes orders",
@@ -222,8 +247,10 @@ const BUYER: Role = Role {
     ..SHOP
 };
 
+const VISITOR: Role = Role { name: "visitor", about: "only looks", build: |_| Ok(blueprint::<Visitor>(())), ..BUYER };
+
 pub fn registry() -> Registry {
-    Registry::of(vec![SHOP, BUYER], [])
+    Registry::of(vec![SHOP, BUYER, VISITOR], [])
 }
 
 /// A scenario with that mistake and these `[[fault]]` tables.

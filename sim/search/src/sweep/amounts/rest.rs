@@ -8,9 +8,10 @@ use contract::{NodeId, ProcessId};
 use kernel::World;
 use scenario::Registry;
 use scenario::engine::{Alarm, End, Engine, Phase};
+use scenario::file::procedure::Procedure;
 use scenario::internal::Model;
 use scenario::run::{self, Keep};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// For how long the system is left alone before it is measured, so that timeouts fire and cleanups run.
 const REST: Duration = Duration::from_secs(30);
@@ -49,23 +50,44 @@ pub(in crate::sweep) fn measure(
     alarm: Option<Alarm>,
     load: Load,
 ) -> Result<Measured, Unmeasured> {
+    let start = |scenario: &Model| {
+        let mut drawn = scenario.draw(load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
+        // No fault ends with this phase, so the clients get the time of both.
+        drawn.safety = scenario.limits.safety + scenario.limits.liveness;
+        let mut engine = scenario.engine(&drawn, registry);
+        engine.alarm.clone_from(&alarm);
+        Ok::<_, PlanError>(engine)
+    };
+    // Only the end of the time shows that a client never finishes, so this run has the usual size.
+    let usual = start(&loaded(scenario, Load { percent: 100, ..load }))?;
+    let watchers = run::memoizing(load.seed, || watchers(usual));
+
     let scenario = loaded(scenario, load);
     let requests = scenario.limits.requests;
-    let mut drawn = scenario.draw(load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
-    // No fault ends with this phase, so the clients get the time of both.
-    drawn.safety = scenario.limits.safety + scenario.limits.liveness;
-    let mut engine = scenario.engine(&drawn, registry);
-    engine.alarm = alarm;
-    if run::memoizing(load.seed, || come_to_rest(&mut engine)) {
+    let mut engine = start(&scenario)?;
+    if run::memoizing(load.seed, || come_to_rest(&mut engine, &watchers)) {
         return Ok(Measured { requests, holdings: holdings(engine.world()) });
     }
-    let how = match (engine.phase(), engine.judge.violation()) {
+    let mut how = match (engine.phase(), engine.judge.violation()) {
         (_, Some(violation)) => format!("breaks {}", violation.signature()),
         (Phase::Over(End::Panicked(caught)), _) => format!("ends in {}", caught.signature()),
         (Phase::Over(End::Late), _) => "takes longer than --run-limit".to_owned(),
         _ => "does not finish its work".to_owned(),
     };
+    let has_failed = matches!(engine.phase(), Phase::Over(End::Violated | End::Panicked(_)));
+    if let Some(waits) = waits_for(&engine, &watchers).filter(|_| !has_failed) {
+        how = format!("{how} ({waits})");
+    }
     Err(Unmeasured::Run { seed: load.seed, requests, how })
+}
+
+/// The first thing that keeps a run from coming to rest.
+fn waits_for(engine: &Engine, watchers: &BTreeSet<ProcessId>) -> Option<String> {
+    if let Some((oracle, sentence)) = engine.judge.panel.pending().first() {
+        return Some(format!("{oracle} waits: {sentence}"));
+    }
+    let client = engine.judge.unfinished_clients().find(|client| !watchers.contains(client))?;
+    Some(format!("{} has not reported `workload.done`", engine.world().plan().processes[client.0 as usize].name))
 }
 
 /// The scenario with that load. A crash would empty the memory, and a drawn knob could move a bound out of reach.
@@ -77,7 +99,9 @@ fn loaded(scenario: &Model, Load { seed, percent }: Load) -> Model {
     limits.safety *= times;
     limits.liveness *= times;
     limits.events = limits.events.saturating_mul(u64::from(times));
-    loaded.faults.clear();
+    // Without clients, the commands that the operator runs at a fixed time are the workload.
+    let has_clients = loaded.system_nodes().len() + loaded.commands().len() < loaded.node_names().len();
+    loaded.faults.retain(|entry| !has_clients && entry.scripted && entry.procedure() == Some(Procedure::Run));
     loaded.forks.clear();
     let conditions = loaded.conditions();
     loaded.swarm.knobs = false;
@@ -87,11 +111,25 @@ fn loaded(scenario: &Model, Load { seed, percent }: Load) -> Model {
     loaded
 }
 
+/// The clients that only watch the others and never finish, such as the readers of a log.
+fn watchers(mut engine: Engine) -> BTreeSet<ProcessId> {
+    while matches!(engine.phase(), Phase::Storm(_)) && !engine.judge.are_clients_done() {
+        engine.advance();
+    }
+    let had_its_time = matches!(engine.phase(), Phase::Calm(_) | Phase::Over(End::Converged));
+    if had_its_time && engine.judge.are_only_watchers_left() {
+        engine.judge.unfinished_clients().collect()
+    } else {
+        BTreeSet::new()
+    }
+}
+
 /// Runs until the work is done, and then for [`REST`]. Returns whether the run got that far.
-fn come_to_rest(engine: &mut Engine) -> bool {
+fn come_to_rest(engine: &mut Engine, watchers: &BTreeSet<ProcessId>) -> bool {
     while matches!(engine.phase(), Phase::Storm(_)) {
         engine.advance();
-        if engine.judge.are_clients_done() && engine.judge.is_settled() {
+        let is_work_done = engine.judge.unfinished_clients().all(|client| watchers.contains(&client));
+        if is_work_done && engine.judge.is_settled() {
             let until = engine.world().now() + REST;
             return engine.run_to(until).is_some_and(|progress| progress != kernel::Progress::Exhausted);
         }
