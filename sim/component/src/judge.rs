@@ -51,7 +51,8 @@ pub trait Judge: Clone + Default + Send + 'static {
         Ok(())
     }
 
-    /// What the healed system still has to do, as a sentence.
+    /// What the healed system still has to do, as a sentence. Put ids that contain letters after a `"; "`, because
+    /// the text before it, without its numbers, is the signature of the stall.
     #[doc(alias = "pending")]
     fn waits_for(&self) -> Option<String> {
         None

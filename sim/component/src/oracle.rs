@@ -25,6 +25,9 @@ pub trait Oracle: Send {
     }
     /// What a healed system still has to do, as a sentence ("record 17 is still in edge-0/staging");
     /// `None` when this oracle waits for nothing.
+    ///
+    /// The text before the first `"; "`, without its numbers, is the signature of the stall. So put ids that contain
+    /// letters after it: "an order is not shipped; it is order 9f3c".
     fn pending(&self) -> Option<String> {
         None
     }

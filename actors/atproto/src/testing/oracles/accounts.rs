@@ -161,7 +161,8 @@ impl Oracle for Accounts {
         self.events.iter().find_map(|((did, what), Copies { sent, heard, .. })| {
             let home = self.homes.get(did).filter(|homes| homes.len() == 1 && homes.is_disjoint(&self.went_back))?;
             let due = sent.iter().filter(|(server, seq)| *seq > 0 && home.contains(server)).count();
-            (heard.len() < due).then(|| format!("the relay has not passed on {what} of {did}"))
+            (heard.len() < due)
+                .then(|| format!("the relay has not passed on a change of an account; it is {what} of {did}"))
         })
     }
 

@@ -61,7 +61,7 @@ impl Oracle for Intakes {
         self.missing
             .first()
             .filter(|_| self.has_begun)
-            .map(|record| format!("record {record:x} of the ledger is not in the graph"))
+            .map(|record| format!("a record of the ledger is not in the graph; it is record {record:x}"))
     }
 
     fn promises(&self) -> Option<Promises> {

@@ -108,7 +108,7 @@ impl Oracle for Outbound {
 
     fn waits_for(&self) -> Option<String> {
         let record = self.missing.first()?;
-        Some(format!("{} pieces of evidence are not in the ledger, such as record {record:x}", self.missing.len()))
+        Some(format!("{} pieces of evidence are not in the ledger; one is record {record:x}", self.missing.len()))
     }
 
     fn promises(&self) -> Option<Promises> {

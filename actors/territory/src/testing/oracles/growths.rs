@@ -105,7 +105,7 @@ impl Oracle for Growths {
 
     fn waits_for(&self) -> Option<String> {
         let open = self.sagas.iter().find(|(_, saga)| saga.has_begun && !saga.has_ended);
-        open.map(|(growth, _)| format!("growth {growth:016x} has not ended"))
+        open.map(|(growth, _)| format!("a growth has not ended; it is growth {growth:016x}"))
     }
 
     fn promises(&self) -> Option<Promises> {

@@ -21,6 +21,17 @@ fn a_change_is_passed_on_once() {
 }
 
 #[test]
+fn a_change_is_awaited_and_its_account_is_not_part_of_the_signature() {
+    after_a_deletion(
+        "
+        pds server.announced server=home seq=2 did=anna what=active@2
+        pending the relay has not passed on a change of an account; it is active@2 of anna
+        watcher watcher.heard seq=8 did=anna what=active@2
+        pending nothing",
+    );
+}
+
+#[test]
 fn another_server_may_only_hint_at_a_new_identity() {
     after_a_deletion(
         "

@@ -13,7 +13,7 @@ fn a_record_gets_into_the_graph_as_one_change() {
         # Without an intake, nobody brings it anywhere.
         pending nothing
         intake intake.began
-        pending record 7
+        pending not in the graph; it is record 7
         intake intake.sent record=7 subgraph=1 change=5 since=3
         intake intake.taken record=7
         pending nothing

@@ -12,7 +12,7 @@ fn what_has_left_must_be_evident() {
         boundary outbound.evident transmission=2 hash=8 bytes=60
         boundary outbound.evident transmission=4 hash=9 bytes=1
         world outbound.arrived transmission=1 hash=7 bytes=60 tokens=5 money=5
-        pending 6 pieces of evidence
+        pending 6 pieces of evidence are not in the ledger; one is
     ";
     for wrong in [
         "world outbound.arrived transmission=3 hash=7 bytes=1 tokens=1 money=1 <- O1",

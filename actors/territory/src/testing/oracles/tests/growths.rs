@@ -9,7 +9,7 @@ use component::trial::check;
 fn growths(story: &str) {
     let begin = "
         host0 at7 version=1 step=begin epoch=3
-        pending growth 0000000000000005 has not ended
+        pending a growth has not ended; it is growth 0000000000000005
         host1 at8 version=1 step=reserve epoch=3 held=true synapses=1
         ";
     let story = format!("{begin}{}", story.trim_start());
