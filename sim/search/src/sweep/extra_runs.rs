@@ -30,7 +30,7 @@ pub(super) fn look_for_growth(recipes: &[SeedRunner<'_>], tallies: &mut [Tally],
             let path = &recipe.scenario.path;
             let description = format!("seed {seed} of {path}, with {percent} % of its requests and no faults");
             let guard = recipe.watchdog.watch(&recipe.scenario, RUNS_A_SEED, description);
-            rest::measure(&recipe.scenario, recipe.registry, recipe.alarm(&guard), load)
+            rest::measure(&recipe.scenario, recipe.registry, recipe.alarm(&guard).as_ref(), load)
         };
         tally.amounts.growth.look(measure, options.learn);
     };

@@ -47,7 +47,7 @@ pub(in crate::sweep) enum Unmeasured {
 pub(in crate::sweep) fn measure(
     scenario: &Model,
     registry: &Registry,
-    alarm: Option<Alarm>,
+    alarm: Option<&Alarm>,
     load: Load,
 ) -> Result<Measured, Unmeasured> {
     let start = |scenario: &Model| {
@@ -55,7 +55,7 @@ pub(in crate::sweep) fn measure(
         // No fault ends with this phase, so the clients get the time of both.
         drawn.safety = scenario.limits.safety + scenario.limits.liveness;
         let mut engine = scenario.engine(&drawn, registry);
-        engine.alarm.clone_from(&alarm);
+        engine.alarm = alarm.cloned();
         Ok::<_, PlanError>(engine)
     };
     // Only the end of the time shows that a client never finishes, so this run has the usual size.
