@@ -68,16 +68,13 @@ pub(in crate::sweep) fn measure(
     if run::memoizing(load.seed, || come_to_rest(&mut engine, &watchers)) {
         return Ok(Measured { requests, holdings: holdings(engine.world()) });
     }
-    let mut how = match (engine.phase(), engine.judge.violation()) {
+    let waits = waits_for(&engine, &watchers).map(|what| format!(" ({what})")).unwrap_or_default();
+    let how = match (engine.phase(), engine.judge.violation()) {
         (_, Some(violation)) => format!("breaks {}", violation.signature()),
         (Phase::Over(End::Panicked(caught)), _) => format!("ends in {}", caught.signature()),
-        (Phase::Over(End::Late), _) => "takes longer than --run-limit".to_owned(),
-        _ => "does not finish its work".to_owned(),
+        (Phase::Over(End::Late), _) => format!("takes longer than --run-limit{waits}"),
+        _ => format!("does not finish its work{waits}"),
     };
-    let has_failed = matches!(engine.phase(), Phase::Over(End::Violated | End::Panicked(_)));
-    if let Some(waits) = waits_for(&engine, &watchers).filter(|_| !has_failed) {
-        how = format!("{how} ({waits})");
-    }
     Err(Unmeasured::Run { seed: load.seed, requests, how })
 }
 
