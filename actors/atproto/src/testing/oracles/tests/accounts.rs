@@ -21,7 +21,7 @@ fn a_change_is_passed_on_once() {
 }
 
 #[test]
-fn a_change_is_awaited_and_its_account_is_not_part_of_the_signature() {
+fn a_change_is_awaited_until_it_is_passed_on() {
     after_a_deletion(
         "
         pds server.announced server=home seq=2 did=anna what=active@2
