@@ -7,7 +7,7 @@ use super::tally::Tally;
 use scenario::parallel;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The extra runs usually have the requests of 21 to 36 runs. Shorter sweeps skip them.
+/// The extra runs usually have the requests of 24 to 42 runs. Shorter sweeps skip them.
 const RUNS_MIN: u64 = 1_000;
 
 /// Looks for growth in the scenarios whose sweep was long enough and had no failure, or is to be learned.

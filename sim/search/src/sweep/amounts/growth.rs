@@ -9,7 +9,7 @@
 //!
 //! An amount counts as growing if it gains at least 8 in the second step, and at least twice what it gained in the
 //! first. Two series must agree for a warning, and four to contradict what was learned. That takes as many requests as
-//! 21 to 36 ordinary runs, or 79 to confirm new growth.
+//! 24 to 42 ordinary runs, or 91 to confirm new growth.
 
 use super::Baseline;
 use super::rest::{Load, Measured, Unmeasured};
