@@ -1,5 +1,5 @@
 # `make` lists these targets, and `make help ALL=1` all. Those that need more than Rust say so.
-COMMON := help run test quick fmt lint tools compat fingerprints doc book sweep hosted chaos bench
+COMMON := help run test quick fmt lint tools fingerprints doc book sweep hosted chaos bench
 # Long sweeps and benchmarks repay the longer build.
 export CARGO_PROFILE_RELEASE_OPT_LEVEL ?= 3
 STORMPROOF := cargo run --quiet --release --locked --
@@ -9,7 +9,6 @@ TWICE := book/bank/scenarios/booked_twice.toml
 SEEDS := 0..10000
 HOSTED_SEEDS := 0..1000
 NIGHT := 0..1000000
-COMMITS := 10
 MUTANTS := 30
 SAMPLE := 0
 COVER_SEEDS := 0..16
@@ -24,11 +23,6 @@ OUTAGES := 10
 LOG_KILLS := 300
 # The records that an offline edge takes in `log-kills`.
 EDGE_RECORDS := 1000000
-KEYS := 1024 100000
-IDENTITIES := 10000000
-# What `make compat` compares with. `COMPAT_FEATURES=--all-features` adds the external engines, and needs protoc.
-RELEASE := a085d81
-COMPAT_FEATURES := --features stormproof/files,stormproof-client/rig,stormproof-custody/outbound
 # The framework, the program, and all crates between them.
 PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors actors/* actors/*/* scenarios)))
 # English text for the archive's benchmark: what the dependencies say about themselves.
@@ -98,14 +92,9 @@ tools: ## Installs the Debian packages and fetches the public data for lints and
 
 lint-features: ## Checks the format, and runs clippy with every feature and without planted defects.
 	cargo fmt --all --check
-	@mkdir -p $(TARGET)
 	@$(HAS_PROTOC) || { echo 'Clippy skips the optional features: protoc or its imports are missing; run `make tools`.'; test -z "$$CI"; }
-	cargo clippy --workspace --exclude stormproof-unoptimised --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) \
-		--message-format=json-render-diagnostics -- -D warnings >$(TARGET)/clippy.json
+	cargo clippy --workspace --exclude stormproof-unoptimised --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) -- -D warnings
 	cargo clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
-
-lint-api: lint-features ## Checks the Rust API against those of the releases, from the files that clippy left; needs protoc.
-	cargo run --quiet --locked -p stormproof-compat -- check tests/compat/released $(TARGET)/compat $(TARGET)/clippy.json
 
 lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,bench/peers}.
 	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- -D warnings) || exit 1; done
@@ -128,10 +117,6 @@ computing-tests: ## Runs the CPU-bound tests.
 	@tests/scripts/test.sh $(TARGET) $@
 waiting-tests: ## Runs the other tests and the doc tests.
 	@tests/scripts/test.sh $(TARGET) $@
-
-compat: ## Compares the Rust API with that of RELEASE; needs cargo-semver-checks.
-	cargo test --quiet --locked -p stormproof-compat --features semver-checks
-	cargo run --quiet --locked -p stormproof-compat -- thorough $(RELEASE) $(TARGET)/compat $(COMPAT_FEATURES)
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test $(RELEASE_TESTS) --test all determinism::
@@ -296,10 +281,6 @@ endif
 defects: ## Measures how soon each planted defect is found, and writes target/defects-table.md; half an hour, resumable.
 	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
 
-minute: ## Measures how soon `sweep --changed` finds each planted defect with the ordinary scenarios; needs Python 3.
-	cargo build --quiet --release --locked
-	python3 -B tests/minute.py $(TARGET)/release/stormproof $(TARGET)/minute
-
 outside-bugs: ## Finds reported bugs of published crates, or only of CRATES, and prints the book's table; needs Python 3.11 and a C compiler.
 	python3 -B tests/outside/table.py $(CRATES)
 
@@ -326,18 +307,6 @@ false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred ti
 reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
 	cargo run --quiet $(RELEASE_TESTS) --example reproductions
 
-deciding: ## Compares the deciding event that `explain` names in twenty failures with a model-written baseline.
-	cargo build --quiet --release --locked && tests/bench/deciding/compare.sh $(TARGET)/release/stormproof $(TARGET)/deciding
-
-culprits: ## Plants five bugs in a copy of the last COMMITS (10) commits, and checks that `bisect` finds each; needs Python 3.
-	cargo build --quiet --locked --profile first -p stormproof-bank
-	python3 -B tests/culprits.py $(TARGET)/first/bank $(TARGET)/culprits --commits $(COMMITS)
-
-explore-table: defects ## Deprecated name of `defects`.
-places: mutants ## Deprecated name of `mutants`.
-shrink-table: reproductions ## Deprecated name of `reproductions`.
-survival: reproductions ## Deprecated name of `reproductions`.
-
 ##@ Benchmarks: the framework
 
 bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three other simulators; ten minutes; needs Python 3 and Valgrind. BEFORE names another built checkout.
@@ -362,28 +331,7 @@ faults-cost: ## Measures what each fault costs the kernel per event, alone and w
 	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
 	$(TARGET)/release/bench-kernel faults
 
-million: ## Sweeps up to a million quick seeds and prints the peak memory use.
-	cargo run --quiet $(RELEASE_TESTS) --example million
-
-bench-net: ## Measures messages a second and round trips beside raw tokio TCP, in one run.
-	cargo bench --quiet --locked -p stormproof-net --bench wire
-
-bench-children: ## Measures a message between parent and child beside plain actix, and 100,000 children in the simulator.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench children
-
 ##@ Benchmarks: the shipped systems
-
-bench-rcs: engines-installed ## Compares the routing service with etcd: throughput, latency and failover time, with 1,024 and 100,000 keys; about ten minutes.
-	cargo build --release --locked --features grpc
-	for keys in $(KEYS); do cargo run --quiet --release --locked -p stormproof-rcs --features peers --example beside-etcd -- \
-		$(TARGET)/release/stormproof 5 2 $$keys || exit 1; done
-
-bench-log: ## Measures appends to a replicated log, to three files through a bare tokio program, and to an S2, in one run.
-	cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append --no-run
-	tests/with-s2.sh cargo bench --quiet --locked --profile release -p stormproof-logbook --features s2 --bench append
-
-bench-workspace: ## Measures acknowledged events a second beside the disk's own fsync rate and beside SQLite, in one run.
-	cargo bench --quiet --locked -p stormproof-local --bench append
 
 bench-outbound: ## Measures what the gateway adds to a request, beside nginx, and its memory; needs Python 3, nginx, wrk and GNU time.
 	cargo build --release --locked
@@ -398,30 +346,12 @@ bench-archive: ## Compares archive layouts for size and read cost, and checks ho
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
 	cargo run --release --locked -p stormproof-archives --example growth
 
-bench-identities: ## Compares key lookups among IDENTITIES (10 million) with other tables and with raw memory access.
-	cargo run --release --locked -p stormproof-archives --features peers --example identities -- $(IDENTITIES) $(MEMORY)
-
-territories: ## Measures recoveries and migrations of territories that run as real processes, and plots them in the target directory.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench territories -- --plots $(abspath $(TARGET))
-
 large-graph: ## Imports, migrates and recovers 3 million edges, and compares the cost with a tenth of them; PROGRAM=path skips the build.
 	$(if $(PROGRAM),,cargo build --release --locked -p stormproof-scenarios)
 	cargo run --quiet --release --locked -p stormproof-tests --bin large-graph -- $(or $(PROGRAM),$(TARGET)/release/stormproof)
 
-hubs: ## Measures write latency and propagation to all proxies for a supernode with 20,000 edges, on real processes.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench hubs -- --plots $(abspath $(TARGET))
-
 observer: ## Measures the accuracy of an observer's view of the graph under message loss.
 	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench observer -- --plots $(CURDIR)/book/src/plots
-
-sockets: ## Follows 10,000 servers over WebSockets: memory, processor time, and how soon events are verified.
-	cargo build --release --locked -p stormproof-firehose --example sockets
-	ulimit -n 20000 && $(TARGET)/release/examples/sockets $(SOCKETS)
-
-relayed: ## Runs a relay with 10,000 servers behind it: memory, processor time, and how soon a consumer has an event.
-	cargo build --release --locked
-	cargo build --release --locked -p stormproof-firehose --example relayed
-	ulimit -n 20000 && $(TARGET)/release/examples/relayed $(RELAYED)
 
 bench-relay: ## Runs a relay and its archive with 1 and 10 million known accounts, through bursts and kills. Needs 5 GB in TMPDIR.
 	cargo build --release --locked

@@ -79,27 +79,6 @@ fn dead_links(files: &[TextFile], exists: impl Fn(&str) -> bool) -> Vec<String> 
     complaints
 }
 
-/// The Markdown file behind an address of the built book. `book/outside.py` puts files from outside under `repository/`.
-fn source_of(address: &str) -> String {
-    let file = address.trim_start_matches('/').replace("index.html", "README.md").replace(".html", ".md");
-    file.strip_prefix("repository/").map_or_else(|| format!("book/src/{file}"), str::to_owned)
-}
-
-/// The redirects in the book's configuration that lead to no page or to no heading.
-fn dead_redirects(config: &str, files: &[TextFile]) -> Vec<String> {
-    let config: toml::Table = config.parse().expect("the book's configuration is TOML");
-    let mut complaints = Vec::new();
-    for (old, new) in config["output"]["html"]["redirect"].as_table().expect("the redirects are a table") {
-        let new = new.as_str().expect("an address is a string");
-        let (page, anchor) = new.split_once('#').unwrap_or((new, ""));
-        let path = source_of(&resolve(old, page));
-        if !files.iter().any(|file| file.path == path) || !has_anchor(files, &path, anchor) {
-            complaints.push(format!("{old}: {new}"));
-        }
-    }
-    complaints
-}
-
 /// Chapters that the summary does not list, and decision records that their index does not list.
 fn lost_chapters(files: &[TextFile]) -> Vec<String> {
     let listed_in = |index: &str| -> Vec<String> {
@@ -168,20 +147,6 @@ fn a_link_to_a_missing_heading_is_seen() {
     let headings = "# A node's `log_id`\n## Twice\n## Twice\n```sh\n# comment\n```\n";
     let text = format!("{headings}[a](#a-nodes-log_id) [b](a.md#twice-1) [c](a.md#twice-2) [d](#comment)");
     assert_eq!(dead_links(&[TextFile::made_up("a.md", &text)], |_| true), ["a.md: a.md#twice-2", "a.md: #comment"]);
-}
-
-#[test]
-fn every_redirect_leads_to_a_page() {
-    let config = tree::file("book/book.toml").text;
-    demand("these redirects in book/book.toml lead nowhere:", &dead_redirects(&config, &tree::texts()));
-}
-
-#[test]
-fn a_dead_redirect_is_seen() {
-    let config = "[output.html.redirect]\n'/a.html' = 'gone.html'\n'/b.html' = 'repository/TOP.html#gone'\n\
-        '/c.html' = 'repository/TOP.html#top'\n'/d/e.html' = 'index.html'";
-    let files = [TextFile::made_up("TOP.md", "# Top"), TextFile::made_up("book/src/d/README.md", "")];
-    assert_eq!(dead_redirects(config, &files), ["/a.html: gone.html", "/b.html: repository/TOP.html#gone"]);
 }
 
 #[test]

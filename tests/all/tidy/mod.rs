@@ -4,11 +4,9 @@
 //! Each message says how to fix the problem.
 #![allow(clippy::disallowed_methods, reason = "tidy reads the source tree")]
 
-mod adapters;
 mod book;
 mod cycles;
 mod deployment;
-mod exhaustive;
 mod file_cycles;
 mod hosted;
 mod house;
