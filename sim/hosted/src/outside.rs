@@ -10,7 +10,6 @@ use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Updat
 use contract::machine::{Conditions, DiskTiming, Machine, Notice};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
-use scenario::internal::Behaviour;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -338,11 +337,6 @@ impl Outside {
             return 0;
         }
         self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
-    }
-
-    /// Whether the run has the corrections of this version.
-    pub fn behaves_as(&self, version: Behaviour) -> bool {
-        Behaviour::of(self.conditions) >= version
     }
 
     /// Makes a disk call that only a simulated machine has; `None` on a real host.

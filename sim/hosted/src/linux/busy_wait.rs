@@ -14,7 +14,6 @@ use super::call::Wait;
 use super::{Next, Os};
 use crate::abi::{PAGE, SPIN_SECONDS, TICKS_PER_SECOND};
 use contract::Duration;
-use scenario::internal::Behaviour;
 use std::cell::Cell;
 use std::cmp::Reverse;
 
@@ -188,7 +187,7 @@ impl Os {
     pub fn begin_slice(&mut self, stack_pointer: usize) {
         self.busy.slice += 1;
         self.busy.ticks = 0;
-        self.busy.may_be_waiting = !self.is_alone() && self.outside.behaves_as(Behaviour::FAITHFUL_RUNS);
+        self.busy.may_be_waiting = !self.is_alone();
         if !self.outside.tape.overruns.is_empty() {
             self.busy.mode = self.mode_of_slice(stack_pointer);
         }
@@ -223,8 +222,7 @@ impl Os {
             && !self.busy.has_left_a_loop;
         let tape = &self.outside.tape;
         let is_exhausted = tape.overruns.len() >= REWINDS_MAX || tape.overruns_of(self.busy.slice) >= SEARCHES_MAX;
-        let can_rewind = self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) && !self.outside.is_replay();
-        if can_rewind && !self.is_alone() && !is_computing && !is_exhausted {
+        if !self.outside.is_replay() && !self.is_alone() && !is_computing && !is_exhausted {
             self.outside.tape.overruns.push(self.busy.slice);
             self.outside.tape.proved_overruns.extend(self.busy.is_endless.then_some(self.busy.slice));
             self.busy.wants_rewind = true;

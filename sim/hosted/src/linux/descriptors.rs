@@ -314,8 +314,7 @@ impl Os {
             Object::Healed if self.awaiting_healing.contains(&handle) => return self.block(handle),
             Object::Null | Object::Output | Object::Facts(..) | Object::Healed => return Ok(0),
             Object::Steps(rest) => {
-                let mut rest =
-                    if rest.is_empty() && into.len() > 0 { self.step_line(call)? } else { std::mem::take(rest) };
+                let mut rest = if rest.is_empty() && into.len() > 0 { self.step_line()? } else { std::mem::take(rest) };
                 let count = into.scatter(0, &rest)?;
                 self.descriptors[handle].object = Object::Steps(rest.split_off(count));
                 return Ok(count);

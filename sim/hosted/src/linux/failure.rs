@@ -120,7 +120,7 @@ impl Os {
                 self.exit(Exit::Code(0));
             }
             EndCall::ExitThread => self.threads.end(self.threads.current),
-            EndCall::Exit { code } if self.has_applications() => self.exit(Exit::Code(code & 0xff)),
+            EndCall::Exit { code } if self.setup.capabilities.has_loader => self.exit(Exit::Code(code & 0xff)),
             EndCall::Exit { code } => self.exit(Exit::Code(code)),
             EndCall::Fail { error } => self.end_with_error(error.to_string_lossy()?),
             EndCall::Panic { message, .. } if self.outside.expects_panic(&message.to_string_lossy()?) => {
@@ -230,7 +230,7 @@ impl Os {
         let status = exit.to_string();
         self.report_exit(&status, &String::from_utf8_lossy(&self.failure.output));
         self.end = Some(End::Failed(match exit {
-            Exit::Code(_) if self.setup.kind == RoleKind::Workload && self.has_applications() => {
+            Exit::Code(_) if self.setup.kind == RoleKind::Workload && self.setup.capabilities.has_loader => {
                 self.with_last_lines(&self.with_error(&status))
             }
             Exit::Code(_) => self.with_last_output(&status),
@@ -240,7 +240,8 @@ impl Os {
 
     /// Adds the program's own error to the first line of a failure, so that different errors have different signatures.
     fn with_error(&self, what: &str) -> String {
-        let shape = error_shape(&String::from_utf8_lossy(&self.failure.output)).filter(|_| self.has_applications());
+        let shape =
+            error_shape(&String::from_utf8_lossy(&self.failure.output)).filter(|_| self.setup.capabilities.has_loader);
         shape.map_or_else(|| what.to_owned(), |shape| format!("{what}: {shape}"))
     }
 

@@ -5,7 +5,7 @@ use super::{Os, UNLISTED};
 use crate::abi::flags::{self, Missing};
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, names};
-use scenario::internal::{Behaviour, Unsimulated, is_strict, report_unsimulated};
+use scenario::internal::{Unsimulated, is_strict, report_unsimulated};
 
 const WITHOUT_STRICT: &str = "remove `strict` from [program.ROLE], so that the program gets an error instead";
 
@@ -13,9 +13,7 @@ impl Os {
     /// Checks the flags of a call before it has any effect.
     #[inline]
     pub fn check_flags(&mut self, registers: &Registers) -> Result<(), Errno> {
-        if !self.outside.behaves_as(Behaviour::SERVERS) {
-            return Ok(());
-        } else if let Some(error) = flags::rejection(registers) {
+        if let Some(error) = flags::rejection(registers) {
             return Err(Errno(error));
         } else if self.is_minimal {
             return Ok(());

@@ -47,7 +47,7 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
-use scenario::internal::{Behaviour, Blame, is_traced};
+use scenario::internal::{Blame, is_traced};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
@@ -153,10 +153,10 @@ impl Os {
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
         let quirks = waiting::Quirks::draw(Random(seeds.bits()));
-        let is_minimal = !setup.capabilities.has_full_linux || !outside.behaves_as(Behaviour::SERVERS);
+        let is_minimal = !setup.capabilities.has_full_linux;
         let first_id = if is_minimal { crate::abi::MAIN_THREAD } else { process::draw_first_id(&mut seeds) };
         threads.first_number = first_id;
-        let can_pause = setup.capabilities.has_processes && outside.behaves_as(Behaviour::RACES);
+        let can_pause = setup.capabilities.has_processes;
         let pauses =
             pauses::Pauses::new(Random(seeds.bits()), if can_pause { outside.conditions.preemptions } else { 0 });
         let mut os = Os {

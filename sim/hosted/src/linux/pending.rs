@@ -22,8 +22,6 @@ pub(crate) struct Signals {
     pub pending: Pending,
     pub alarm: Option<Time>,
     pub interval: Duration,
-    /// Whether a thread may have waited for a semaphore, which a handler can post.
-    pub may_post: bool,
 }
 
 impl Signals {

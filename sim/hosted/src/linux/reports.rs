@@ -16,7 +16,9 @@ const SDK_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT=";
 impl Os {
     /// Tells the Antithesis SDKs where to report, unless the scenario does.
     pub fn add_sdk_variable(&self, command: &mut Command) {
-        if self.has_applications() && !command.env.iter().any(|it| it.as_bytes().starts_with(SDK_VARIABLE.as_bytes())) {
+        if self.setup.capabilities.has_loader
+            && !command.env.iter().any(|it| it.as_bytes().starts_with(SDK_VARIABLE.as_bytes()))
+        {
             command.env.extend(CString::new([SDK_VARIABLE, Dialect::Antithesis.device()].concat()));
         }
     }

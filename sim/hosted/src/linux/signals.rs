@@ -12,7 +12,6 @@ use crate::abi::syscall::{DescriptorCall, ExtraCall, SocketCall, Syscall};
 use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
-use scenario::internal::Behaviour;
 use std::ops::RangeInclusive;
 
 const SIGNALS: RangeInclusive<i32> = 1..=64;
@@ -242,11 +241,8 @@ impl Os {
 
     /// Whether a handler may yet wake threads that all wait for each other, as that of the crate ctrlc does.
     pub(super) fn expects_signal(&self) -> bool {
-        let can_wake = self.process().signals.may_post
-            || self.outside.behaves_as(Behaviour::EXACT_CALLS)
-            || self.setup.capabilities.has_processes;
         self.next_alarm().is_some()
-            || can_wake && self.setup.kind == RoleKind::System && !self.is_terminating && self.intercepts(libc::SIGTERM)
+            || self.setup.kind == RoleKind::System && !self.is_terminating && self.intercepts(libc::SIGTERM)
     }
 
     /// Whether the oldest process has changed what the signal does.

@@ -1,13 +1,12 @@
 //! Answers the calls of [`steps`](crate::steps), and reads of `/dev/steps`. Only the beginning of a step lets other threads run.
 
-use super::call::{Call, Stop, Wait};
+use super::call::{Stop, Wait};
 use super::{Next, Os};
 use crate::abi::syscall::StepCall;
 use crate::outside::Random;
 use contract::Duration;
 use contract::step::NextStep;
 use contract::time::nanos;
-use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
 /// The result of [`StepCall::Next`] if no step is left.
@@ -52,17 +51,15 @@ impl Os {
     }
 
     /// Begins the next step of an executable. Its line is empty if there is none.
-    pub(super) fn step_line(&mut self, call: &Call) -> Result<Vec<u8>, Stop> {
+    pub(super) fn step_line(&mut self) -> Result<Vec<u8>, Stop> {
         let reader = self.process().id;
         self.undescribed_step.take_if(|(_, taker)| *taker == reader);
         // Rests end with the faults, so that they cannot make a run miss its deadline.
         let rests = self.step_mix.has_rests() && self.outside.ask_machine(|machine| (!machine.is_healed()).into()) != 0;
         let rest = if rests { self.step_mix.rest(self.outside.now) } else { Duration::ZERO };
-        // Another process may have taken the step that this one has waited for.
-        let may_wait = !call.has_waited || self.outside.behaves_as(Behaviour::RACES);
         match self.wait_for_step(rest) {
             None => return Ok(Vec::new()),
-            Some(wait) if !wait.is_zero() && may_wait => {
+            Some(wait) if !wait.is_zero() => {
                 return Err(Stop::Wait { on: Wait::Stall, until: Some(self.outside.now + wait) });
             }
             _ => {}

@@ -394,8 +394,6 @@ impl Os {
         } else if !call.has_waited && word.read()? != expected {
             return errno(libc::EAGAIN);
         }
-        // glibc waits for a semaphore in this way, and std for nothing.
-        self.process_mut().signals.may_post |= clock == Some(libc::CLOCK_REALTIME);
         let timeout = call.timeout(timeout)?;
         let until = timeout.map(|time| match clock {
             Some(clock) => self.when(clock, time),

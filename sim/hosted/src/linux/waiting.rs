@@ -8,7 +8,6 @@ use crate::outside::Random;
 use contract::machine::Notice;
 use contract::time::nanos;
 use contract::{Duration, Time};
-use scenario::internal::Behaviour;
 
 /// Linux's default `timer_slack_ns`.
 const SLACK_NANOS: usize = 50_000;
@@ -65,7 +64,8 @@ impl Os {
             && let Some(next) = self.interruption(call, on, until)
         {
             return Some(next);
-        } else if self.outside.conditions.has_quirks && !self.is_punctual(on) {
+        } else if self.outside.conditions.has_quirks && on != Wait::Stall {
+            // The wait for a step is never late, so that a list of the steps of a run repeats their times.
             until = until.map(|until| until + self.quirks.lateness());
             if let Wait::Futex { .. } = on {
                 call.spurious_at = self.quirks.spurious_wake().map(|after| self.outside.now + after);
@@ -74,11 +74,6 @@ impl Os {
         }
         self.threads.suspend(on, until);
         None
-    }
-
-    /// The wait for a step is never late, so that a list of the steps of a run repeats their times.
-    fn is_punctual(&self, on: Wait) -> bool {
-        on == Wait::Stall && self.outside.behaves_as(Behaviour::RACES)
     }
 
     /// The rules are those of signal(7).

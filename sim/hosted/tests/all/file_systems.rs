@@ -197,7 +197,7 @@ fn statfs_and_the_mount_table_name_the_profile() {
 }
 
 #[test]
-fn only_executables_of_the_current_behaviour_draw_linux_file_systems() {
+fn only_executables_draw_linux_file_systems() {
     let drawn = |sim: &Sim, keys: &str| {
         let model = Model::parse("test.toml", &format!("{keys}\n{}", sim.scenario()), &sim.registry()).unwrap();
         let names = (0..24).map(|seed| model.drawn_profile(&model.draw(seed, 0, false).unwrap()).name());
@@ -208,6 +208,5 @@ fn only_executables_of_the_current_behaviour_draw_linux_file_systems() {
     assert_eq!(drawn(&executable, "swarm.capacities = false"), ["ext4"]);
     assert_eq!(drawn(&executable, "disk.profile = 'posix-min'"), ["posix-min"]);
     assert_eq!(drawn(&executable, "disk.profile = 'ext4-ordered'"), ["ext4-ordered"]);
-    assert_eq!(drawn(&executable, "behaviour = 3"), drawn(&alone(|| ()), ""));
     assert!(drawn(&alone(|| ()), "").contains(&"posix-min"));
 }

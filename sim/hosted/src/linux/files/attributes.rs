@@ -1,14 +1,13 @@
 //! The modes, times and link counts of files.
 //!
 //! The simulated disk stores them, so they survive a restart, and the process caches modes and times. On a real host
-//! and under older behaviour versions there is only that cache, and a restart resets them.
+//! there is only that cache, and a restart resets them.
 
 use super::paths::parent;
 use crate::linux::Os;
 use contract::Duration;
 use contract::internal::{Attributes, InodeId, Update};
 use contract::time::nanos;
-use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
 pub(super) const PERMISSIONS: u32 = 0o7777;
@@ -32,7 +31,7 @@ impl Os {
             return *known;
         }
         let inherited = self.inherited_time();
-        let stored = self.stored(inode).and_then(|id| self.outside.inode_metadata(id).attributes);
+        let stored = self.inode_id(inode).and_then(|id| self.outside.inode_metadata(id).attributes);
         *self.files.inodes.known.entry(inode).or_insert(stored.unwrap_or(created_at(inherited)))
     }
 
@@ -44,7 +43,7 @@ impl Os {
     }
 
     pub(super) fn links(&mut self, inode: u64) -> u32 {
-        match self.stored(inode) {
+        match self.inode_id(inode) {
             Some(id) => self.outside.inode_metadata(id).links.saturating_sub(self.files.specials.hidden_names(inode)),
             None => self.files.inodes.links.get(&inode).copied().unwrap_or(1),
         }
@@ -54,10 +53,9 @@ impl Os {
     pub(super) fn update_attributes(&mut self, inode: u64, update: Update, edit: impl FnOnce(&mut Attributes)) {
         let mut attributes = self.attributes(inode);
         edit(&mut attributes);
-        let has_own_ctime = self.outside.behaves_as(Behaviour::FAITHFUL_RUNS);
-        attributes.changed = if has_own_ctime { self.clock(libc::CLOCK_REALTIME) } else { attributes.modified };
+        attributes.changed = self.clock(libc::CLOCK_REALTIME);
         self.files.inodes.known.insert(inode, attributes);
-        if let Some(id) = self.stored(inode) {
+        if let Some(id) = self.inode_id(inode) {
             self.outside.set_attributes(id, attributes, update);
         }
     }
@@ -96,15 +94,8 @@ impl Os {
         if let Some(time) = self.files.inodes.inherited {
             return time;
         }
-        let mut time = self.clock(libc::CLOCK_REALTIME);
-        if self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) {
-            time = Duration::from_nanos(self.outside.ask_machine(|machine| nanos(machine.first_use_of_disk(time))));
-        }
+        let now = self.clock(libc::CLOCK_REALTIME);
+        let time = Duration::from_nanos(self.outside.ask_machine(|machine| nanos(machine.first_use_of_disk(now))));
         *self.files.inodes.inherited.insert(time)
-    }
-
-    /// The inode that stores a file's attributes, if one does.
-    fn stored(&mut self, inode: u64) -> Option<InodeId> {
-        if self.outside.behaves_as(Behaviour::FAITHFUL_RUNS) { self.inode_id(inode) } else { None }
     }
 }

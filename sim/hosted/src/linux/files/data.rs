@@ -10,8 +10,7 @@ use crate::linux::call::{Call, Reply, Stop, decline, errno, exceed};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
-use contract::{DiskError, File, Open};
-use scenario::internal::Behaviour;
+use contract::{File, Open};
 use std::ops::Range;
 
 /// This is the largest file of ext4.
@@ -136,7 +135,8 @@ impl Os {
         self.note_modified(self.files[open.id].inode);
         self.notify_open(open.id, libc::IN_MODIFY);
         if syncs {
-            self.sync_written(file, start..start + count as u64)?;
+            // Linux leaves the file's other dirty pages as they are.
+            self.outside.sync_range(file, start..start + count as u64)?;
         }
         Ok(start..start + count as u64)
     }
@@ -163,15 +163,6 @@ impl Os {
             errno(libc::EINVAL)
         } else {
             Ok(())
-        }
-    }
-
-    /// Linux leaves the file's other dirty pages as they are.
-    fn sync_written(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError> {
-        if self.outside.behaves_as(Behaviour::EXACT_CALLS) {
-            self.outside.sync_range(file, bytes)
-        } else {
-            self.outside.sync(file)
         }
     }
 

@@ -17,7 +17,6 @@ use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
 use contract::internal::{Attributes, LinuxFs, Update};
-use scenario::internal::Behaviour;
 use std::os::unix::fs::MetadataExt;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -85,9 +84,7 @@ impl Os {
     /// The space of the disk, less what the fault `disk_full` takes away.
     fn shown_space(&mut self) -> Option<Space> {
         let mut space = self.outside.space().ok()?;
-        if self.outside.behaves_as(Behaviour::EXACT_CALLS) {
-            space.free = space.free.min(self.outside.ask_machine(|machine| machine.room_left()));
-        }
+        space.free = space.free.min(self.outside.ask_machine(|machine| machine.room_left()));
         Some(space)
     }
 
@@ -148,8 +145,7 @@ impl Os {
                     // Python uses its compiled modules only if they have the time of their source. Without any,
                     // that time must not reach the program, because it differs between two checkouts.
                     if file.source.extension() == Some("py".as_ref())
-                        && (!self.outside.behaves_as(Behaviour::FAITHFUL_RUNS)
-                            || file.source.with_file_name("__pycache__").exists())
+                        && file.source.with_file_name("__pycache__").exists()
                     {
                         attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);
                         attributes.changed = attributes.modified;

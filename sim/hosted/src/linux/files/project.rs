@@ -13,7 +13,6 @@ use crate::linux::Os;
 use crate::linux::call::{Stop, errno, exceed};
 use contract::Open;
 use contract::disk::{Disk, Storage};
-use scenario::internal::Behaviour;
 use std::os::unix::fs::MetadataExt;
 
 const COPY_BYTES_MAX: u64 = 256 << 20;
@@ -26,13 +25,7 @@ fn record_of(path: &str) -> String {
 impl Os {
     /// See [`Mounts::relocate`](crate::mounts::Mounts::relocate).
     pub fn relocate(&self, path: &str) -> Option<String> {
-        self.setup.mounts().filter(|_| self.has_applications())?.relocate(path)
-    }
-
-    /// A real run has no stored failures to keep, and so no behaviour version.
-    pub(in crate::linux) fn has_applications(&self) -> bool {
-        self.setup.capabilities.has_loader
-            && (!self.outside.is_simulated || self.outside.behaves_as(Behaviour::APPLICATIONS))
+        self.setup.mounts().filter(|_| self.setup.capabilities.has_loader)?.relocate(path)
     }
 
     pub(super) fn is_in_project(&self, path: &str) -> bool {
@@ -46,7 +39,8 @@ impl Os {
     /// Refuses to cache the bytecode of mounted code. Python does not sync it, and cannot start once a power loss has torn it.
     pub(super) fn check_not_bytecode(&self, path: &str) -> Result<(), Stop> {
         let folder = path.strip_suffix("/__pycache__").or_else(|| parent(path).strip_suffix("/__pycache__"));
-        let is_mounted = folder.is_some_and(|folder| self.has_applications() && self.provided(folder).is_some());
+        let is_mounted =
+            folder.is_some_and(|folder| self.setup.capabilities.has_loader && self.provided(folder).is_some());
         if is_mounted { errno(libc::EROFS) } else { Ok(()) }
     }
 

@@ -10,7 +10,6 @@ use crate::addresses;
 use crate::linux::Os;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
 use crate::outside::Random;
-use scenario::internal::Behaviour;
 use std::collections::BTreeMap;
 
 const CONSTANT: &[(&str, &str)] = &[
@@ -88,11 +87,8 @@ impl Os {
             tree.line("etc/hosts", format!("{} {names}", addresses::v4(process.id)));
             tree.line("etc/hosts", format!("{} {names}", addresses::v6(process.id)));
         }
-        // Without these files, chrono assumes UTC in fewer calls, which gives another run.
-        if self.outside.behaves_as(Behaviour::TIME_ZONE) {
-            tree.link("etc/localtime", "/usr/share/zoneinfo/UTC");
-            tree.line("etc/timezone", "UTC");
-        }
+        tree.link("etc/localtime", "/usr/share/zoneinfo/UTC");
+        tree.line("etc/timezone", "UTC");
     }
 
     /// Adds those variable files at and below `/top/second` that the minimal Linux lacks.

@@ -26,7 +26,7 @@ fn project(text: &str) -> Project {
 }
 
 #[test]
-fn calls_of_servers_work_as_on_linux_but_not_under_behaviour_4() {
+fn calls_of_servers_work_as_on_linux() {
     for test in ["flags", "copies", "interfaces", "sigio", "watches", "stops", "sparse", "names", "listings"] {
         let folder = tempfile::tempdir().unwrap();
         assert!(Command::new(&*PROGRAM).arg(test).current_dir(&folder).status().unwrap().success(), "{test}");
@@ -34,7 +34,6 @@ fn calls_of_servers_work_as_on_linux_but_not_under_behaviour_4() {
         for seed in 0..3 {
             assert_eq!(ended(&sim, seed).end, End::Converged, "{test}, seed {seed}");
         }
-        project(&format!("behaviour = 4\n{}", sim.scenario())).expect(Exit::Panicked, "run @/test.toml");
     }
 }
 
