@@ -82,9 +82,6 @@ pub struct Conditions {
     pub omits_values: bool,
     /// These hold for actors too.
     pub disk: DiskGuarantees,
-    /// The scenario's key `behaviour`, if it has one.
-    #[doc(hidden)]
-    pub behaviour: Option<u32>,
 }
 
 /// What disks guarantee on top of their profile.

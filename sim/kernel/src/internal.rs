@@ -1,6 +1,5 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
-pub use crate::behaviour::Behaviour;
 pub use crate::compat::slots_of;
 pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
 pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};

@@ -14,7 +14,6 @@
 //! | what reports learn about a run | `narration.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
-mod behaviour;
 pub mod clock;
 mod compat;
 mod details;

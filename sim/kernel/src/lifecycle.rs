@@ -1,6 +1,5 @@
 //! Notices to running programs, planned stops, and the end of a process that halts.
 
-use crate::behaviour::Behaviour;
 use crate::clock::{Clock, counted};
 use crate::draw::{Identity, Step};
 use crate::event::Event;
@@ -54,7 +53,7 @@ impl World {
         let (date, drift_ppm) = (clock.wall(self.now), clock.drift_ppm());
         change(clock);
         let (has_jumped, has_new_rate) = (clock.wall(self.now) != date, clock.drift_ppm() != drift_ppm);
-        if has_new_rate && Behaviour::of(self.conditions) >= Behaviour::EXACT_TIMERS {
+        if has_new_rate {
             self.move_timers(node, drift_ppm);
         }
         if has_jumped {

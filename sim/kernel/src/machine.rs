@@ -172,8 +172,7 @@ impl Machine for ProcessHost<'_> {
 
     fn is_cut_off(&self, peer: ProcessId) -> bool {
         let Some(other) = self.world.topology.find(peer).filter(|node| *node != self.node) else { return false };
-        let considered = if self.world.has_faithful_faults() { usize::MAX } else { 1 };
-        let cuts = self.world.net.cuts_between(self.node, other).take(considered);
+        let cuts = self.world.net.cuts_between(self.node, other);
         let mut faults = cuts.filter_map(|slot| self.world.slots.get(slot)?.fault());
         faults.any(|fault| fault.variant == Some(FaultVariant::Unreachable))
     }

@@ -134,15 +134,6 @@ pub(crate) struct ExtraCopy {
     pub delay: u64,
 }
 
-impl Delivery {
-    /// Before behaviour 4, a message has only its last copy, which counts as a late replay if any of them is one.
-    pub fn keep_last_copy(&mut self, is_replay: impl Fn(&usize) -> bool) {
-        let Some(&last) = self.copies.last() else { return };
-        let slot = self.copies.iter().map(|copy| copy.slot).rfind(is_replay).unwrap_or(last.slot);
-        self.copies = vec![ExtraCopy { slot, ..last }];
-    }
-}
-
 impl Window {
     /// Whether it can affect a message that is sent at that time, before any random draw.
     pub fn touches(&self, message: Identity, sent: u64, from: NodeId, to: NodeId) -> bool {

@@ -22,7 +22,7 @@ impl World {
     /// Apart from [`World::send`], which then needs few registers.
     #[inline(never)]
     fn send_under_faults(&mut self, message: Message, from: NodeId, to: NodeId) {
-        let mut delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
+        let delivery = self.net.delivery(&self.draw, message.identity, message.sent, from, to);
         let is_replay = |slot: &usize| self.slots[*slot].injects(FaultKind::LateReplay);
         for &slot in &delivery.slots {
             // A late replay counts as fired when the copy arrives.
@@ -31,9 +31,6 @@ impl World {
             } else {
                 self.faults.fired_on_message(self.now, slot, from, message.identity);
             }
-        }
-        if delivery.copies.len() > 1 && !self.has_faithful_faults() {
-            delivery.keep_last_copy(is_replay);
         }
         for (nth, extra) in (0..).zip(delivery.copies.iter().rev()) {
             let mut copy = message.clone();

@@ -111,17 +111,11 @@ impl<'w> ProcessHost<'w> {
     /// Counts the faults that the handler has met in its readings. Few handlers meet any.
     #[inline(never)]
     fn count_faults(&mut self) {
-        let drifts_max = if self.world.has_faithful_faults() { usize::MAX } else { 1 };
         let World { nodes, slots, faults, .. } = &mut *self.world;
         if self.read_drifting.get() {
-            let mut drifts = 0;
             for (slot, spec) in slots.iter().enumerate() {
-                if drifts < drifts_max
-                    && spec.injects(FaultKind::ClockDrift)
-                    && faults.victims(slot).contains(&self.node)
-                {
+                if spec.injects(FaultKind::ClockDrift) && faults.victims(slot).contains(&self.node) {
                     faults.fired(slot);
-                    drifts += 1;
                 }
             }
         }

@@ -28,7 +28,6 @@ use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
 use excuses::Suspect;
-use kernel::internal::Behaviour;
 use kernel::{Progress, World};
 use oracles::Panel;
 use patience::Patience;
@@ -528,9 +527,7 @@ impl Engine {
         for process in self.world.lost() {
             self.judge.excuse(process);
         }
-        if self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS {
-            self.judge.note_healing(self.world.now());
-        }
+        self.judge.note_healing(self.world.now());
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
     }

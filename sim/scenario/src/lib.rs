@@ -51,8 +51,6 @@ pub mod program;
 #[doc(hidden)]
 pub mod registry;
 mod rehearsal;
-mod replay_token;
-mod replayed;
 mod result;
 pub mod run;
 mod running;
@@ -61,6 +59,7 @@ pub mod schema;
 mod setup_warnings;
 #[doc(hidden)]
 pub mod stalls;
+pub mod stamp;
 mod surroundings;
 mod system_calls;
 #[doc(hidden)]

@@ -7,7 +7,7 @@ use crate::system_calls::CallLog;
 use contract::Wall;
 use contract::plan::PlanError;
 use contract::program::ProgramSpec;
-use kernel::internal::{Behaviour, DiskTemplates};
+use kernel::internal::DiskTemplates;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -35,7 +35,6 @@ pub(crate) struct Cache(Arc<Mutex<VecDeque<(Key, Entry)>>>);
 pub(crate) struct Key {
     pub groups: Vec<GroupKey>,
     pub date: Option<Wall>,
-    pub behaviour: Behaviour,
 }
 
 #[derive(PartialEq)]

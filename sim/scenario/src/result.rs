@@ -8,16 +8,15 @@ use crate::file::Model;
 use crate::host_inputs::HostInput;
 use crate::judge::Judge;
 use crate::panics::Interruption;
-use crate::replay_token::ReplayToken;
 use crate::running::ErrorExit;
+use crate::stamp::Stamp;
 use crate::system_calls::Unsimulated;
 use crate::tested::Tested;
-use crate::token::quoted_for_shell;
+use crate::token::Token;
 use crate::verdict::{LIVE, Verdict};
 use crate::{host_files, program};
 use contract::plan::Plan;
 use kernel::World;
-use kernel::internal::Behaviour;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::ops::{Deref, DerefMut};
@@ -31,9 +30,9 @@ pub struct RunResult {
     /// The digests of this machine's files that the run's executables have read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) host_files: Option<String>,
-    /// The number of the run's behaviour, unless it is this build's latest.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) behaviour: Option<u32>,
+    /// The stamp of its token, unless that is the current one.
+    #[serde(default, rename = "behaviour", skip_serializing_if = "Option::is_none")]
+    pub(crate) stamp: Option<Stamp>,
     /// What the failure needs from its disk, once [`Model::diagnose_disk`] has found that out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskNeeds>,
@@ -92,8 +91,7 @@ impl RunResult {
         }
         let mut verdict = measured.completed(scenario, seed, end, judge, &tested);
         if *end == End::Converged {
-            let outstanding = judge.outstanding().filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
-            verdict.warnings.extend(warnings.into_iter().chain(outstanding));
+            verdict.warnings.extend(warnings.into_iter().chain(judge.outstanding()));
         }
         let unexplained_stall = judge.unexplained_stall.clone().filter(|_| !verdict.failed());
         if let Some(stall) = &unexplained_stall {
@@ -101,14 +99,13 @@ impl RunResult {
             verdict.facts.push(stall.clone());
         }
         let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
-        let behaviour = Some(scenario.behaviour()).filter(|it| *it != Behaviour::LATEST).map(Behaviour::number);
         let pending = if verdict.invariant.as_deref() == Some(LIVE) { judge.panel.pending() } else { Vec::new() };
         RunResult {
             also_waiting: pending.iter().skip(1).map(|(oracle, _)| (*oracle).to_owned()).collect(),
             disk: None,
             verdict,
             host_files,
-            behaviour,
+            stamp: scenario.migrated_by_token,
             tested,
             blame: blame(end, judge),
             excused: *end == End::Hopeless && unexplained_stall.is_none(),
@@ -158,15 +155,10 @@ impl RunResult {
         self.host_files.iter().flat_map(|digests| digests.as_bytes().chunks(host_files::WIDTH))
     }
 
-    /// Restores the behaviour, which a released verdict has no field for.
-    pub fn with_behaviour(self, behaviour: Behaviour) -> RunResult {
-        RunResult { behaviour: (behaviour != Behaviour::LATEST).then_some(behaviour.number()), ..self }
-    }
-
     /// The token that replays this run.
-    pub fn token(&self) -> ReplayToken {
-        let behaviour = self.behaviour.and_then(Behaviour::numbered).unwrap_or(Behaviour::LATEST);
-        ReplayToken::new(self.verdict.token(), behaviour).with_files(self.host_files.as_deref())
+    pub fn token(&self) -> Token {
+        Token { stamp: self.stamp.unwrap_or(Stamp::CURRENT), ..self.verdict.token() }
+            .with_files(self.host_files.as_deref())
     }
 
     /// Parses the [record](RunResult::record) of this seed of the scenario; an error says what is wrong with it.
@@ -225,7 +217,7 @@ impl RunResult {
 
     /// The command that replays this run.
     pub fn replay(&self) -> String {
-        program::command(&format!("replay {}", quoted_for_shell(&self.token().to_string())))
+        program::command(&format!("replay {}", self.token().quoted()))
     }
 }
 

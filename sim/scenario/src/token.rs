@@ -1,10 +1,14 @@
-//! The token that replays a failure: `SP1:PATH:hash=H:seed=N:sig=S:fp=F`. The token of an explored run also has
-//! `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless they are the defaults.
-//! That of a run with executables begins with `SP2` instead, and ends with `:files=DIGESTS`.
-//! From behaviour 4 on, a token begins with `SP3`, has `:behaviour=N` after the fingerprint, and then any `:files=DIGESTS`.
-//! If those would make it long, it ends with `:inputs=HASH` of them instead.
+//! The token that replays a run: `SP3:PATH:hash=H:seed=N:sig=S:fp=F:behaviour=N`.
+//!
+//! The token of an explored run also has `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless
+//! they are the defaults. That of a run with executables ends with `:files=DIGESTS`, or with `:inputs=HASH` of them if
+//! they would make it long.
+//!
+//! Stored tokens may also begin with `SP1` or `SP2`. Those have no `behaviour`, and only `SP2` has `files`.
 
-use crate::file::{Fork, Strategy, fork};
+use crate::file::{Fork, Model, Strategy, fork};
+use crate::registry::Registry;
+use crate::stamp::Stamp;
 use clap::ValueEnum;
 use std::fmt;
 
@@ -23,14 +27,19 @@ pub struct Token {
     /// The digest of the failure's signature; `None` for a run that passed.
     pub signature: Option<u32>,
     pub fingerprint: u64,
+    /// The version of the simulator that made the run.
+    pub stamp: Stamp,
+    /// The digests of this machine's files that the run's executables have read.
+    pub host_files: Option<String>,
+    /// One digest of all those digests, which replaces them if they are many.
+    pub inputs: Option<u32>,
 }
 
-pub(crate) const PREFIX: &str = "SP1:";
-pub(crate) const WITH_FILES: &str = "SP2:";
-pub(crate) const WITH_BEHAVIOUR: &str = "SP3:";
-pub(crate) const BEHAVIOUR: &str = ":behaviour=";
-pub(crate) const INPUTS: &str = ":inputs=";
-pub(crate) const FILES: &str = ":files=";
+const PREFIX: &str = "SP3:";
+const UNSTAMPED: &str = "SP1:";
+const UNSTAMPED_WITH_FILES: &str = "SP2:";
+/// The digests of eight files still fit on a line.
+const DIGESTS_MAX: usize = 8 * crate::host_files::WIDTH;
 
 impl Token {
     /// A short digest of a signature.
@@ -40,11 +49,17 @@ impl Token {
 
     /// Whether this is a token rather than a file.
     pub fn is_one(text: &str) -> bool {
-        [PREFIX, WITH_FILES, WITH_BEHAVIOUR].iter().any(|prefix| text.starts_with(prefix))
+        [PREFIX, UNSTAMPED, UNSTAMPED_WITH_FILES].iter().any(|prefix| text.starts_with(prefix))
     }
 
-    /// Parses the fields that follow the prefix.
-    pub(crate) fn parse_fields(mut rest: &str) -> Result<Token, String> {
+    /// Parses a token; an error says what is wrong with it.
+    pub fn parse(text: &str) -> Result<Token, String> {
+        let text = text.trim();
+        if !Token::is_one(text) {
+            return Err(format!("a replay token begins with {PREFIX}, {UNSTAMPED_WITH_FILES} or {UNSTAMPED}"));
+        }
+        // The path may contain anything, so the fields are taken from the end.
+        let (prefix, mut rest) = text.split_at(PREFIX.len());
         let mut last = |key: &str| -> Result<String, String> {
             let (before, field) =
                 rest.rsplit_once(':').ok_or_else(|| format!("the token lacks `{key}`: was it cut?"))?;
@@ -52,6 +67,16 @@ impl Token {
             let value = value.ok_or_else(|| format!("the token has `{field}` where `{key}=` belongs"))?;
             rest = before;
             Ok(value.to_owned())
+        };
+        let cut = |key: &str| format!("the token lacks `{key}`: was it cut?");
+        let (host_files, inputs, stamp) = match prefix {
+            UNSTAMPED => (None, None, Stamp::UNSTATED),
+            UNSTAMPED_WITH_FILES => (Some(last("files").map_err(|_| cut("files"))?), None, Stamp::UNSTATED),
+            _ => (
+                last("files").ok(),
+                last("inputs").ok(),
+                Stamp::parse(&last("behaviour").map_err(|_| cut("behaviour"))?)?,
+            ),
         };
         let fingerprint = last("fp")?;
         let signature = last("sig")?;
@@ -75,7 +100,43 @@ impl Token {
                 digest => Some(u32::from_str_radix(digest, 16).map_err(|_| bad("sig", digest))?),
             },
             fingerprint: u64::from_str_radix(&fingerprint, 16).map_err(|_| bad("fp", &fingerprint))?,
+            stamp,
+            host_files,
+            inputs: inputs.map(|it| u32::from_str_radix(&it, 16).map_err(|_| bad("inputs", &it))).transpose()?,
         })
+    }
+
+    /// The token of a run that has not ended, and so has no fingerprint.
+    pub fn unfinished(scenario: &Model, seed: u64, signature: &str) -> Token {
+        Token {
+            path: scenario.path.clone(),
+            hash: scenario.hash as u32,
+            seed,
+            strategy: scenario.strategy,
+            aim: scenario.aim.clone(),
+            forks: scenario.forks.clone(),
+            signature: Some(Token::digest(signature)),
+            fingerprint: 0,
+            stamp: scenario.migrated_by_token.unwrap_or(Stamp::CURRENT),
+            host_files: None,
+            inputs: None,
+        }
+    }
+
+    /// Adds the digests of the files that the run has read.
+    pub(crate) fn with_files(self, digests: Option<&str>) -> Token {
+        match digests.filter(|digests| digests.len() > DIGESTS_MAX) {
+            Some(many) => Token { inputs: Some(Token::digest(many)), ..self },
+            None => Token { host_files: digests.map(str::to_owned), ..self },
+        }
+    }
+
+    /// The scenario of this token's run: that of its `file`, with the token's strategy and forks and the defaults of its time.
+    pub fn scenario(&self, file: &Model, registry: &Registry) -> Result<Model, String> {
+        let mut stored = file.clone();
+        stored.migrate_from(self.stamp);
+        let explored = stored.explored_again(registry, self.seed, self.strategy, self.aim.as_deref(), &self.forks);
+        explored.map_err(|why| why.to_string())
     }
 
     /// The token, quoted for a shell if necessary.
@@ -95,15 +156,9 @@ pub fn quoted_for_shell(word: &str) -> String {
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.write_fields(PREFIX, f)
-    }
-}
-
-impl Token {
-    pub(crate) fn write_fields(&self, prefix: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let signature = self.signature.map_or("passed".to_owned(), |digest| format!("{digest:08x}"));
-        let Token { path, hash, seed, fingerprint, .. } = self;
-        write!(f, "{prefix}{path}:hash={hash:08x}:seed={seed}")?;
+        let Token { path, hash, seed, fingerprint, stamp, .. } = self;
+        write!(f, "{PREFIX}{path}:hash={hash:08x}:seed={seed}")?;
         if self.strategy != Strategy::default() {
             write!(f, ":by={}", self.strategy.name())?;
         }
@@ -113,16 +168,18 @@ impl Token {
         if !self.forks.is_empty() {
             write!(f, ":forks={}", fork::show(&self.forks))?;
         }
-        write!(f, ":sig={signature}:fp={fingerprint:016x}")
+        write!(f, ":sig={signature}:fp={fingerprint:016x}:behaviour={stamp}")?;
+        if let Some(digest) = self.inputs {
+            write!(f, ":inputs={digest:08x}")?;
+        }
+        self.host_files.as_ref().map_or(Ok(()), |digests| write!(f, ":files={digests}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replay_token::ReplayToken;
     use contract::Time;
-    use kernel::internal::Behaviour;
 
     #[test]
     fn a_token_reads_back_even_when_its_path_has_colons() {
@@ -134,32 +191,43 @@ mod tests {
                 (Strategy::Pct, Vec::new()),
                 (Strategy::Biased, vec![Fork { at: Time(12), seed: 3 }, Fork { at: Time(13), seed: u64::MAX }]),
             ] {
-                let (path, hash, seed, fingerprint) = (path.to_owned(), 7, u64::MAX, 0xfeed);
-                let aim = signature.map(|_| "edge.acked".to_owned());
-                let token = Token { path, hash, seed, strategy, aim, forks, signature, fingerprint };
-                for behaviour in [None, Some(Behaviour::LATEST)] {
-                    for files in [None, Some("a-3Zz_")] {
-                        let whole = ReplayToken {
-                            run: token.clone(),
-                            behaviour,
-                            host_files: files.map(str::to_owned),
-                            inputs: behaviour.filter(|_| files.is_none()).and(signature),
-                        };
-                        let text = whole.to_string();
-                        assert_eq!(ReplayToken::parse(&text), Ok(whole));
-                        assert_eq!(Token::host_files(&text), files);
-                        assert_eq!(Token::parse(&text).as_ref(), Ok(&token));
-                    }
+                for (host_files, inputs) in [(None, None), (Some("a-3Zz_".to_owned()), None), (None, Some(0xcafe))] {
+                    let token = Token {
+                        path: path.to_owned(),
+                        hash: 7,
+                        seed: u64::MAX,
+                        strategy,
+                        aim: signature.map(|_| "edge.acked".to_owned()),
+                        forks: forks.clone(),
+                        signature,
+                        fingerprint: 0xfeed,
+                        stamp: Stamp::CURRENT,
+                        host_files,
+                        inputs,
+                    };
+                    assert_eq!(Token::parse(&token.to_string()), Ok(token));
                 }
-                assert_eq!(Token::parse(&token.to_string()), Ok(token));
             }
+        }
+    }
+
+    #[test]
+    fn a_token_of_every_version_is_read_and_written_as_the_latest() {
+        let fields = "a:files=b.toml:hash=00000007:seed=1:sig=0000ab12:fp=000000000000feed";
+        for (prefix, end, written) in [
+            ("SP1", "", ":behaviour=3"),
+            ("SP2", ":files=a-3Zz_", ":behaviour=3:files=a-3Zz_"),
+            ("SP3", ":behaviour=6:inputs=0000cafe", ":behaviour=6:inputs=0000cafe"),
+        ] {
+            let token = Token::parse(&format!("{prefix}:{fields}{end}")).unwrap();
+            assert_eq!(token.to_string(), format!("SP3:{fields}{written}"));
         }
     }
 
     #[test]
     fn a_damaged_token_is_refused_with_what_is_wrong() {
         for (text, why) in [
-            ("scenarios/a.toml", "begins with SP1:"),
+            ("scenarios/a.toml", "begins with SP3:"),
             ("SP1:a.toml:hash=0:seed=1:sig=passed", "where `fp=` belongs"),
             ("SP1:a.toml:hash=0:seed=x:sig=passed:fp=0", "seed `x` is not a number"),
             ("SP1:a.toml:hash=0:seed=1:by=luck:sig=passed:fp=0", "strategy `luck`"),
@@ -179,6 +247,6 @@ mod tests {
     fn a_path_with_blanks_is_quoted_for_the_shell() {
         let text = "SP1:a b's.toml:hash=00000000:seed=1:sig=passed:fp=0000000000000000";
         let token = Token::parse(text).unwrap();
-        assert!(token.quoted().starts_with(r"'SP1:a b'\''s.toml:"), "{}", token.quoted());
+        assert!(token.quoted().starts_with(r"'SP3:a b'\''s.toml:"), "{}", token.quoted());
     }
 }

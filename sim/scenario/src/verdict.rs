@@ -7,6 +7,7 @@ use crate::file::{Fork, Model, Strategy, fork};
 use crate::judge::Judge;
 use crate::legible;
 use crate::panics::{Caught, Interruption, without_numbers};
+use crate::stamp::Stamp;
 use crate::tested::Tested;
 use crate::token::Token;
 use crate::undecided::how_to_decide;
@@ -14,7 +15,6 @@ use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;
 use contract::plan::Plan;
-use kernel::internal::Behaviour;
 use kernel::{FaultCount, FaultKind};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -128,7 +128,7 @@ impl Verdict {
                     Time(verdict.virtual_time)
                 )];
             }
-            End::Panicked(caught) => verdict.unwound(scenario, caught, judge.interruption),
+            End::Panicked(caught) => verdict.unwound(caught, judge.interruption),
             End::Converged | End::Hopeless => {
                 // A regression test keeps only what its bug needs, and an unrecoverable run ends early.
                 let is_exempt = scenario.is_saved_run(seed) || *end == End::Hopeless;
@@ -190,6 +190,9 @@ impl Verdict {
             forks: self.forks.clone(),
             signature: self.signature.as_deref().map(Token::digest),
             fingerprint: self.fingerprint.unwrap_or(0),
+            stamp: Stamp::CURRENT,
+            host_files: None,
+            inputs: None,
         }
     }
 
@@ -208,7 +211,7 @@ impl Verdict {
         self.evidence.clone_from(&violation.events);
     }
 
-    fn unwound(&mut self, scenario: &Model, caught: &Caught, reason: Option<Interruption>) {
+    fn unwound(&mut self, caught: &Caught, reason: Option<Interruption>) {
         let (exit, label) = match reason {
             Some(Interruption::Diverged) => (Exit::NotDeterministic, Some("a replay differs")),
             Some(Interruption::Failed(Blame::Machine)) => (Exit::Infrastructure, Blame::Machine.label()),
@@ -216,8 +219,6 @@ impl Verdict {
             Some(Interruption::Late) | None => (Exit::Panicked, None),
         };
         self.exit = exit;
-        // The stored files and tokens of earlier releases know each of these failures as a panic.
-        let label = label.filter(|_| scenario.behaviour() >= Behaviour::FAITHFUL_RUNS);
         self.signature = Some(label.map_or_else(|| caught.signature(), |label| format!("{label}: {}", caught.shape())));
         self.facts = vec![caught.to_string()];
     }

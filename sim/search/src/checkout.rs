@@ -199,7 +199,7 @@ impl Checkout {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
         let text = text_of(scenario)?;
-        let versioned = scenario.with_stated_behaviour(&text);
+        let versioned = scenario.with_stamp(&text);
         let unversioned = if versioned == text { without_behaviour(scenario) } else { Some(text) };
         fs::write(folder.join("scenario.toml"), versioned).map_err(broken)?;
         let root = folder.join("clone");
@@ -285,7 +285,7 @@ mod tests {
         let mut aimed = super::Model::default().aimed(0, "log.acked");
         let plain = aimed.text();
         assert_eq!(super::without_behaviour(&aimed), None);
-        aimed.pin_behaviour();
+        aimed.set_current_stamp();
         assert!(super::text_of(&aimed).unwrap().contains("behaviour"));
         assert_eq!(super::without_behaviour(&aimed), Some(plain));
     }

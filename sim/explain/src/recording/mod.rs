@@ -58,7 +58,7 @@ impl Recording {
         let kept = world.happenings().count() as u64;
         Ok(Recording {
             path: scenario.path.clone(),
-            text: scenario.with_stated_behaviour(text),
+            text: scenario.with_stamp(text),
             seed,
             signature: verdict.signature.clone(),
             fingerprint: world.fingerprint(),

@@ -40,7 +40,7 @@ use contract::Time;
 use episode::Episodes;
 use scenario::Registry;
 use scenario::engine::{End, Phase};
-use scenario::internal::{Behaviour, Blame, Model, RunResult, RunSetup, Unsimulated};
+use scenario::internal::{Blame, Model, RunResult, RunSetup, Unsimulated};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
 use screen::Room;
@@ -86,7 +86,6 @@ pub struct Story {
     unsimulated: Vec<Unsimulated>,
     first_watched: u64,
     blame: Option<Blame>,
-    behaviour: Option<Behaviour>,
     copied_at: Option<Time>,
     /// The commit that the run was compared with, and where it differs.
     since: Option<(String, Option<Divergence>)>,
@@ -98,7 +97,7 @@ impl Story {
     /// Internal.
     #[doc(hidden)]
     pub fn of_run(report: &Report, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Story {
-        let mut story = Story { behaviour: Some(scenario.behaviour()), ..Story::default() };
+        let mut story = Story::default();
         if !report.failing.verdict.failed() {
             return story;
         }
@@ -139,12 +138,12 @@ impl Story {
         self.blame
     }
 
-    /// The report's verdict as a result, whose token has the behaviour of the run.
+    /// The report's verdict as a result.
     ///
     /// Internal.
     #[doc(hidden)]
     pub fn result(&self, report: &Report) -> RunResult {
-        RunResult::from(&report.failing.verdict).with_behaviour(self.behaviour.unwrap_or(Behaviour::LATEST))
+        RunResult::from(&report.failing.verdict)
     }
 
     /// The whole report as text, with this story after the verdict.

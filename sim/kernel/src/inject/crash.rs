@@ -42,10 +42,8 @@ impl World {
         // A fault that occurs once gets no second chance, so it waits for a victim that is down.
         let awaits_restart =
             self.slots[slot].limit == 1 && self.faults.victims(slot).len() == 1 && !self.can_hit(victim, crash);
-        if self.has_faithful_faults() && (is_deferred || awaits_restart) {
+        if is_deferred || awaits_restart {
             self.defer(victim, crash, self.deferral_max(fault, occurrence));
-        } else if is_deferred {
-            self.processes[victim].deferred_crash = Some(crash);
         } else {
             self.hit(victim, crash);
         }
@@ -60,11 +58,7 @@ impl World {
         if let Some((occurrence, kind)) = occurrence.zip(crash.kind) {
             self.work.cut_effects.insert(occurrence, NextEffect { kind, skipped: crash.passed[kind as usize] });
         }
-        if self.has_faithful_faults() {
-            self.run_pending_crashes(victim, |pending| pending.crash.slot == crash.slot);
-        } else {
-            self.hit(victim, crash);
-        }
+        self.run_pending_crashes(victim, |pending| pending.crash.slot == crash.slot);
     }
 
     /// Carries out the victim's crashes whose deadline has come.

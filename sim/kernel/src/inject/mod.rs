@@ -13,7 +13,6 @@ mod pace;
 mod process;
 mod version_skew;
 
-use crate::behaviour::Behaviour;
 use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
@@ -239,7 +238,7 @@ impl World {
         let Occurrence { slot, target, lasts, .. } = *occurrence;
         let mut error = self.nodes[target].clock.error_of(fault, self.now, lasts, &mut occurrence.rng);
         // A leap second must not wait for a whole second that comes only after the occurrence.
-        if self.has_faithful_faults() && matches!(error, clock::Error::Repeated(at) if at >= self.now + lasts) {
+        if matches!(error, clock::Error::Repeated(at) if at >= self.now + lasts) {
             error = clock::Error::Repeated(self.now);
         }
         self.change_clock(target, |clock| clock.falsify(slot, error));
@@ -252,11 +251,7 @@ impl World {
 
     fn set_drift(&mut self, slot: usize, target: NodeId, ppm: i64) {
         let now = self.now;
-        if self.has_faithful_faults() {
-            self.change_clock(target, |clock| clock.set_drift_of(slot, now, ppm));
-        } else {
-            self.change_clock(target, |clock| clock.set_drift(now, ppm));
-        }
+        self.change_clock(target, |clock| clock.set_drift_of(slot, now, ppm));
     }
 
     /// Like [`World::apply`], for a variant.
@@ -311,24 +306,17 @@ impl World {
         }
     }
 
-    /// Whether requested faults happen and overlapping ones compose. Stored runs of earlier behaviours lack that.
-    pub(crate) fn has_faithful_faults(&self) -> bool {
-        Behaviour::of(self.conditions) >= Behaviour::FAITHFUL_RUNS
-    }
-
     /// Applies the faults that began while a process was down to the incarnation that starts now.
     pub(crate) fn meet_faults_at_boot(&mut self, process: ProcessId) {
-        if self.has_faithful_faults() {
-            self.lifecycles[process].down_until = 0;
-            self.renew_pending_crashes(process);
-            self.count_first_skew(process);
-        }
+        self.lifecycles[process].down_until = 0;
+        self.renew_pending_crashes(process);
+        self.count_first_skew(process);
     }
 
     /// The drawn victim if a fault can affect it, and otherwise the next of `all` that it can. This takes no draw.
     fn or_next<T: Copy + PartialEq>(&self, drawn: T, all: &[T], is_eligible: impl Fn(T) -> bool) -> T {
         let mut from_drawn = all.iter().skip_while(|it| **it != drawn).chain(all).copied();
-        from_drawn.find(|it| is_eligible(*it)).filter(|_| self.has_faithful_faults()).unwrap_or(drawn)
+        from_drawn.find(|it| is_eligible(*it)).unwrap_or(drawn)
     }
 
     /// The nodes that an occurrence affects, including the drawn target.

@@ -124,7 +124,7 @@ impl World {
             if self.trace.narrates() {
                 self.remark(format!("the connection broke after {cut} of the frame's {whole} bytes"));
             }
-        } else if self.has_faithful_faults() && self.slots[slot].limit == 1 {
+        } else if self.slots[slot].limit == 1 {
             // A fault that occurs once gets no second chance, and links are idle most of the time.
             self.affect_links(LinkEffect::LoseOne, fault, occurrence);
         }

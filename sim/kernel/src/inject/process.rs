@@ -118,9 +118,7 @@ impl World {
         let Occurrence { slot, target, .. } = *occurrence;
         let mut users = Users { slot, bits: occurrence.rng.next_u64() };
         let on_node = self.topology.on(target);
-        if !self.has_faithful_faults() {
-            self.nodes[target].users.clear();
-        } else if let Some(one) = occurrence.pick(on_node)
+        if let Some(one) = occurrence.pick(on_node)
             && on_node.iter().all(|other| users.of(*other) == users.of(one))
         {
             users.bits ^= 1 << (one.0 % u64::BITS);
@@ -140,10 +138,8 @@ impl World {
 
     /// Notes how long a fault keeps a process down, so that a shorter power loss does not restart it early.
     fn keep_down(&mut self, victim: ProcessId, lasts: u64) {
-        if self.has_faithful_faults() {
-            let until = &mut self.lifecycles[victim].down_until;
-            *until = (self.now + lasts).max(*until);
-        }
+        let until = &mut self.lifecycles[victim].down_until;
+        *until = (self.now + lasts).max(*until);
     }
 
     fn note_crash(&mut self, slot: usize, victim: ProcessId) {
@@ -219,7 +215,7 @@ impl World {
         let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
         if !gone.is_new() {
             // A node that is already off loses its data all the same.
-            if self.has_faithful_faults() && self.faults.counts()[slot].fired == fired_before {
+            if self.faults.counts()[slot].fired == fired_before {
                 self.faults.fired(slot);
             }
             self.faults.record_damage(target);
@@ -232,11 +228,9 @@ impl World {
         !self.nodes[node].off && processes.any(|process| process.incarnation > 0 && !process.lost)
     }
 
-    pub(super) fn lose_power(&mut self, slot: usize, target: NodeId, mut lasts: u64) {
-        let reboots = self.has_faithful_faults() && self.is_powered(target);
-        if self.has_faithful_faults() {
-            lasts = lasts.max(self.nodes[target].off_until.saturating_sub(self.now));
-        }
+    pub(super) fn lose_power(&mut self, slot: usize, target: NodeId, lasts: u64) {
+        let reboots = self.is_powered(target);
+        let lasts = lasts.max(self.nodes[target].off_until.saturating_sub(self.now));
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
         let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);

@@ -17,9 +17,7 @@ impl World {
         }
         if self.nodes[target].skewed_by.is_some() {
             // The node already runs what this occurrence asks for, and `roll_back` will wait for both.
-            if self.has_faithful_faults() {
-                self.faults.fired(slot);
-            }
+            self.faults.fired(slot);
             return;
         }
         self.nodes[target].skewed_by = Some(slot);
@@ -37,7 +35,7 @@ impl World {
             self.slots[*other].injects(FaultKind::VersionSkew) && self.faults.victims(*other).contains(&target)
         };
         match (0..self.slots.len()).find(still_skews) {
-            Some(other) if slot.is_some() && self.has_faithful_faults() => self.nodes[target].skewed_by = Some(other),
+            Some(other) if slot.is_some() => self.nodes[target].skewed_by = Some(other),
             _ => self.restart_changed(by, target, "rollback"),
         }
     }

@@ -2,11 +2,10 @@
 
 use crate::{probe, scripted};
 use contract::cell::blueprint;
-use contract::machine::Conditions;
 use contract::plan::Plan;
 use contract::{Actor, Context, Duration, Halt, NodeId, ProcessId, Time};
 use kernel::FaultKind::{self, *};
-use kernel::internal::{Behaviour, Slot, world_with_slots};
+use kernel::internal::{Slot, world_with_slots};
 use kernel::{FaultVariant, Scope, Settings, Span, World};
 use std::sync::Arc;
 
@@ -43,20 +42,13 @@ fn all_fired(world: &World) -> bool {
     world.slot_counts().iter().all(|count| count.asked > 0 && count.fired >= count.asked)
 }
 
-/// Checks that `holds` is true of every seed, and that the stored runs of behaviour 3 lack this correction.
+/// Checks that `holds` is true of every seed.
 #[track_caller]
 fn check(plan: &Arc<Plan>, slots: &[Slot], holds: impl Fn(&mut World) -> bool) {
-    let first_failure = |behaviour: Behaviour| {
-        (0..16).find(|seed| {
-            let mut world = world_with_slots(Arc::clone(plan), &Settings::default(), slots.to_vec(), *seed);
-            let mut conditions = Conditions::default();
-            conditions.behaviour = Some(behaviour.number());
-            world.set_conditions(conditions);
-            !holds(&mut world)
-        })
-    };
-    assert_eq!(first_failure(Behaviour::LATEST), None, "{slots:?}");
-    assert_ne!(first_failure(Behaviour::EXACT_CALLS), None, "{slots:?}");
+    for seed in 0..16 {
+        let mut world = world_with_slots(Arc::clone(plan), &Settings::default(), slots.to_vec(), seed);
+        assert!(holds(&mut world), "seed {seed}: {slots:?}");
+    }
 }
 
 #[test]

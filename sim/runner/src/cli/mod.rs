@@ -50,7 +50,7 @@ use output::Escaped;
 use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::file::LoadError;
-use scenario::internal::{Model, ReplayToken};
+use scenario::internal::Model;
 use scenario::program;
 use scenario::registry::Registry;
 use scenario::token::Token;
@@ -261,7 +261,7 @@ impl Session<'_, '_> {
             LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
         self.protect(&scenario)?;
-        for warning in scenario.fallback_warnings().into_iter().chain(scenario.behaviour_warning()) {
+        for warning in scenario.fallback_warnings() {
             self.console.note(format!("warning: {warning}"));
         }
         Ok(scenario)
@@ -287,7 +287,7 @@ impl Session<'_, '_> {
         let file_or_token = &stored_run(file_or_token);
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
-            return Ok((scenario.sized(token.run.seed).into_owned(), token.run.seed));
+            return Ok((scenario.sized(token.seed).into_owned(), token.seed));
         }
         let scenario = self.load(file_or_token)?;
         let seed = seed.or(scenario.seed).unwrap_or(0);
@@ -295,11 +295,11 @@ impl Session<'_, '_> {
     }
 
     /// Parses a token and prepares its scenario, as its strategy and forks changed it. Warns if the file has changed.
-    fn named(&mut self, text: &str) -> Result<(Model, ReplayToken), Error> {
-        let token = ReplayToken::parse(text).map_err(Error::usage)?;
-        let scenario = self.load(&token.run.path)?;
-        if scenario.hash as u32 != token.run.hash {
-            self.console.note(format!("warning: {} has changed since the token was made", token.run.path));
+    fn named(&mut self, text: &str) -> Result<(Model, Token), Error> {
+        let token = Token::parse(text).map_err(Error::usage)?;
+        let scenario = self.load(&token.path)?;
+        if scenario.hash as u32 != token.hash {
+            self.console.note(format!("warning: {} has changed since the token was made", token.path));
         }
         let planned = token.scenario(&scenario, self.registry).map_err(Error::usage)?;
         Ok((planned, token))

@@ -8,6 +8,7 @@ use explain::recording::{self, Recording};
 use scenario::host_files::HostFiles;
 use scenario::internal::{Blame, FinishedRun, Model, RunResult};
 use scenario::run::Keep;
+use scenario::stamp::Stamp;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
@@ -172,9 +173,8 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
     let mut scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
-    // Only the text in a recording of a release may lack its behaviour.
-    scenario.assume_behaviour(None);
-    let is_recorded = |source: &String| source == text || scenario.with_stated_behaviour(source) == *text;
+    scenario.migrate_from(Stamp::UNSTATED);
+    let is_recorded = |source: &String| source == text || scenario.with_stamp(source) == *text;
     match input::source(path).ok().filter(is_recorded) {
         Some(source) if !scenario.needs_other_files() => scenario.hash = xxh3_64(source.as_bytes()),
         Some(_) => {}
@@ -202,7 +202,7 @@ fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
         });
     }
     let (scenario, token) = session.named(what)?;
-    let Token { seed, signature, fingerprint, .. } = token.run;
+    let Token { seed, signature, fingerprint, .. } = token;
     Ok(Earlier {
         scenario,
         seed,

@@ -7,9 +7,7 @@ use crate::draw::setup::RunSetup;
 use crate::exit::Exit;
 use crate::file::{FaultEntry, Model};
 use crate::judge::Judge;
-use crate::replay_token::{ReplayToken, split_files};
 use crate::result::{FinishedRun, RunResult};
-use crate::token::Token;
 use crate::verdict::Verdict;
 use contract::Duration;
 use contract::knobs::Knobs;
@@ -162,17 +160,5 @@ impl Verdict {
     #[doc(hidden)]
     pub fn for_counting(&self) -> Cow<'_, Verdict> {
         Cow::Owned(RunResult::from(self).verdict)
-    }
-}
-
-impl Token {
-    /// Parses a token; an error says what is wrong with it.
-    pub fn parse(text: &str) -> Result<Token, String> {
-        ReplayToken::parse(text).map(|token| token.run)
-    }
-
-    /// The digests of this machine's files in the text of a token, if it has any.
-    pub fn host_files(text: &str) -> Option<&str> {
-        split_files(text).1
     }
 }

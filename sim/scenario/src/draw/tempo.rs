@@ -14,7 +14,7 @@ use crate::file::parse_fault::takes_peers;
 use crate::file::sizes::spare_nodes;
 use crate::file::{FaultEntry, Model};
 use contract::time::{Duration, nanos};
-use kernel::internal::{Behaviour, Slot};
+use kernel::internal::Slot;
 use kernel::{Family, FaultKind, Scope, Span};
 use std::ops::RangeInclusive;
 
@@ -70,7 +70,7 @@ impl Model {
         if !self.draws_tempo() {
             return None;
         }
-        let may_be_brief = self.has_executables() && !self.has_step_command() && self.behaviour() >= Behaviour::RACES;
+        let may_be_brief = self.has_executables() && !self.has_step_command();
         if may_be_brief && below(&mut Draws { seed }.stream("tempo/brief"), 16) < BRIEF.share {
             return Some(BRIEF);
         }

@@ -6,7 +6,6 @@
 
 use super::{End, Engine, Phase};
 use crate::draw::FarKnob;
-use kernel::internal::Behaviour;
 
 /// A knob at a far end of its range.
 #[derive(Clone)]
@@ -24,7 +23,7 @@ impl Suspect {
 
     /// Whether the knob is a long delay, or also keeps a run without faults from finishing.
     fn explains(&self, stalled: &Engine) -> bool {
-        if self.knob.is_long_delay || stalled.scenario.behaviour() < Behaviour::FAITHFUL_RUNS {
+        if self.knob.is_long_delay {
             return true;
         }
         let mut control = Engine { alarm: stalled.alarm.clone(), explains: false, ..Engine::clone(&self.start) };

@@ -4,15 +4,11 @@
 //! finishes, so a run that reaches its limits in overtime passes with a warning.
 
 use super::{Engine, Phase};
-use kernel::internal::Behaviour;
 
 impl Engine {
     /// Whether a run whose oracles are at rest goes on. Copies only check liveness, and get no overtime.
     pub(super) fn needs_overtime(&mut self) -> bool {
-        let is_needed = self.check.is_none()
-            && self.judge.outstanding().is_some()
-            && self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS
-            && !self.is_beyond_budget();
+        let is_needed = self.check.is_none() && self.judge.outstanding().is_some() && !self.is_beyond_budget();
         // A client that has finished may have added its last read.
         let working = self.judge.working_clients();
         if is_needed && self.rested.as_ref().is_none_or(|(_, before)| *before != working) {

@@ -4,7 +4,7 @@ use super::{End, Engine, Phase};
 use crate::draw::setup::RunSetup;
 use crate::panics::Caught;
 use contract::plan::PlanError;
-use kernel::internal::{Behaviour, aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
+use kernel::internal::{aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
 
 impl Engine {
     pub(super) fn prepare_servers(&mut self, drawn: &RunSetup) {
@@ -15,7 +15,7 @@ impl Engine {
         if scenario.holds_faults() {
             hold_faults(world);
         }
-        if scenario.options.limits.backoff.unwrap_or(scenario.behaviour() >= Behaviour::SERVERS) {
+        if scenario.options.limits.backoff.unwrap_or(true) {
             let servers = scenario.nodes_where(|group, _| group.is_executable_server());
             back_off_restarts(world, &servers, scenario.limits.liveness);
         }

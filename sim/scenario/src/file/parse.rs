@@ -83,9 +83,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     super::program::read(top, &mut scenario);
     application::complete(top, &mut scenario);
     super::steps::read(top, &mut scenario);
-    if scenario.stores_a_run() {
-        scenario.assume_behaviour(None);
-    }
+    scenario.migrate();
     scenario
 }
 

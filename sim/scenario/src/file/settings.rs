@@ -12,11 +12,11 @@ use super::call::Call;
 use super::date::Date;
 use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
-use super::value::{Count, Preemptions, Row, Version, shown};
+use super::value::{Count, Preemptions, Row, shown};
 use crate::file::Model;
+use crate::stamp::Stamp;
 use crate::units::Bounds;
 use contract::Duration;
-use kernel::internal::Behaviour;
 use serde::{Deserialize, Serialize};
 
 macro_rules! settings {
@@ -94,9 +94,9 @@ settings! {
     date as Date: Form::Text,
         "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
          out.";
-    behaviour as Version: Form::Integer(1, Behaviour::LATEST.number() as u64),
-        "Written by `shrink`: the version of the simulator's behaviour, which keeps the run the same in later \
-         releases.";
+    behaviour as Stamp: Form::Integer(1, Stamp::CURRENT.0 as u64),
+        "Written by `shrink`: the version of the simulator that stored this run. Every run has the current \
+         simulator; if it ends differently, the report says that the simulator has been corrected since.";
     machines: Form::Table(MACHINES), "Zones and process ids.";
     network: Form::Table(NETWORK), "The network's behaviour without faults.";
     disk: Form::Table(DISK), "The disks' behaviour without faults.";

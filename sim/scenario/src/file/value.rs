@@ -3,9 +3,10 @@
 use crate::file::call::Call;
 use crate::file::keys::{Form, Key};
 use crate::file::procedure::Procedure;
+use crate::stamp::Stamp;
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
-use kernel::internal::{Behaviour, DiskProfile};
+use kernel::internal::DiskProfile;
 use kernel::{FaultKind, Profile, Scope, Span};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -151,17 +152,13 @@ pub(super) fn numbers(Bounds { least, most }: Bounds) -> String {
     if least == most { most.to_string() } else { quoted(&format!("{least}..{most}")) }
 }
 
-/// The value of `behaviour`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Version(pub(crate) u32);
-
-impl Value for Version {
+impl Value for Stamp {
     fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
         match integer(value) {
-            Some(Ok(version)) if version > Behaviour::LATEST.number().into() => {
+            Some(Ok(version)) if version > Stamp::CURRENT.0.into() => {
                 Err(Bad::Content(format!("behaviour {version} is newer than this build: upgrade Stormproof")))
             }
-            _ => u32::read(key, value).map(Version),
+            _ => u32::read(key, value).map(Stamp),
         }
     }
     fn write(&self, _: &Key) -> String {

@@ -4,7 +4,6 @@ use super::identities::{Identities, true_date};
 use super::{Job, Operator};
 use contract::{DiskError, NodeId, Protocol, Wall, mark};
 use kernel::World;
-use kernel::internal::Behaviour;
 use kernel::operator::Files;
 use oracles::{RESTORED, restore_record};
 use std::collections::BTreeMap;
@@ -52,7 +51,7 @@ impl Operator {
         let now = true_date(world);
         for node in nodes {
             let mut files = backup.restored_disk(*node, now);
-            if self.scenario.behaviour() >= Behaviour::FAITHFUL_RUNS && is_edge(*node, world) {
+            if is_edge(*node, world) {
                 keep_records(world.copy_disk(*node), &mut files);
                 job.report_each(world, &[*node], &mark!("operator.kept_records"));
             }

@@ -28,7 +28,7 @@ impl Model {
             processes: (group.role.processes)(knobs),
             program: group.program.as_ref().map(|program| Arc::clone(&program.spec)),
         });
-        let entry = self.prepared.entry(Key { groups: keys.collect(), date: self.date(), behaviour: self.behaviour() });
+        let entry = self.prepared.entry(Key { groups: keys.collect(), date: self.date() });
         let result = entry.get_or_init(|| {
             let cluster = Model { groups: groups.to_vec(), ..self.clone() };
             let (prepared, inputs) = SharedInputs::record(|| stage::run_all(&cluster, &knobs[..groups.len()]));

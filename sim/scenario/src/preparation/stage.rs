@@ -13,7 +13,6 @@ use crate::surroundings::Surroundings;
 use crate::system_calls::CallLog;
 use contract::internal::Main;
 use contract::knobs::Knobs;
-use contract::machine::Conditions;
 use contract::plan::{PlanError, RoleKind};
 use contract::{Duration, NodeId, ProcessId, Time};
 use kernel::internal::{back_off_restarts, backdate, disk_template, set_disk_templates, shut_down};
@@ -59,9 +58,6 @@ fn world_for(cluster: &Model, index: usize, knobs: &[Knobs], seed: u64) -> Resul
     cluster.limits.requests = 1;
     use_shell(&mut cluster.groups[index])?;
     let mut world = World::new(Arc::new(cluster.build(knobs)?), &Settings::default(), seed);
-    let mut conditions = Conditions::default();
-    conditions.behaviour = Some(cluster.behaviour().number());
-    world.set_conditions(conditions);
     world.simplify_threads();
     if let Some(date) = cluster.date() {
         world.set_date(date);

@@ -35,7 +35,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     if has_programs {
         explicit.set_conditions(scenario.conditions());
     }
-    explicit.pin_behaviour();
+    explicit.set_current_stamp();
     explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
     for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.slots).enumerate() {

@@ -14,10 +14,10 @@ use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Fork, Strategy};
-use scenario::internal::{Blame, FinishedRun, Model, ReplayToken, RunResult};
+use scenario::internal::{Blame, FinishedRun, Model, RunResult};
 use scenario::program;
 use scenario::run::{self, Keep};
-use scenario::token::{Token, quoted_for_shell};
+use scenario::token::Token;
 use scenario::verdict::{Explored, TOO_LONG};
 use std::borrow::Cow;
 
@@ -210,16 +210,6 @@ fn finish(scenario: &Model, seed: u64, ended: Ended) -> FinishedRun {
 
 /// Names a run and its replay command, in case it gets stuck.
 fn describe(scenario: &Model, seed: u64) -> String {
-    let run = Token {
-        path: scenario.path.clone(),
-        hash: scenario.hash as u32,
-        seed,
-        strategy: scenario.strategy,
-        aim: scenario.aim.clone(),
-        forks: scenario.forks.clone(),
-        signature: Some(Token::digest(TOO_LONG)),
-        fingerprint: 0,
-    };
-    let token = quoted_for_shell(&ReplayToken::new(run, scenario.behaviour()).to_string());
+    let token = Token::unfinished(scenario, seed, TOO_LONG).quoted();
     format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {token}")))
 }

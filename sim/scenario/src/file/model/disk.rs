@@ -3,7 +3,7 @@
 use crate::file::{Model, NodeGroup};
 use contract::internal::LinuxFs;
 use kernel::Profile;
-use kernel::internal::{Behaviour, DiskProfile};
+use kernel::internal::DiskProfile;
 
 impl Model {
     /// The profile of the runs that draw none.
@@ -29,7 +29,6 @@ impl Model {
         self.groups.iter().any(NodeGroup::is_executable_server)
             && !self.hardware.said.contains("profile")
             && self.hardware.disk.profile == Profile::default()
-            && self.behaviour() >= Behaviour::FAITHFUL_RUNS
     }
 
     /// A caller of the released interface may have set another base, which then replaces the file system.

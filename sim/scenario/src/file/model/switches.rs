@@ -1,62 +1,11 @@
 //! The values of the switches whose defaults depend on other keys.
 
 use crate::file::Model;
-use crate::file::value::{Preemptions, Version};
+use crate::file::value::Preemptions;
 use contract::machine::Conditions;
-use kernel::internal::Behaviour;
 
 impl Model {
-    /// The version of the simulator's behaviour that runs of this scenario have.
-    pub fn behaviour(&self) -> Behaviour {
-        Behaviour::of(self.conditions())
-    }
-
-    /// Writes out the behaviour version, so that it stays the same when other keys change.
-    pub fn pin_behaviour(&mut self) {
-        self.options.top.behaviour = Some(Version(self.behaviour().number()));
-    }
-
-    /// Sets the behaviour of a stored run, unless the scenario states one. `None` stands for a release that stored
-    /// no version, in which the switches of `[swarm]` selected it.
-    pub fn assume_behaviour(&mut self, stored: Option<Behaviour>) {
-        let mut conditions = self.conditions();
-        conditions.behaviour = stored.map(Behaviour::number);
-        let assumed = Behaviour::of(conditions);
-        if assumed != Behaviour::LATEST {
-            self.options.top.behaviour.get_or_insert(Version(assumed.number()));
-        }
-    }
-
-    /// Whether the file stores one run: it is a shrunk file, or a regression test that says what its seed reaches.
-    pub(crate) fn stores_a_run(&self) -> bool {
-        self.seed.is_some() && (self.expect.signature.is_some() || !self.expect.reached.is_empty())
-    }
-
-    /// Warns if the file has an older behaviour that it does not state, although `shrink` has not written it.
-    pub fn behaviour_warning(&self) -> Option<String> {
-        let is_doubtful = self.behaviour() != Behaviour::LATEST && self.expect.signature.is_none();
-        let is_unstated = |source: String| self.with_stated_behaviour(&source) != source;
-        (is_doubtful && input::source(&self.path).is_ok_and(is_unstated)).then(|| {
-            format!(
-                "{} has `seed` and `expect.reached`, so it runs as in earlier releases: add `behaviour = {}` to keep \
-                 that run, or `behaviour = {}` for all corrections of the simulator",
-                self.path,
-                self.behaviour().number(),
-                Behaviour::LATEST.number()
-            )
-        })
-    }
-
-    /// Adds this scenario's behaviour to its source, unless that states one or takes it from another file.
-    pub fn with_stated_behaviour(&self, source: &str) -> String {
-        let table = toml::de::DeTable::parse_recoverable(source).0;
-        if ["behaviour", "like"].iter().any(|key| table.get_ref().contains_key(*key)) {
-            return source.to_owned();
-        }
-        format!("behaviour = {}\n{}", self.behaviour().number(), source.trim_start_matches('\u{feff}'))
-    }
-
-    /// `behaviour`, the keys of `[swarm]` that concern programs, and the guarantees of `[disk]`, without a seed.
+    /// The keys of `[swarm]` that concern programs, and the guarantees of `[disk]`, without a seed.
     pub fn conditions(&self) -> Conditions {
         let swarm = &self.options.swarm;
         let mut conditions = self.usual_conditions();
@@ -107,12 +56,11 @@ impl Model {
     /// The defaults of the conditions, which are all off in a shrunk file of any release.
     fn usual_conditions(&self) -> Conditions {
         let mut conditions = Conditions::default();
-        conditions.behaviour = Some(self.options.top.behaviour.map_or(Behaviour::LATEST.number(), |Version(it)| it));
         if self.swarm.faults || self.swarm.knobs {
             conditions.preemptions = u32::MAX;
             conditions.has_quirks = true;
             conditions.overlaps_disk_calls = true;
-            let varies_steps = Behaviour::of(conditions) >= Behaviour::RACES && self.has_executables();
+            let varies_steps = self.has_executables();
             (conditions.has_rests, conditions.omits_values) = (varies_steps, varies_steps);
         }
         conditions
