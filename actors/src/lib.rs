@@ -6,14 +6,15 @@
 //! | `NAME::testing` | oracles, workloads and simulated peers | `NAME` |
 //! | `NAME::real` | the library for ordinary programs | `NAME-real` |
 
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "all code here is for the real world")]
+
 /// The archive of AT Protocol events.
 #[cfg(feature = "archive")]
 pub mod archive {
     #[doc(inline)]
     pub use ::archive::*;
     #[cfg(feature = "archive-real")]
-    #[doc(inline)]
-    pub use ::archives as real;
+    pub mod real;
 }
 
 /// The AT Protocol engine: verification, relay and audit.
@@ -22,8 +23,7 @@ pub mod atproto {
     #[doc(inline)]
     pub use ::atproto::*;
     #[cfg(feature = "atproto-real")]
-    #[doc(inline)]
-    pub use ::firehose as real;
+    pub mod real;
 }
 
 /// Raft, and the routing service on it: a key-value store with leases and watches.
@@ -32,8 +32,7 @@ pub mod consensus {
     #[doc(inline)]
     pub use ::consensus::*;
     #[cfg(feature = "consensus-real")]
-    #[doc(inline)]
-    pub use ::rcs as real;
+    pub mod real;
 }
 
 /// The snapshot store.
@@ -42,18 +41,16 @@ pub mod dss {
     #[doc(inline)]
     pub use ::dss::*;
     #[cfg(feature = "dss-real")]
-    #[doc(inline)]
-    pub use ::snapshots as real;
+    pub mod real;
 }
 
 /// Edge custody: records reach the primary ledger exactly once.
 #[cfg(feature = "edge")]
 pub mod edge {
-    #[cfg(feature = "edge-real")]
-    #[doc(inline)]
-    pub use ::custody as real;
     #[doc(inline)]
     pub use ::edge::*;
+    #[cfg(feature = "edge-real")]
+    pub mod real;
 }
 
 /// Feeds the primary's ledger into the graph.
@@ -76,36 +73,32 @@ pub mod outbound {
     #[doc(inline)]
     pub use ::outbound::*;
     #[cfg(feature = "outbound-real")]
-    #[doc(inline)]
-    pub use ::outbound_gateway as real;
+    pub mod real;
 }
 
 /// The replicated log.
 #[cfg(feature = "rls")]
 pub mod rls {
-    #[cfg(feature = "rls-real")]
-    #[doc(inline)]
-    pub use ::logbook as real;
     #[doc(inline)]
     pub use ::rls::*;
+    #[cfg(feature = "rls-real")]
+    pub mod real;
 }
 
 /// Territories: a sharded graph.
 #[cfg(feature = "territory")]
 pub mod territory {
-    #[cfg(feature = "territory-real")]
-    #[doc(inline)]
-    pub use ::territories as real;
     #[doc(inline)]
     pub use ::territory::*;
+    #[cfg(feature = "territory-real")]
+    pub mod real;
 }
 
 /// The crash-safe workspace.
 #[cfg(feature = "workspace")]
 pub mod workspace {
-    #[cfg(feature = "workspace-real")]
-    #[doc(inline)]
-    pub use ::local as real;
     #[doc(inline)]
     pub use ::workspace::*;
+    #[cfg(feature = "workspace-real")]
+    pub mod real;
 }

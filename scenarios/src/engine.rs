@@ -14,9 +14,13 @@
 //! The scenario, its clients and its oracles stay the same. NAME is a key prefix that separates several users of one
 //! etcd. It defaults to `stormproof`. The folder, PREFIX or BASIN must be empty, or belong to this scenario alone.
 
-use firehose::engine as atmosphere;
 use host::ProcessHandle;
 use host::engine::{Engines, Replaced, StandIn};
+use stormproof_systems::atproto::real::engine as atmosphere;
+use stormproof_systems::consensus::real::engine as etcd;
+#[cfg(feature = "kafka")]
+use stormproof_systems::territory::real::kafka;
+use stormproof_systems::{consensus, dss, rls};
 
 /// The role of the log that shadows try.
 const CANDIDATE: &str = "candidate";
@@ -35,14 +39,14 @@ impl Engines for External {
             atmosphere::SERVERS => atmosphere::servers(url, &ProcessHandle::default()).map(drop),
             atmosphere::DIRECTORY | atmosphere::RELAY => atmosphere::verify(url),
             #[cfg(feature = "etcd")]
-            rcs::ROLE => rcs::engine::reach(&rcs::engine::Servers::read(url)?),
+            consensus::real::ROLE => etcd::reach(&etcd::Servers::read(url)?),
             #[cfg(feature = "kafka")]
-            STREAM => territories::kafka::Engine::read(url)?.reach(),
+            STREAM => kafka::Engine::read(url)?.reach(),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => snapshots::bucket::Bucket::open(url)?.check(),
+            dss::real::ROLE => dss::real::bucket::Bucket::open(url)?.check(),
             #[cfg(feature = "s2")]
-            logbook::ROLE | CANDIDATE => {
-                logbook::streams::reach(url).map_err(|error| format!("{error} (is it running?)"))
+            rls::real::ROLE | CANDIDATE => {
+                rls::real::streams::reach(url).map_err(|error| format!("{error} (is it running?)"))
             }
             _ => Err(unavailable(role, url)),
         }
@@ -55,18 +59,18 @@ impl Engines for External {
             atmosphere::DIRECTORY => atmosphere::directory(url, &handle)?,
             atmosphere::RELAY => atmosphere::relay(url, &handle)?,
             #[cfg(feature = "etcd")]
-            rcs::ROLE => {
-                rcs::engine::blueprint(&rcs::engine::Servers::read(url)?, replaced.name, replaced.node, &handle)?
+            consensus::real::ROLE => {
+                etcd::blueprint(&etcd::Servers::read(url)?, replaced.name, replaced.node, &handle)?
             }
             #[cfg(feature = "kafka")]
-            STREAM => territories::kafka::Engine::read(url)?.blueprint(&handle),
+            STREAM => kafka::Engine::read(url)?.blueprint(&handle),
             #[cfg(feature = "objects")]
-            snapshots::ROLE => snapshots::gateway::blueprint(snapshots::bucket::Bucket::open(url)?, &handle),
+            dss::real::ROLE => dss::real::gateway::blueprint(dss::real::bucket::Bucket::open(url)?, &handle),
             #[cfg(feature = "s2")]
-            logbook::ROLE | CANDIDATE => {
-                logbook::streams::address(url)?;
+            rls::real::ROLE | CANDIDATE => {
+                rls::real::streams::address(url)?;
                 let logs = if replaced.role == CANDIDATE { CANDIDATE_LOGS } else { replaced.processes as u32 };
-                logbook::gateway::blueprint(logbook::gateway::Config {
+                rls::real::gateway::blueprint(rls::real::gateway::Config {
                     url: url.to_owned(),
                     logs,
                     door: handle.clone(),
@@ -87,13 +91,13 @@ fn unavailable(role: &str, url: &str) -> String {
     let build =
         |service, feature| format!("this build has no gateway to {service}: build it with `--features {feature}`");
     match role {
-        rcs::ROLE => match rcs::engine::Servers::read(url) {
+        consensus::real::ROLE => match etcd::Servers::read(url) {
             Ok(_) => build("etcd", "etcd") + " (needs protoc; `make engines` installs it)",
             Err(wrong) => wrong,
         },
         STREAM => build("Kafka", "kafka"),
-        snapshots::ROLE => build("other object stores", "objects"),
-        logbook::ROLE | CANDIDATE => build("S2", "s2"),
+        dss::real::ROLE => build("other object stores", "objects"),
+        rls::real::ROLE | CANDIDATE => build("S2", "s2"),
         _ => format!(
             "the role `{role}` has no engine; engines exist only for rcs, rls, candidate, stream, pds, directory, relay and dss_store"
         ),

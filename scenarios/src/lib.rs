@@ -99,51 +99,52 @@ fn cluster_commands() -> Vec<runner::Extra> {
 /// The commands of the shipped systems.
 #[cfg(feature = "real")]
 fn system_commands() -> Vec<runner::Extra> {
+    use stormproof_systems::{archive, atproto, consensus, dss, edge, outbound, rls, territory, workspace};
     vec![
         runner::Extra {
-            name: archives::cli::NAME,
+            name: archive::real::cli::NAME,
             about: "AT Protocol archive: ingest, look up, prove, compact",
-            main: archives::cli::main,
+            main: archive::real::cli::main,
         },
         runner::Extra {
-            name: firehose::cli::NAME,
+            name: atproto::real::cli::NAME,
             about: "AT Protocol relay: serve, audit, verify streams",
-            main: firehose::cli::main,
+            main: atproto::real::cli::main,
         },
         runner::Extra {
-            name: local::cli::NAME,
+            name: workspace::real::cli::NAME,
             about: "Local workspace: event ledger, locks, saved files, snapshots",
-            main: local::cli::main,
+            main: workspace::real::cli::main,
         },
         runner::Extra {
-            name: rcs::cli::NAME,
+            name: consensus::real::cli::NAME,
             about: "Coordination service: read, write, watch and lock keys",
-            main: rcs::cli::main,
+            main: consensus::real::cli::main,
         },
         runner::Extra {
-            name: snapshots::cli::NAME,
+            name: dss::real::cli::NAME,
             about: "Snapshot store: list, verify, restore, put",
-            main: snapshots::cli::main,
+            main: dss::real::cli::main,
         },
         runner::Extra {
-            name: custody::cli::NAME,
+            name: edge::real::cli::NAME,
             about: "Edge buffer: submit records and locate them",
-            main: custody::cli::main,
+            main: edge::real::cli::main,
         },
         runner::Extra {
-            name: outbound_gateway::NAME,
+            name: outbound::real::NAME,
             about: "Outbound gateway: policy, budgets and evidence for API calls",
-            main: |args| outbound_gateway::main(&services(), args),
+            main: |args| outbound::real::main(&services(), args),
         },
         runner::Extra {
-            name: logbook::cli::NAME,
+            name: rls::real::cli::NAME,
             about: "Replicated log: append, read, trim",
-            main: logbook::cli::main,
+            main: rls::real::cli::main,
         },
         runner::Extra {
-            name: territories::cli::NAME,
+            name: territory::real::cli::NAME,
             about: "Sharded graph: import, query, move subgraphs",
-            main: territories::cli::main,
+            main: territory::real::cli::main,
         },
     ]
 }

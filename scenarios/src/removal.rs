@@ -2,14 +2,15 @@
 //!
 //! The services are asked over the network, so the answer is the same on every machine. If they do not reply, it is no.
 
-use custody::{CordonControl, Cordoned};
 use service::Cluster;
 use service::cli::internal::Lift;
 use service::cli::{Intent, Removal, RemovalCheck};
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
-use territories::Phase;
+use stormproof_systems::edge::real::{CordonControl, Cordoned};
+use stormproof_systems::territory::real::Phase;
+use stormproof_systems::{consensus, dss, edge, rls, territory};
 use tokio::runtime::Runtime;
 
 /// The timeout of one request.
@@ -52,18 +53,23 @@ fn check(cluster: &Cluster, node: usize, removal: Removal, intent: Intent) -> An
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unknown)?;
     let _entered = runtime.enter();
-    rule(&Survey { cluster, node, peers: rcs::Cluster::read(&cluster.path).map_err(unknown)?, runtime: &runtime })
+    rule(&Survey {
+        cluster,
+        node,
+        peers: consensus::real::Cluster::read(&cluster.path).map_err(unknown)?,
+        runtime: &runtime,
+    })
 }
 
 /// See [`service::cli::internal::Uncordon`].
 pub(crate) fn uncordon(cluster: &Cluster, node: usize, lift: Lift) -> Result<Option<Duration>, Box<dyn Error>> {
-    if cluster.plan.nodes[node].role != custody::ROLE {
+    if cluster.plan.nodes[node].role != edge::real::ROLE {
         return Ok(None);
     }
     let control = if lift == Lift::Any { CordonControl::Lift } else { CordonControl::Limit(Duration::ZERO) };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let _entered = runtime.enter();
-    let client = custody::Client::new(&rcs::Cluster::read(&cluster.path)?)?;
+    let client = edge::real::Client::new(&consensus::real::Cluster::read(&cluster.path)?)?;
     Ok(runtime.block_on(client.control_cordon(&cluster.nodes[node].name, control))?)
 }
 
@@ -80,14 +86,14 @@ fn unknown(error: impl std::fmt::Display) -> String {
 }
 
 fn member(survey: &Survey<'_>) -> Answer {
-    let client = rcs::Client::new(&survey.peers).map_err(unknown)?;
+    let client = consensus::real::Client::new(&survey.peers).map_err(unknown)?;
     survey.runtime.block_on(client.may_lose(survey.node))?;
     Ok("the other members are up to date and form a majority".to_owned())
 }
 
 /// The other services keep their metadata in the routing service, so it must not begin anew beside them.
 fn lost_member(survey: &Survey<'_>) -> Answer {
-    let client = rcs::Client::new(&survey.peers).map_err(unknown)?;
+    let client = consensus::real::Client::new(&survey.peers).map_err(unknown)?;
     match survey.runtime.block_on(client.with_deadline(DEADLINE).get("status")) {
         Ok(_) => Ok("the other members are a majority, and will refill it".to_owned()),
         Err(error) => Err(format!("no majority can refill it: start the other members, or restore a backup ({error})")),
@@ -103,7 +109,7 @@ fn bookie(survey: &Survey<'_>) -> Answer {
     if wanted == 1 {
         return Err("the only bookie has the only copy".to_owned());
     }
-    let shortfalls = survey.runtime.block_on(logbook::copies(&survey.peers, wanted, DEADLINE)).map_err(unknown)?;
+    let shortfalls = survey.runtime.block_on(rls::real::copies(&survey.peers, wanted, DEADLINE)).map_err(unknown)?;
     let others = |holders: &[String]| holders.iter().filter(|holder| *holder != survey.node).count();
     match shortfalls.iter().find(|shortfall| others(&shortfall.holders) + 1 < shortfall.wanted.max(2)) {
         Some(shortfall) => Err(format!("{shortfall}: start or replace the bookies that are down, and wait")),
@@ -112,7 +118,7 @@ fn bookie(survey: &Survey<'_>) -> Answer {
 }
 
 fn cordon_edge(survey: &Survey<'_>) -> Answer {
-    let client = custody::Client::new(&survey.peers).map_err(unknown)?;
+    let client = edge::real::Client::new(&survey.peers).map_err(unknown)?;
     let reply = survey.runtime.block_on(client.cordon(survey.node));
     if let Ok(Cordoned::Holds(_)) = reply {
         // If this request fails, the check still lifts the cordon when it ends, or warns of it.
@@ -122,12 +128,12 @@ fn cordon_edge(survey: &Survey<'_>) -> Answer {
 }
 
 fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
-    let client = custody::Client::new(&survey.peers).map_err(unknown)?;
+    let client = edge::real::Client::new(&survey.peers).map_err(unknown)?;
     let reply = survey.runtime.block_on(client.cordon_provisionally(survey.node));
     explain_cordon(reply).map(|why| format!("{why}, or until `cluster up`"))
 }
 
-fn explain_cordon(reply: Result<Cordoned, custody::CordonError>) -> Answer {
+fn explain_cordon(reply: Result<Cordoned, edge::real::CordonError>) -> Answer {
     match reply {
         Ok(Cordoned::Empty(lasts)) => {
             Ok(format!("it has delivered all records, and accepts no new ones for {} s", lasts.as_secs()))
@@ -145,7 +151,7 @@ fn explain_cordon(reply: Result<Cordoned, custody::CordonError>) -> Answer {
 
 /// The overview cordons no edge, so it lets none go.
 fn edge(survey: &Survey<'_>) -> Answer {
-    let status = survey.runtime.block_on(custody::Client::new(&survey.peers).map_err(unknown)?.status(&[]));
+    let status = survey.runtime.block_on(edge::real::Client::new(&survey.peers).map_err(unknown)?.status(&[]));
     let holder = status.nodes.into_iter().find(|holder| holder.node.name == survey.node);
     let held = holder.ok_or_else(|| unknown("the cluster file has changed"))?.held.map_err(unknown)?;
     match held.iter().map(|(_, records)| records).sum::<u64>() {
@@ -164,7 +170,7 @@ fn host(survey: &Survey<'_>) -> Answer {
     for Territory { name, .. } in territories.iter().filter(|it| it.loaded_by.is_empty()).chain(own) {
         match survey.runtime.block_on(store.read(name, None, |_, _| Ok(()))) {
             // A log is trimmed only behind a committed snapshot.
-            Ok(_) | Err(snapshots::Error::Absent { .. }) => {}
+            Ok(_) | Err(dss::real::Error::Absent { .. }) => {}
             Err(error) => {
                 return Err(format!("its memory may be the only copy of {name}, until a new snapshot: {error}"));
             }
@@ -177,7 +183,7 @@ fn host(survey: &Survey<'_>) -> Answer {
 fn store(survey: &Survey<'_>) -> Answer {
     let stored = survey.runtime.block_on(survey.snapshots()?.list(None)).map_err(unknown)?;
     let sole: BTreeSet<String> = stored.into_iter().map(|snapshot| snapshot.territory_id).collect();
-    if sole.is_empty() && count(survey.cluster, territories::ROLE) > 0 {
+    if sole.is_empty() && count(survey.cluster, territory::real::ROLE) > 0 {
         return Err("a host may store a snapshot at any time: stop it, and move its folder to the new disk".to_owned());
     }
     if sole.is_empty() {
@@ -191,7 +197,7 @@ fn store(survey: &Survey<'_>) -> Answer {
 struct Survey<'a> {
     cluster: &'a Cluster,
     node: &'a str,
-    peers: rcs::Cluster,
+    peers: consensus::real::Cluster,
     runtime: &'a Runtime,
 }
 
@@ -203,15 +209,15 @@ struct Territory {
 }
 
 impl Survey<'_> {
-    fn snapshots(&self) -> Result<snapshots::Client, String> {
-        Ok(snapshots::Client::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE))
+    fn snapshots(&self) -> Result<dss::real::Client, String> {
+        Ok(dss::real::Client::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE))
     }
 
     fn territories(&self) -> Result<Vec<Territory>, String> {
-        let graph = territories::Graph::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE);
+        let graph = territory::real::Graph::new(&self.peers).map_err(unknown)?.with_deadline(DEADLINE);
         let (view, hosts) = self.runtime.block_on(graph.status()).map_err(unknown)?;
         let territory = |number: &u32| {
-            let has_it = |status: &territories::Status| {
+            let has_it = |status: &territory::real::Status| {
                 status.phase == Phase::Up && status.report.serves.is_some_and(|(served, _)| served == *number)
             };
             let holders = hosts.iter().filter(|(_, status)| status.as_ref().is_ok_and(has_it));

@@ -5,6 +5,7 @@ use host::disk_fill::SmallDisk;
 use std::fs;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
+use stormproof_systems::consensus;
 
 /// Each of them is ready without the other.
 const NODES: [&str; 2] = ["rcs-0", "primary-0"];
@@ -178,8 +179,8 @@ fn an_old_copy_is_refused_after_many_restarts_without_a_witness() {
 #[test]
 fn a_client_sends_nothing_to_a_later_cluster_at_the_same_address() {
     let site = Site::new("client", &["rcs-0"]);
-    let cluster = rcs::Cluster::read(site.0.folder.join("cluster.toml")).unwrap();
-    let client = rcs::blocking::Client::new(&cluster, Duration::from_secs(2)).unwrap();
+    let cluster = consensus::real::Cluster::read(site.0.folder.join("cluster.toml")).unwrap();
+    let client = consensus::real::blocking::Client::new(&cluster, Duration::from_secs(2)).unwrap();
     let is_served = || (0..30).any(|_| client.put("key", "value").is_ok());
     site.cluster("up a.toml");
     assert!(is_served());

@@ -2,13 +2,14 @@
 //! acknowledged is lost, nothing is repeated, and the order has no gaps. `make log-kills` is the long form.
 
 use crate::running::Running;
-use logbook::blocking::{Log, Owner};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use stormproof_systems::rls;
+use stormproof_systems::rls::real::blocking::{Log, Owner};
 
 /// The nodes that are killed; the routing service stays.
 const VICTIMS: [&str; 6] = ["bookie-0", "bookie-1", "bookie-2", "bookie-3", "rls-0", "rls-1"];
@@ -124,14 +125,14 @@ fn readers_notice_a_restore_and_commands_spare_the_log_of_a_service() {
     setup.check(&["log", "append", "lost", "--force", "--deadline", "60"], 0);
     assert_eq!(&*tail.next().unwrap().unwrap()[0].payload, b"lost");
     while_down("restore");
-    assert_eq!(tail.next(), Some(Err(logbook::Error::Replaced)));
+    assert_eq!(tail.next(), Some(Err(rls::real::Error::Replaced)));
     setup.check(&["log", "read", "--from", "3", "--epoch", &tail.epoch().unwrap().to_string()], 5);
     setup.check(&["log", "append", "foreign", "--deadline", "60"], 5);
     assert_eq!(setup.check(&["log", "read"], 0), "1\tkept\n");
 }
 
 fn log(setup: &Running) -> Log {
-    Log::new(&logbook::Cluster::read(setup.folder.join("cluster.toml")).unwrap(), 0, TIMEOUT).unwrap()
+    Log::new(&rls::real::Cluster::read(setup.folder.join("cluster.toml")).unwrap(), 0, TIMEOUT).unwrap()
 }
 
 /// Appends until it is stopped; returns the LSN of each record.

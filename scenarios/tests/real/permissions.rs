@@ -8,6 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use stormproof_systems::workspace;
 use tempfile::TempDir;
 
 const ROOT: u32 = 0;
@@ -38,7 +39,7 @@ impl Site {
     }
 
     fn save(&self) {
-        local::Workspace::open(&self.path("w")).unwrap().save("totals", &1.into()).unwrap();
+        workspace::real::Workspace::open(&self.path("w")).unwrap().save("totals", &1.into()).unwrap();
     }
 
     /// Makes `name` a symbolic link that belongs to `user`.
@@ -99,7 +100,7 @@ fn a_reader_needs_no_write_access_and_changes_nothing() {
     let Some(site) = Site::new(0o755) else { return };
     site.run(SERVICE, "snapshot w --name s", 0);
     assert!(Command::new("chmod").args(["-R", "o+rX"]).arg(site.path("w")).status().unwrap().success());
-    let writer = local::Workspace::open(&site.path("w")).unwrap();
+    let writer = workspace::real::Workspace::open(&site.path("w")).unwrap();
     let _saving = writer.lock("state-totals").unwrap();
     let times = || ["w", "w/tmp", "w/locks"].map(|name| site.path(name).metadata().unwrap().modified().unwrap());
     let before = times();
@@ -186,7 +187,7 @@ fn root_reads_nothing_behind_a_link_that_appears_during_a_call() {
     fs::create_dir(site.path("private")).unwrap();
     fs::rename(site.path("w/state/totals.json"), site.path("private/totals.json")).unwrap();
     site.link(SERVICE, "w/link", "private");
-    let workspace = local::Workspace::open(&site.path("w")).unwrap();
+    let workspace = workspace::real::Workspace::open(&site.path("w")).unwrap();
     let is_done = AtomicBool::new(false);
     let moves = [("w/state", "w/aside"), ("w/link", "w/state"), ("w/state", "w/link"), ("w/aside", "w/state")];
     // The first call would create a missing directory, so it comes before the moves.

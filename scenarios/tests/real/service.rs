@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use stormproof_systems::consensus;
 
 const MEMBERS: [&str; 3] = ["rcs-0", "rcs-1", "rcs-2"];
 /// Nothing takes longer unless it hangs.
@@ -85,10 +86,10 @@ struct Waits([AtomicU64; 3]);
 impl Waits {
     fn start(cluster: &Path) -> Arc<Waits> {
         let waits = Arc::new(Waits::default());
-        let cluster = rcs::Cluster::read(cluster).unwrap();
-        let client = || rcs::blocking::Client::new(&cluster, TIMEOUT).unwrap();
+        let cluster = consensus::real::Cluster::read(cluster).unwrap();
+        let client = || consensus::real::blocking::Client::new(&cluster, TIMEOUT).unwrap();
         let (writer, reader) = (client(), client());
-        let mut watch = client().watch(rcs::Keys::One(b"key".as_slice().into()), 1);
+        let mut watch = client().watch(consensus::real::Keys::One(b"key".as_slice().into()), 1);
         waits.repeat(0, move || writer.put("key", "value").is_ok());
         waits.repeat(1, move || reader.get("key").is_ok());
         waits.repeat(2, move || watch.next().is_some_and(|changes| changes.is_ok()));

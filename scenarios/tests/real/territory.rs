@@ -2,12 +2,13 @@
 
 use crate::running::Running;
 use consensus::rcs::schema::migration::TRANSITIONS;
-use logbook::blocking::Log;
 use runner::test::Test;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
-use territories::{Edge, table};
+use stormproof_systems::rls::real::blocking::Log;
+use stormproof_systems::territory;
+use stormproof_systems::territory::real::{Edge, table};
 use territory::decay::Rounding;
 use territory::entry::Entry;
 use territory::event::{Event, Outage};
@@ -54,7 +55,7 @@ struct Reference {
 
 /// Folds the logs of all territories, in the simplest way. What destinations write down of a copy is not looked at.
 fn folded(setup: &Running) -> Edges {
-    let cluster = &territories::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
+    let cluster = &territory::real::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
     // The end of a log is known after a second without a new entry.
     let read = |log| entries(&Log::new(cluster, log, TIMEOUT).unwrap()).into_iter().peekable();
     let mut logs: Vec<_> = std::thread::scope(|scope| {
@@ -198,7 +199,7 @@ fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
         "[settings.rls]\nlogs = 2\nrecord_bytes = 1024\n[settings.manager]\nsubgraphs = 1\nlost_after = '10s'\n";
     let setup = Running::start("territory-formats", &nodes.split(' ').collect::<Vec<_>>(), settings);
     let run = |words: &str| setup.check(&words.split(' ').collect::<Vec<_>>(), 0);
-    let cluster = territories::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
+    let cluster = territory::real::Cluster::read(setup.folder.join("cluster.toml")).unwrap();
     let log = Log::new(&cluster, 0, TIMEOUT).unwrap();
     let next_outage = || {
         let (lost, epoch) = host(&setup, 0, 0);

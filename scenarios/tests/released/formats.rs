@@ -118,7 +118,7 @@ fn a_ledger_keeps_its_timelines_and_fillers_and_accepts_a_stored_cursor() {
 #[test]
 fn a_workspace_accepts_a_cursor_with_a_checksum() {
     let sandbox = Sandbox::copy_of(THIRD, "workspace");
-    let workspace = local::Workspace::open(&sandbox.folder.join("w")).unwrap();
+    let workspace = stormproof_systems::workspace::real::Workspace::open(&sandbox.folder.join("w")).unwrap();
     workspace.repair().unwrap();
     // The cursor has the checksum XOR the ledger's inode, and the copy has another inode.
     let stored: Value = serde_json::from_str(&text("workspace/cursor.json")).unwrap();
@@ -133,7 +133,7 @@ fn a_workspace_accepts_a_cursor_with_a_checksum() {
 #[test]
 fn an_archive_keeps_its_pending_repairs() {
     let sandbox = Sandbox::copy_of(THIRD, "repairs");
-    let archive = archives::folder::Folder::open(&sandbox.folder.join("archive")).unwrap();
+    let archive = stormproof_systems::archive::real::folder::Folder::open(&sandbox.folder.join("archive")).unwrap();
     assert_eq!((archive.last_gap(), archive.is_surveyed()), (45, true));
     assert_eq!(
         Vec::from_iter(archive.out_of_step()),

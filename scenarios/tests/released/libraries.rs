@@ -95,7 +95,7 @@ fn an_identity_table_opens() {
         |number| Identity { key: None, server: Server::new(number).unwrap(), status: Status::TakenDown, expires };
     for release in [FIRST, SECOND] {
         let sandbox = Sandbox::copy_of(release, "identities");
-        let mut table = archives::IdentityFiles::open(&sandbox.folder, 8, 0).unwrap();
+        let mut table = stormproof_systems::archive::real::IdentityFiles::open(&sandbox.folder, 8, 0).unwrap();
         table.put(name(4), &identity(4), Wall(0)).unwrap();
         table.flush().unwrap();
         for number in 1..=4 {

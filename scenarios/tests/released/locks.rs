@@ -4,10 +4,10 @@
 
 use super::sandbox::Sandbox;
 use super::{THIRD, files};
-use local::{Options, Workspace};
 use std::fs::{self, File};
 use std::path::Path;
 use std::time::Duration;
+use stormproof_systems::workspace::real::{Options, Workspace};
 
 fn assert_blocks_until_released(workspace: &Path, held: &str) {
     let holder = File::open(workspace.join("locks").join(held)).unwrap();

@@ -1,6 +1,6 @@
 //! Decodes the items that a log stores in S2.
 
-#[path = "../../../actors/rls/real/src/streams/format.rs"]
+#[path = "../../../actors/src/rls/real/streams/format.rs"]
 mod format;
 
 use crate::{FIXTURES, THIRD};

@@ -9,7 +9,8 @@ use edge::outbound::cost::{Account, Amount};
 use edge::outbound::message::{Balances, Grant, Reserve};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use territories::{Edit, Graph, Weight};
+use stormproof_systems::territory::real::{Edit, Graph, Weight};
+use stormproof_systems::{consensus, edge, rls};
 
 const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(1), deadline: Some(Duration::from_secs(10)) };
@@ -61,10 +62,10 @@ fn identify(service: Service, bytes: &[u8], position: u64) -> Fallible<Write> {
 }
 
 pub(super) struct Writer {
-    keys: rcs::Client,
-    log: logbook::Log,
-    owner: Option<logbook::Owner>,
-    edge: custody::Client,
+    keys: consensus::real::Client,
+    log: rls::real::Log,
+    owner: Option<rls::real::Owner>,
+    edge: edge::real::Client,
     graph: Graph,
     purse: Client,
     server: Client,
@@ -73,10 +74,10 @@ pub(super) struct Writer {
 impl Writer {
     pub(super) fn new(cluster: &Cluster) -> Writer {
         Writer {
-            keys: rcs::Client::new(cluster).unwrap(),
-            log: logbook::Log::new(cluster, LOG).unwrap(),
+            keys: consensus::real::Client::new(cluster).unwrap(),
+            log: rls::real::Log::new(cluster, LOG).unwrap(),
             owner: None,
-            edge: custody::Client::new(cluster).unwrap(),
+            edge: edge::real::Client::new(cluster).unwrap(),
             graph: Graph::new(cluster).unwrap(),
             purse: Client::new(&cluster.role("purse").unwrap()),
             server: Client::new(&cluster.role("pds").unwrap()),
@@ -113,7 +114,7 @@ impl Writer {
 
 pub(super) async fn read_all(cluster: &Cluster) -> Fallible<Vec<Write>> {
     let (Writer { keys, log, graph, purse, .. }, mut found) = (Writer::new(cluster), Vec::new());
-    for row in keys.list(rcs::Keys::Prefix(b"runbook/".as_slice().into())).await?.rows {
+    for row in keys.list(consensus::real::Keys::Prefix(b"runbook/".as_slice().into())).await?.rows {
         found.push(identify(Service::Keys, &row.value, row.modified)?);
     }
     let status = log.status().await?;

@@ -19,15 +19,6 @@ struct Layer {
 
 const EVERYONE: &[&str] = &["*"];
 
-/// The real side of a component, in its folder `real`: the component for ordinary programs, or a gateway to another
-/// protocol. It may also depend on its own component.
-const REAL_SIDE: Layer = Layer {
-    folder: "actors/*/real",
-    may_know: &["client", "component", "contract", "host", "input", "output", "shared"],
-    tests_may_know: &[],
-    real: true,
-};
-
 const LAYERS: &[Layer] = &[
     Layer { folder: "sim/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/component", may_know: &["contract"], tests_may_know: &["kernel"], real: false },
@@ -142,8 +133,34 @@ const LAYERS: &[Layer] = &[
         tests_may_know: &["client", "host"],
         real: false,
     },
-    // The facade of the systems only re-exports them.
-    Layer { folder: "actors", may_know: EVERYONE, tests_may_know: &[], real: false },
+    // The systems for users, with their libraries for ordinary programs.
+    Layer {
+        folder: "actors",
+        may_know: &[
+            "archive",
+            "atproto",
+            "client",
+            "component",
+            "consensus",
+            "contract",
+            "dss",
+            "edge",
+            "edge-protocol",
+            "host",
+            "input",
+            "intake",
+            "names",
+            "outbound",
+            "output",
+            "rls",
+            "service",
+            "shared",
+            "territory",
+            "workspace",
+        ],
+        tests_may_know: &["kit"],
+        real: true,
+    },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: &[], real: true },
     Layer { folder: "tests/unoptimised", may_know: EVERYONE, tests_may_know: &[], real: false },
     Layer { folder: "tests/", may_know: &[], tests_may_know: &[], real: true },
@@ -184,8 +201,7 @@ fn forbidden_edges(members: &[Manifest], projects: &[String], recorded: &[String
             for (name, _) in member.dependencies(kind) {
                 let edge = format!("{} -> {name}", short(&member.folder));
                 let test = kind == "dev-dependencies";
-                let own = component_of_real_side(&member.folder) == Some(name);
-                if !own && !allowed(layer, name, test, projects) && !recorded.contains(&edge) {
+                if !allowed(layer, name, test, projects) && !recorded.contains(&edge) {
                     complaints.push(format!("{edge} ({kind})"));
                 }
             }
@@ -210,21 +226,12 @@ fn allowed(layer: &Layer, name: &str, test: bool, projects: &[String]) -> bool {
     !foreign_codec && (layer.real || !real)
 }
 
-/// What decision records call a crate: its last folder, and for the real side of a component `edge/real`.
+/// What decision records call a crate: its last folder.
 fn short(folder: &str) -> &str {
-    let last = folder.rsplit('/').next().unwrap_or_default();
-    if component_of_real_side(folder).is_some() { folder.trim_start_matches("actors/") } else { last }
-}
-
-/// The component whose real side is in `folder`.
-fn component_of_real_side(folder: &str) -> Option<&str> {
-    folder.strip_prefix("actors/")?.strip_suffix("/real")
+    folder.rsplit('/').next().unwrap_or_default()
 }
 
 fn layer_of(folder: &str) -> Option<&'static Layer> {
-    if component_of_real_side(folder).is_some() {
-        return Some(&REAL_SIDE);
-    }
     let inside = |layer: &&Layer| match layer.folder.strip_suffix('/') {
         Some(parent) => folder.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/')),
         None => folder == layer.folder,
@@ -275,8 +282,7 @@ fn a_forbidden_edge_is_seen() {
         ("actors/edge", "kernel", "edge -> kernel (dependencies)"),
         ("actors/edge", "pds", "edge -> pds (dependencies)"),
         ("actors/edge", "actix-rt", "edge -> actix-rt (dependencies)"),
-        ("actors/edge/real", "pds", "edge/real -> pds (dependencies)"),
-        ("actors/edge/real", "kernel", "edge/real -> kernel (dependencies)"),
+        ("actors", "kernel", "actors -> kernel (dependencies)"),
     ] {
         assert_eq!(check(folder, &dependency(name)), [edge]);
     }
@@ -289,9 +295,8 @@ fn a_forbidden_edge_is_seen() {
         ("sim/host", dependency("tokio")),
         ("actors/edge", test_dependency("kernel")),
         ("scenarios", dependency("host")),
-        ("actors/edge/real", dependency("edge")),
-        ("actors/edge/real", dependency("host")),
-        ("actors/edge/real", dependency("tokio")),
+        ("actors", dependency("edge")),
+        ("actors", dependency("tokio")),
     ] {
         assert!(check(folder, &text).is_empty(), "{folder}: {text}");
     }

@@ -17,7 +17,9 @@ const HOST: (&str, &str) = ("sim/host/", "is the real world");
 const HOSTED: (&str, &str) = ("sim/hosted/", "simulates the operating system that these words reach");
 const NET: (&str, &str) = ("sim/net/", "is the real network");
 const CLIENT: (&str, &str) = ("sim/client/", "is for programs of the real world");
-const REAL_SIDE: (&str, &str) = ("actors/*/real/", "is a component for programs of the real world");
+const REAL_SIDE: (&str, &str) = ("actors/src/", "has the systems for programs of the real world");
+const REAL_TESTS: (&str, &str) = ("actors/tests/", "run those systems on this machine");
+const REAL_EXAMPLES: (&str, &str) = ("actors/examples/", "use or measure those systems");
 const SERVICE: (&str, &str) = ("sim/service/", "runs nodes on real machines");
 const RUNNER: (&str, &str) = ("sim/runner/", "is the command line: it reads files and shows progress");
 const SEARCH: (&str, &str) = ("sim/search/", "keeps results in files, and limits searches by the machine's time");
@@ -33,7 +35,7 @@ const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast somethin
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
 const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of commands");
 const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
-const EDGE_LIST: (&str, &str) = ("actors/territory/real/src/edge_list/", "orders names by their first appearance");
+const EDGE_LIST: (&str, &str) = ("actors/src/territory/real/edge_list/", "orders names by their first appearance");
 const SOURCES: (&str, &str) = ("sim/sources/", "reads the sources of a build");
 const COVER: (&str, &str) = ("sim/cover/", "copies and builds a project, and times its program");
 const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumented builds only");
@@ -57,16 +59,48 @@ const BANS: [Ban; 7] = [
         words: &["Instant", "SystemTime", "thread::sleep"],
         instead: "Context::now, Context::wall and a timer",
         allowed: &[
-            CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SEARCH, FACADE, ROOT, TESTS, EXAMPLES, DETECTION, HOSTED,
-            TRIAGE, COVER, GUIDE,
+            CLIENT,
+            REAL_SIDE,
+            REAL_TESTS,
+            REAL_EXAMPLES,
+            NET,
+            HOST,
+            SERVICE,
+            RUNNER,
+            SEARCH,
+            FACADE,
+            ROOT,
+            TESTS,
+            EXAMPLES,
+            DETECTION,
+            HOSTED,
+            TRIAGE,
+            COVER,
+            GUIDE,
         ],
     },
     Ban {
         words: &["thread::spawn", "thread::scope", "thread::Builder", "std::sync::mpsc", "rayon"],
         instead: "a process of its own, or a message to oneself",
         allowed: &[
-            MODELS, TRAIL, TRIAGE, CLIENT, REAL_SIDE, NET, HOST, SERVICE, RUNNER, SCENARIO, FACADE, ROOT, TESTS,
-            HOSTED, COVER, PROBE,
+            MODELS,
+            TRAIL,
+            TRIAGE,
+            CLIENT,
+            REAL_SIDE,
+            REAL_TESTS,
+            REAL_EXAMPLES,
+            NET,
+            HOST,
+            SERVICE,
+            RUNNER,
+            SCENARIO,
+            FACADE,
+            ROOT,
+            TESTS,
+            HOSTED,
+            COVER,
+            PROBE,
         ],
     },
     Ban {
@@ -79,6 +113,8 @@ const BANS: [Ban; 7] = [
             TRIAGE,
             CLIENT,
             REAL_SIDE,
+            REAL_TESTS,
+            REAL_EXAMPLES,
             NET,
             HOST,
             SERVICE,
@@ -118,6 +154,8 @@ const BANS: [Ban; 7] = [
         allowed: &[
             CLIENT,
             REAL_SIDE,
+            REAL_TESTS,
+            REAL_EXAMPLES,
             NET,
             HOST,
             SERVICE,

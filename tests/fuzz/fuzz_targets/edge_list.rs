@@ -3,8 +3,8 @@
 
 use libfuzzer_sys::fuzz_target;
 use std::collections::BTreeMap;
-use territories::NamedEdges;
-use territories::edge_list::{Options, read, write};
+use stormproof_systems::territory::real::NamedEdges;
+use stormproof_systems::territory::real::edge_list::{Options, read, write};
 
 fn weights(NamedEdges { names, edges }: &NamedEdges) -> BTreeMap<[&String; 2], u32> {
     edges.iter().map(|edge| ([edge.from, edge.to].map(|it| &names[it as usize]), edge.weight)).collect()

@@ -3,9 +3,9 @@
 #![no_main]
 
 // These modules are private to their crates.
-#[path = "../../../actors/territory/real/src/kafka/batches.rs"]
+#[path = "../../../actors/src/territory/real/kafka/batches.rs"]
 mod batches;
-#[path = "../../../actors/dss/real/src/bucket/filter.rs"]
+#[path = "../../../actors/src/dss/real/bucket/filter.rs"]
 mod filter;
 
 use batches::Producer;

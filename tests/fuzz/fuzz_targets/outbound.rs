@@ -2,7 +2,7 @@
 #![no_main]
 
 // The decoder is private to its crate.
-#[path = "../../../actors/outbound/real/src/coding.rs"]
+#[path = "../../../actors/src/outbound/real/coding.rs"]
 mod coding;
 
 use coding::{Arrived, Decoder};

@@ -14,7 +14,7 @@ use std::time::Duration;
 use stormproof::hosted::Result;
 
 const POLICY: &str = "version = 1\n[destinations.vendor]\nurl = \"http://vendor-0:80\"\ntrust = \"own\"\n";
-const CLUSTER: &str = include_str!("../../../actors/outbound/real/cluster.toml");
+const CLUSTER: &str = include_str!("../../../actors/src/outbound/real/cluster.toml");
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(300);
 
@@ -22,7 +22,7 @@ fn outbound(arguments: &str) -> Result<ExitCode> {
     fs::write("cluster.toml", CLUSTER.replace("127.0.0.1", &machine::address("gateway")?.to_string()))?;
     let catalog = Catalog { roles: edge::roles(), metrics: edge::METRICS.to_vec(), ..Catalog::default() };
     let arguments: Vec<OsString> = format!("stormproof outbound {arguments}").split(' ').map(OsString::from).collect();
-    Ok(outbound_gateway::main(&catalog, &arguments))
+    Ok(stormproof_systems::outbound::real::main(&catalog, &arguments))
 }
 
 pub fn serve() -> Result {

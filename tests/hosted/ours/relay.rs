@@ -5,7 +5,6 @@ use crate::{Share, machine};
 use atproto::message::{Change, Write};
 use atproto::wire::frame::Frame;
 use client::Client;
-use firehose::dial::{Dialer, Reach};
 use futures_util::StreamExt;
 use service::{Catalog, Cluster, Embedded};
 use std::collections::BTreeMap;
@@ -13,6 +12,8 @@ use std::path::Path;
 use std::time::Duration;
 use stormproof::hosted::Result;
 use stormproof::prelude::Retry;
+use stormproof_systems::atproto::real::dial::{Dialer, Reach};
+use stormproof_systems::atproto::real::front;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
@@ -48,8 +49,8 @@ pub fn host(nodes: &[&str]) -> Result {
 #[tokio::main]
 pub async fn front() -> Result {
     let (relay, dialer) = (client_of("relay")?, Dialer::new(Reach::Everywhere)?);
-    let config = firehose::front::Config { relay, archive: None, dialer, password: None };
-    firehose::front::serve(TcpListener::bind("0.0.0.0:2470").await?, config).await;
+    let config = front::Config { relay, archive: None, dialer, password: None };
+    front::serve(TcpListener::bind("0.0.0.0:2470").await?, config).await;
     Err("the listener has failed".into())
 }
 

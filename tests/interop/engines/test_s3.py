@@ -221,8 +221,8 @@ class OnSeaweed(Snapshots):
         self.proxied = f"s3://{self.place}?endpoint={self.proxy.endpoint}&user=gateway&password=file:{self.secret}"
 
     def test_it_answers_like_our_own_store(self) -> None:
-        crates = os.environ.get("STORMPROOF_CRATES", "--locked -p stormproof-snapshots --features objects")
-        command = ["cargo", "test", "--offline", *crates.split(), "--test=conformance"]
+        crates = os.environ.get("STORMPROOF_CRATES", "--locked -p stormproof-systems --features all,objects")
+        command = ["cargo", "test", "--offline", *crates.split(), "--test=real", "dss::"]
         env = os.environ | {"STORMPROOF_S3": self.weed.url(self.place), "CI": "true"}
         done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

@@ -1,0 +1,19 @@
+//! The AT Protocol archive for ordinary programs: its tables in memory-mapped files, shared by threads.
+//!
+//! - [`IdentityFiles`]: who signs for an account, in a folder. One thread writes, any number read without locks.
+//! - [`SharedEpochs`]: which records are hidden, for [`archive::tombstones::Tombstones`] and any number of readers.
+//! - [`folder::Folder`]: an archive on this machine's disk, which the commands use.
+//! - [`Mapped`]: the memory below both.
+
+#[cfg(feature = "cli")]
+pub mod cli;
+mod epochs;
+pub mod folder;
+mod identities;
+mod mapped;
+mod opening;
+mod snapshot;
+
+pub use epochs::SharedEpochs;
+pub use identities::{IdentityFiles, IdentityReader};
+pub use mapped::Mapped;

@@ -1,0 +1,60 @@
+//! Prepares an edge for the loss of its disk.
+
+use super::Client;
+use contract::Duration;
+use contract::calls::Retry;
+use edge::message::{Cordon, CordonControl, Cordoned};
+
+const RETRY: Retry =
+    Retry { first: Duration::from_secs(1), longest: Duration::from_secs(2), deadline: Some(Duration::from_secs(5)) };
+/// This deadline is short, because a caller waits that long for every edge that has not been upgraded.
+const CONTROL_DEADLINE: Duration = Duration::from_secs(2);
+
+/// Why a request for a cordon has no reply.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CordonError {
+    /// The cluster file has no such edge.
+    #[error("the cluster has no edge named {0}")]
+    UnknownEdge(String),
+    /// The edge did not reply in time. An edge of 0.1.0 never does.
+    #[error("{}", .0.of_one_node())]
+    NoReply(client::AskError),
+}
+
+impl Client {
+    /// Makes the edge named `node` confirm only records that the primary has, for the time of its setting `cordon_for`.
+    /// Repeat the call until it returns [`Cordoned::Empty`]; then the edge's disk may go.
+    ///
+    /// # Errors
+    /// See [`CordonError`].
+    pub async fn cordon(&self, node: &str) -> Result<Cordoned, CordonError> {
+        self.ask_cordon(node, Cordon::default()).await
+    }
+
+    /// Like [`Client::cordon`], but only if the edge is empty, and at most until the next `cluster up` of that node.
+    ///
+    /// # Errors
+    /// See [`Client::cordon`].
+    pub async fn cordon_provisionally(&self, node: &str) -> Result<Cordoned, CordonError> {
+        self.ask_cordon(node, Cordon::PROVISIONAL).await
+    }
+
+    /// Asks about the cordon of the edge named `node`, or ends it early. Returns how long it still lasts.
+    ///
+    /// # Errors
+    /// See [`CordonError`]. Edges up to 0.1.1 do not reply.
+    pub async fn control_cordon(&self, node: &str, control: CordonControl) -> Result<Option<Duration>, CordonError> {
+        let retry = Retry { deadline: Some(CONTROL_DEADLINE), ..RETRY };
+        self.edge_named(node).await?.ask(control, retry).await.map_err(CordonError::NoReply)
+    }
+
+    async fn ask_cordon(&self, node: &str, cordon: Cordon) -> Result<Cordoned, CordonError> {
+        self.edge_named(node).await?.ask(cordon, RETRY).await.map_err(CordonError::NoReply)
+    }
+
+    async fn edge_named(&self, node: &str) -> Result<client::Client, CordonError> {
+        let found = self.each_edge().await.into_iter().find(|(edge, _)| edge.name == node);
+        found.map(|(_, client)| client).ok_or_else(|| CordonError::UnknownEdge(node.to_owned()))
+    }
+}

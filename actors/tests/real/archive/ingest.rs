@@ -1,0 +1,64 @@
+//! A stream that never ends is archived as it comes.
+
+use atproto::wire::Frame;
+use atproto::wire::frame::{AccountEvent, FRAME_BYTES_MAX, IdentityEvent};
+use std::cell::Cell;
+use std::io::{self, Read};
+use stormproof_systems::archive::real::folder::Folder;
+
+/// Sends one part at a time, each only when all messages before it are archived.
+struct Relay<'t> {
+    parts: Vec<Vec<u8>>,
+    /// How many messages each part completes.
+    complete: u64,
+    archived: &'t Cell<u64>,
+}
+
+impl Read for Relay<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        assert_eq!(self.archived.get(), self.complete, "the archive waits for more");
+        let Some(part) = self.parts.pop() else { return Ok(0) };
+        // The first part ends in the middle of the second message.
+        self.complete += 1;
+        buffer[..part.len()].copy_from_slice(&part);
+        Ok(part.len())
+    }
+}
+
+#[test]
+fn messages_are_archived_before_the_relay_sends_more() {
+    let frame = |seq| {
+        let event = IdentityEvent { seq, did: "did:web:example.com", time: "2026-01-01T00:00:00Z", handle: None };
+        Frame::Identity(event).encode()
+    };
+    let (first, second) = (frame(7), frame(9));
+    let (begun, rest) = second.split_at(20);
+    let parts = vec![rest.to_vec(), [&first, begun].concat()];
+    let dir = tempfile::tempdir().unwrap();
+    let archived = Cell::new(0);
+    let mut folder = Folder::create(dir.path()).unwrap();
+    let mut relay = Relay { parts, complete: 0, archived: &archived };
+    folder.ingest("a relay", &mut relay, &mut |added| archived.set(archived.get() + added)).unwrap();
+    let stats = folder.stats().unwrap();
+    assert_eq!((stats.waiting, stats.cursor), (2, 9));
+}
+
+#[test]
+fn readers_work_beside_the_writer_and_follow_its_compactions() {
+    let (did, time, handle) = ("did:web:example.com", "2026-01-01T00:00:00Z", "a".repeat(FRAME_BYTES_MAX));
+    let identity = |seq, handle| Frame::Identity(IdentityEvent { seq, did, time, handle }).encode();
+    let deletion = Frame::Account(AccountEvent { seq: 3, did, time, active: false, status: Some("deleted") }).encode();
+    let dir = tempfile::tempdir().unwrap();
+    let mut writer = Folder::create(dir.path()).unwrap();
+    writer.ingest("a file", &mut &[identity(1, Some(&handle)), identity(2, None)].concat()[..], &mut drop).unwrap();
+    assert_eq!((writer.skipped(), Folder::read_only(dir.path()).unwrap().stats().unwrap().waiting), (1, 1));
+    writer.seal().unwrap();
+
+    let mut reader = Folder::read_only(dir.path()).unwrap();
+    assert!(reader.compact(0).is_err());
+    writer.ingest("a file", &mut &deletion[..], &mut drop).unwrap();
+    assert_ne!(writer.segments(), reader.segments());
+    reader.verify(0).unwrap();
+    assert_eq!(reader.prove(1).unwrap(), None);
+    reader.verify_deletions().unwrap();
+}
