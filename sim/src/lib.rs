@@ -42,14 +42,9 @@ pub use shared;
 #[doc(inline)]
 pub use stormproof_node::node;
 #[doc(inline)]
-pub use stormproof_node::{actor, metrics, oracle, storage, supervision, workload};
+pub use stormproof_node::{actor, contract, metrics, oracle, storage, supervision, workload};
 
-// The paths of 0.1.0. They keep compiling, and `make compat` checks them.
-#[doc(hidden)]
-pub use {component, contract, journal, kernel, kit, oracles, runner};
-#[cfg(feature = "real")]
-#[doc(hidden)]
-pub use {host, service};
+// Only for the program with the shipped systems, which adds its engines to real runs.
 #[cfg(feature = "real")]
 #[doc(hidden)]
 pub mod real;
@@ -101,8 +96,8 @@ pub mod general {
 
 /// Tests in the simulator: [`Test`](testing::Test) sweeps a scenario, and [`Stepper`](testing::Stepper) runs one interleaving.
 pub mod testing {
-    #[doc(hidden)]
-    pub use component::ask::{Answered, Asked};
+    #[doc(inline)]
+    pub use component::alone::Alone;
     #[doc(inline)]
     pub use component::ask::{Answered as ReplyMessage, Asked as RequestMessage};
     #[doc(inline)]
@@ -125,24 +120,4 @@ pub mod testing {
     pub use runner::test::Test;
     #[doc(inline)]
     pub use runner::{DefectInfo, Registry, Scenario};
-}
-
-/// Common items under their names of 0.1.0. New code imports from the other modules.
-// A new name here can clash with another glob import in a user's program.
-pub mod prelude {
-    #[doc(no_inline)]
-    pub use crate::{
-        actor::{Answer, Ask, Call, Ctx, Duration, Halt, ProcessId, Retry, Service, Time, To},
-        actor::{config, defects, facts, hears, question, roles},
-        oracle::{Judge, Observed, Violation, judge},
-        storage::Log,
-        supervision::{Beyond, Ended, Handle, Restart, Stopping, Supervision},
-        testing::{DefectInfo, Registry, Test},
-        workload::{Client, Driver},
-    };
-    #[doc(no_inline)]
-    pub use std::sync::Arc;
-    // 0.1.0 also exported the internal modules that share a name with one of these macros and functions.
-    #[doc(hidden)]
-    pub use stormproof_node::prelude::*;
 }

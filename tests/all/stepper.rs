@@ -6,7 +6,7 @@ use bank::{Credit, Money, Transfer};
 use component::ask::{Answered, Asked};
 use contract::plan::Plan;
 use contract::{DiskError, Duration, Time};
-use stormproof::kit::{Stepper, population};
+use stormproof::testing::{Stepper, population};
 
 fn bank(defects: &[&str], transfers: u64) -> Stepper {
     let roles = bank::roles();
@@ -59,7 +59,7 @@ fn a_node_that_is_down_loses_messages_and_starts_once_with_what_its_disk_holds()
     let boot = bank.marks().iter().rfind(|seen| seen.mark.kind == "system.boot").unwrap();
     assert_eq!((boot.process, boot.incarnation, boot.at < Time(1_000_000_000)), (credit.to, 2, true));
 
-    *bank.disk(credit.to) = stormproof::kit::FakeDisk::default();
+    *bank.disk(credit.to) = stormproof::testing::FakeDisk::default();
     bank.crash(credit.to).unwrap();
     assert_eq!(bank.finish().unwrap_err().invariant, "M1");
 }

@@ -8,7 +8,11 @@ use std::collections::BTreeSet;
 use std::hint::black_box;
 use std::ops::Range;
 use std::path::Path;
-use stormproof::prelude::*;
+use std::sync::Arc;
+use stormproof::actor::{Ctx, Halt, Request, Service, To, config, facts, request, roles};
+use stormproof::oracle::{Observed, Oracle, Violation, oracle};
+use stormproof::testing::Registry;
+use stormproof::workload::{Client, Driver};
 
 /// Tells a tracee which run it repeats.
 const SEED: &str = "EXPLAINED_SEED";
@@ -27,7 +31,7 @@ fn a_removed_call_is_told_from_other_changes() {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Draw;
-question!(Draw => () = "slips.draw/1");
+request!(Draw => () = "slips.draw/1");
 
 facts! {
     pub enum Fact {
@@ -89,14 +93,14 @@ struct Desk<D>(D);
 
 impl<D: Dispenser> Service for Desk<D> {
     type Config = ();
-    type Heard = Ask<Draw>;
+    type Heard = Request<Draw>;
     type Timer = ();
 
     fn boot(_: &Arc<()>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Desk(D::default()))
     }
 
-    fn hear(&mut self, Ask { call, .. }: Ask<Draw>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, .. }: Request<Draw>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(number) = self.0.issue(call.id) {
             ctx.state(Fact::Issued { number });
         }
@@ -131,7 +135,7 @@ impl Client for Customer {
 #[derive(Clone, Debug, Default)]
 struct Gapless(u64);
 
-impl Judge for Gapless {
+impl Oracle for Gapless {
     type Fact = Fact;
     const NAME: &'static str = "gapless";
     const ABOUT: &'static str = "no number is skipped";
@@ -155,7 +159,7 @@ macro_rules! registered {
                     system "desk": "issues numbers" { "main" => Desk<$dispenser> }
                     client "customer": "draws numbers" { "main" => Driver<Customer> }
                 }
-                Registry::of(roles(), [judge::<Gapless>()])
+                Registry::of(roles(), [oracle::<Gapless>()])
             }
         }
     )+};

@@ -9,7 +9,8 @@ use crate::program::{command, printed, scratch};
 use project::{Fact, registry};
 use std::path::Path;
 use std::process::Command;
-use stormproof::prelude::*;
+use stormproof::oracle::{Observed, Oracle, Violation, oracle};
+use stormproof::testing::Test;
 
 fn scenario(name: &str) -> String {
     format!("{}/../sim/runner/src/cli/new/{name}", env!("CARGO_MANIFEST_DIR"))
@@ -29,7 +30,7 @@ fn the_oracle_finds_the_planted_defect() {
 #[derive(Clone, Debug, Default)]
 struct Small;
 
-impl Judge for Small {
+impl Oracle for Small {
     type Fact = Fact;
     const NAME: &'static str = "small";
     const ABOUT: &'static str = "the sum stays small";
@@ -48,7 +49,7 @@ const FAIL: &str = "STARTER_FAILS";
 
 fn fail() {
     let mut registry = registry();
-    registry.oracles.push(judge::<Small>());
+    registry.oracles.push(oracle::<Small>());
     let text = std::fs::read_to_string(scenario("counter.toml")).unwrap();
     Test::text(&registry, &text.replace("\"once\"", "\"small\""))
         .seeds(0..20)

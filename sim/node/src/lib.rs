@@ -17,16 +17,16 @@ pub mod actor {
     pub use component::ask::{Answer as Reply, Ask as Request, Call, Question, To, once};
     #[doc(inline)]
     pub use component::memo::memoized;
-    #[doc(hidden)]
-    pub use component::{Answer, Ask, question};
     #[doc(inline)]
     pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question as request};
     #[doc(inline)]
     pub use contract::calls::Retry;
     #[doc(inline)]
+    pub use contract::host::{Identity, Liveness};
+    #[doc(inline)]
     pub use contract::plan::{Core, Role};
     #[doc(inline)]
-    pub use contract::{Addr, Blob, Context, Halt, Message, ProcessId, Time, Wall};
+    pub use contract::{Addr, Blob, Context, Halt, Message, Pid, ProcessId, Time, Wall};
     pub use std::time::Duration;
 }
 
@@ -39,7 +39,9 @@ pub mod supervision {
 /// Durable state: a [`Log`](storage::Log) that survives crashes and disk faults, and the [`Disk`](storage::Disk) beneath it.
 pub mod storage {
     #[doc(inline)]
-    pub use contract::disk::{Disk, DiskError, File, Open, Stat};
+    pub use component::operator::restored_at;
+    #[doc(inline)]
+    pub use contract::disk::{Disk, DiskError, File, Open, Space, Stat, Storage};
     #[doc(inline)]
     pub use journal::{Failure, Log};
 }
@@ -57,17 +59,17 @@ pub mod oracle {
     pub use component::trial::check;
     #[doc(inline)]
     pub use contract::{Mark, Observed, Value, mark::Meaning};
-    #[doc(hidden)]
-    pub use {crate::without_modules::judge, component::Judge};
 }
 
 /// Load for scenarios: a [`Client`](workload::Client) chooses requests, and a [`Driver`](workload::Driver) sends them.
 pub mod workload {
     #[doc(inline)]
     pub use component::{Client, Driver};
+    #[doc(inline)]
+    pub use contract::history;
 }
 
-/// Metrics, which a node computes from the marks of its actors.
+/// Metrics, which a node computes from the facts of its actors.
 pub mod metrics {
     #[doc(inline)]
     pub use component::metrics::{Level, Metric, Role, count, last, level, spread, switch};
@@ -77,32 +79,20 @@ pub mod metrics {
 #[cfg(feature = "real")]
 pub mod node {
     #[doc(inline)]
-    pub use service::cli::main;
+    pub use service::cli::{Removal, RemovalCheck, cluster_with, main};
     #[doc(inline)]
     pub use service::cluster::Node;
     #[doc(inline)]
-    pub use service::{Catalog, Cluster, Embedded, ExitStatus, FileError, StartError, UnknownNode};
+    pub use service::{Address, Catalog, Cluster, Embedded, ExitStatus, FileError, StartError, UnknownNode};
 }
 
-/// Common items under their names of 0.1.0. New code imports from the other modules.
-// A new name here can clash with another glob import in a user's program.
-pub mod prelude {
-    #[doc(no_inline)]
-    pub use component::oracle::Violation;
-    #[doc(no_inline)]
-    pub use component::{Answer, Ask, Call, Client, Ctx, Driver, Judge, Service, To};
-    #[doc(no_inline)]
-    pub use component::{Beyond, Ended, Handle, Restart, Stopping, Supervision};
-    #[doc(no_inline)]
-    pub use component::{config, defects, facts, hears, judge, question, roles};
-    #[doc(no_inline)]
-    pub use contract::calls::Retry;
-    #[doc(no_inline)]
-    pub use contract::{Duration, Halt, Observed, ProcessId, Time};
-    #[doc(no_inline)]
-    pub use journal::Log;
-    #[doc(no_inline)]
-    pub use std::sync::Arc;
+/// The layer beneath [`Service`](actor::Service): a plain [`Actor`](contract::Actor) handles reply addresses and retries
+/// itself, and a [`FileProtocol`](contract::FileProtocol) describes storage code for exhaustive crash tests.
+pub mod contract {
+    #[doc(inline)]
+    pub use crate::without_modules::{inbox, message};
+    #[doc(inline)]
+    pub use contract::{Actor, Addr, Context, Duration, FileProtocol, Host, Inbox, calls, file_protocol};
 }
 
 /// Macros and functions that share their name with an internal module. `use` would export both, so a private module

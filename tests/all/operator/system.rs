@@ -4,15 +4,18 @@ use component::metrics::{self, switch};
 use contract::disk::Open;
 use contract::mark;
 use serde::{Deserialize, Serialize};
-use stormproof::prelude::*;
+use std::sync::Arc;
+use stormproof::actor::{Ctx, Duration, Halt, Request, Service, To, config, hears, request, roles};
+use stormproof::storage::Log;
+use stormproof::workload::{Client, Driver};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Put(Vec<u8>);
-question!(Put => () = "store.put/1");
+request!(Put => () = "store.put/1");
 
 hears! {
     pub enum Heard {
-        Put(Ask<Put>),
+        Put(Request<Put>),
     }
 }
 

@@ -6,17 +6,17 @@ pub mod quic;
 #[macro_export]
 macro_rules! program {
     ($guest:ty) => {
-        stormproof::prelude::roles! {
-            system "replica": "a node of the protocol" core stormproof::contract::plan::Core::Majority, {
+        stormproof::actor::roles! {
+            system "replica": "a node of the protocol" core stormproof::actor::Core::Majority, {
                 "main" => stormproof::guest::Replica<$guest>
             }
             client "proposer": "proposes values to random nodes" {
-                "main" => stormproof::prelude::Driver<stormproof::guest::Proposer>
+                "main" => stormproof::workload::Driver<stormproof::guest::Proposer>
             }
         }
 
         fn main() -> std::process::ExitCode {
-            stormproof::main(&stormproof::prelude::Registry::of(roles(), stormproof::guest::judges()))
+            stormproof::main(&stormproof::testing::Registry::of(roles(), stormproof::guest::judges()))
         }
     };
 }

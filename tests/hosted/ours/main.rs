@@ -19,7 +19,7 @@ fn main() -> std::process::ExitCode {
     stormproof::main(&sim.registry())
 }
 
-stormproof::prelude::config! {
+stormproof::actor::config! {
     /// A client's part of the scenario's requests.
     struct Share {
         requests: u64 = share(),

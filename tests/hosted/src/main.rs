@@ -10,13 +10,16 @@ mod tickets;
 
 use shop::Defect;
 use std::ops::Range;
-use stormproof::hosted::{delivery::Delivery, executable};
-use stormproof::prelude::{Judge, Registry, config, judge};
+use stormproof::actor::config;
+use stormproof::general::delivery::Delivery;
+use stormproof::hosted::executable;
+use stormproof::oracle::{Oracle, oracle};
+use stormproof::testing::Registry;
 
 fn main() -> std::process::ExitCode {
     // The guide's tests use this program for their executables too.
     let roles = [&shop::roles()[..], &tickets::roles(), &ids::roles(), &[executable()]].concat();
-    let judges = [judge::<shop::Once>(), judge::<tickets::Seats>(), judge::<ids::Rising>(), judge::<Delivery>()];
+    let judges = [oracle::<shop::Once>(), oracle::<tickets::Seats>(), oracle::<ids::Rising>(), oracle::<Delivery>()];
     let registry = Registry::of(roles, judges)
         .with_defect(Defect::BooksAgain, shop::Once::NAME, "scenarios/again.toml")
         .with_defect(Defect::SkipsSync, shop::Once::NAME, "scenarios/unsynced.toml")

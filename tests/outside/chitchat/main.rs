@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
+use stormproof::actor::config;
 use stormproof::hosted::{Result, Sim, Step, choose, nodes, report, steps};
-use stormproof::prelude::config;
 
 const PORT: u16 = 7280;
 
@@ -126,5 +126,5 @@ fn digest(state: &NodeState) -> u64 {
 }
 
 fn main() -> std::process::ExitCode {
-    stormproof::main(&Sim::new().servers("peer", 1, peer).judge::<Gossip>().registry())
+    stormproof::main(&Sim::new().servers("peer", 1, peer).oracle::<Gossip>().registry())
 }

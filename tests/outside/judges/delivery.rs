@@ -1,7 +1,8 @@
 //! MQTT's qualities of service 1 and 2.
 
 use std::collections::BTreeMap;
-use stormproof::prelude::{Judge, Observed, Violation, facts};
+use stormproof::actor::facts;
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -23,7 +24,7 @@ pub struct Delivery {
     received: BTreeMap<u64, u64>,
 }
 
-impl Judge for Delivery {
+impl Oracle for Delivery {
     type Fact = Fact;
     const NAME: &'static str = "delivery";
     const ABOUT: &'static str = "every accepted message arrives, and with QoS 2 only once";
@@ -66,7 +67,7 @@ impl Judge for Delivery {
 #[test]
 fn bad_histories_are_rejected() {
     stormproof::oracle::check(
-        stormproof::oracle::judge::<Delivery>(),
+        stormproof::oracle::oracle::<Delivery>(),
         "publisher mqtt.accepted message=1
          pending has not reached the broker at least once
          publisher mqtt.collided

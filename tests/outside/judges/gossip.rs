@@ -1,7 +1,8 @@
 //! Once the nodes have stopped changing their keys, each knows those of all others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use stormproof::prelude::{Judge, Observed, ProcessId, Violation, facts};
+use stormproof::actor::{ProcessId, facts};
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -20,7 +21,7 @@ pub struct Gossip {
     done: BTreeSet<ProcessId>,
 }
 
-impl Judge for Gossip {
+impl Oracle for Gossip {
     type Fact = Fact;
     const NAME: &'static str = "gossip";
     const ABOUT: &'static str = "in the end every node has the keys of every other";
@@ -59,7 +60,7 @@ impl Judge for Gossip {
 #[test]
 fn bad_histories_are_rejected() {
     stormproof::oracle::check(
-        stormproof::oracle::judge::<Gossip>(),
+        stormproof::oracle::oracle::<Gossip>(),
         "a gossip.sees node=0 digest=7
          b gossip.sees node=0 digest=6
          a gossip.settled node=0 digest=7

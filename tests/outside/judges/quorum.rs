@@ -2,7 +2,8 @@
 //! catches up.
 
 use std::collections::{BTreeMap, BTreeSet};
-use stormproof::prelude::{Judge, Observed, ProcessId, Violation, facts};
+use stormproof::actor::{ProcessId, facts};
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -60,7 +61,7 @@ pub struct Quorum {
     last_errors: BTreeMap<ProcessId, String>,
 }
 
-impl Judge for Quorum {
+impl Oracle for Quorum {
     type Fact = Fact;
     const NAME: &'static str = "quorum";
     const ABOUT: &'static str = "an applied entry is durable on a majority, and is the same everywhere";
@@ -142,7 +143,7 @@ impl Judge for Quorum {
 
 #[test]
 fn bad_histories_are_rejected() {
-    let check = |story| stormproof::oracle::check(stormproof::oracle::judge::<Quorum>(), story);
+    let check = |story| stormproof::oracle::check(stormproof::oracle::oracle::<Quorum>(), story);
     check(
         "member0 raft.started voters=2
          member0 raft.stored index=1 term=1 leader=0

@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
-use stormproof::contract::plan::Role;
+use stormproof::actor::Role;
 use stormproof::hosted::store::{self, Batch, Change, Store, setting, tag};
 use stormproof::hosted::{Result, Sim, choose};
 

@@ -13,8 +13,8 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Machine, Store, Types};
+use stormproof::actor::config;
 use stormproof::hosted::{Result, Sim, choose, client, nodes, report, steps};
-use stormproof::prelude::config;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
@@ -228,5 +228,5 @@ async fn send(link: &mut Link, hosts: &[String], command: Command) {
 
 fn main() -> std::process::ExitCode {
     let writer = client("writer", "writes, reads and administers the cluster", writer);
-    stormproof::main(&Sim::new().servers("member", 1, member).nodes(1, writer).judge::<Quorum>().registry())
+    stormproof::main(&Sim::new().servers("member", 1, member).nodes(1, writer).oracle::<Quorum>().registry())
 }

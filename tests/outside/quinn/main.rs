@@ -7,8 +7,8 @@ use quinn::{ClientConfig, Connection, Endpoint, RecvStream, SendStream, ServerCo
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
+use stormproof::actor::config;
 use stormproof::hosted::{Result, Sim, choose, client, steps};
-use stormproof::prelude::config;
 use tokio::time::sleep;
 
 const CODE: VarInt = VarInt::from_u32(7);

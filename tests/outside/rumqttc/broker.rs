@@ -5,8 +5,8 @@
 use judges::delivery::Fact;
 use judges::work::content;
 use std::collections::{BTreeMap, BTreeSet};
+use stormproof::actor::config;
 use stormproof::hosted::{Result, choose, report};
-use stormproof::prelude::config;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 

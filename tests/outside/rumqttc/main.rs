@@ -7,8 +7,8 @@ use judges::delivery::{Delivery, Fact};
 use judges::work::{content, operation, size, within};
 use rumqttc::Outgoing;
 use std::time::Duration;
+use stormproof::actor::config;
 use stormproof::hosted::{Result, Sim, choose, client, node, report, steps};
-use stormproof::prelude::config;
 use tokio::time::sleep;
 
 const TOPIC: &str = "numbers";
@@ -101,12 +101,12 @@ async fn publisher(publisher: Publisher) -> Result {
 
 async fn finish() -> Result {
     // The event loop has to go on. The oracle waits for what it still holds.
-    stormproof::hosted::mark(&stormproof::contract::Mark::new("workload.done"));
+    stormproof::hosted::mark(&stormproof::oracle::Mark::new("workload.done"));
     std::future::pending().await
 }
 
 fn main() -> std::process::ExitCode {
     let publisher = client("publisher", "publishes numbers in a persistent session", publisher);
-    let sim = Sim::new().servers("broker", 1, broker::run).nodes(1, publisher).judge::<Delivery>();
+    let sim = Sim::new().servers("broker", 1, broker::run).nodes(1, publisher).oracle::<Delivery>();
     stormproof::main(&sim.registry())
 }

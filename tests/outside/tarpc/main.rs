@@ -7,8 +7,8 @@ use std::time::Instant as Clock;
 #[cfg(feature = "older")]
 use std::time::SystemTime as Clock;
 use std::time::{Duration, SystemTime};
+use stormproof::actor::config;
 use stormproof::hosted::{Result, Sim, choose, client, steps};
-use stormproof::prelude::config;
 use tarpc::context::{self, Context};
 use tarpc::serde_transport::Transport;
 use tarpc::server::{BaseChannel, Channel as _};

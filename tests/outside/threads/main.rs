@@ -3,8 +3,8 @@
 use rayon::prelude::{IntoParallelIterator, ParallelIterator};
 use std::sync::{Arc, Barrier, mpsc};
 use std::time::Duration;
-use stormproof::contract::mark;
 use stormproof::hosted::{Result, Sim, client, mark};
+use stormproof::oracle::mark;
 
 const WORKERS: u64 = 4;
 /// std, rayon and tokio.

@@ -6,7 +6,7 @@ use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig, messages::Message, util:
 use omnipaxos_storage::memory_storage::MemoryStorage;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex};
-use stormproof::contract::{Duration, message};
+use stormproof::actor::{Duration, message};
 use stormproof::guest::{Guest, Input, Output, Start};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

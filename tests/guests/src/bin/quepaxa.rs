@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quepaxa::{Action, Config, NodeId, Outbound, Replica, Timestamp};
-use stormproof::contract::Duration;
+use stormproof::actor::Duration;
 use stormproof::guest::{Datagram, Guest, Input, Output, Start};
 
 pub struct Node(Replica);

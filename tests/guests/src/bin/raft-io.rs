@@ -1,7 +1,7 @@
 //! raft-io: its own log in memory, of which every change is made durable before a message leaves.
 
 use raft_io::{Action, EntryKind, Event, HardState, LogEntry, MemoryLog, RaftConfig, RaftLog, RaftNode, framing};
-use stormproof::contract::Duration;
+use stormproof::actor::Duration;
 use stormproof::guest::{Datagram, Guest, Input, Output, Start};
 
 /// The term, the vote, and of each entry its term, whether it names the members, and its bytes.

@@ -3,7 +3,7 @@
 use protobuf::Message as _;
 use raft::eraftpb::{Entry, HardState, Message};
 use raft::{Config, RawNode, storage::MemStorage};
-use stormproof::contract::Duration;
+use stormproof::actor::Duration;
 use stormproof::guest::{Datagram, Guest, Input, Output, Start};
 
 pub struct Node(RawNode<MemStorage>);

@@ -1,7 +1,8 @@
 //! Ids are unique and rise, and a process starts with a fresh registry.
 
 use std::collections::{BTreeMap, BTreeSet};
-use stormproof::prelude::{Judge, Observed, Violation, facts};
+use stormproof::actor::facts;
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -20,7 +21,7 @@ pub struct Rising {
     floors: BTreeMap<u64, u64>,
 }
 
-impl Judge for Rising {
+impl Oracle for Rising {
     type Fact = Fact;
     const NAME: &'static str = "rising";
     const ABOUT: &'static str = "an id is unique, and above all that were taken before it was asked for";
@@ -56,7 +57,7 @@ impl Judge for Rising {
 
 #[test]
 fn bad_histories_are_rejected() {
-    let check = |story| stormproof::oracle::check(stormproof::oracle::judge::<Rising>(), story);
+    let check = |story| stormproof::oracle::check(stormproof::oracle::oracle::<Rising>(), story);
     check(
         "taker ids.taken request=1 id=5
          taker ids.taken request=2 id=4

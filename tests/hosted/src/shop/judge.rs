@@ -1,7 +1,8 @@
 //! A deposit is booked once, and stays.
 
 use std::collections::BTreeSet;
-use stormproof::prelude::{Judge, Observed, Violation, facts};
+use stormproof::actor::facts;
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -16,7 +17,7 @@ pub struct Once {
     booked: BTreeSet<u64>,
 }
 
-impl Judge for Once {
+impl Oracle for Once {
     type Fact = Fact;
     const NAME: &'static str = "once";
     const ABOUT: &'static str = "a deposit is booked once, and stays";
@@ -47,7 +48,7 @@ impl Judge for Once {
 
 #[test]
 fn bad_histories_are_rejected() {
-    let check = |story| stormproof::oracle::check(stormproof::oracle::judge::<Once>(), story);
+    let check = |story| stormproof::oracle::check(stormproof::oracle::oracle::<Once>(), story);
     check(
         "shop shop.booked key=1
          shop shop.booked key=1 <- O1",

@@ -5,9 +5,9 @@ mod judge;
 mod web;
 
 pub use judge::Once;
-use stormproof::contract::plan::Role;
+use stormproof::actor::Role;
+use stormproof::actor::{config, defects};
 use stormproof::hosted::{client, system};
-use stormproof::prelude::{config, defects};
 
 defects! {
     X01 BooksAgain = "a request that comes again is booked again",

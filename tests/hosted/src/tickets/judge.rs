@@ -1,7 +1,8 @@
 //! What the clients are told: one seat for each guest, and one guest for each seat.
 
 use std::collections::BTreeMap;
-use stormproof::prelude::{Judge, Observed, Violation, facts};
+use stormproof::actor::facts;
+use stormproof::oracle::{Observed, Oracle, Violation};
 
 facts! {
     pub enum Fact {
@@ -15,7 +16,7 @@ pub struct Seats {
     seat_by_guest: BTreeMap<u64, u64>,
 }
 
-impl Judge for Seats {
+impl Oracle for Seats {
     type Fact = Fact;
     const NAME: &'static str = "seats";
     const ABOUT: &'static str = "a seat has one guest, and a guest keeps one seat";
@@ -38,7 +39,7 @@ impl Judge for Seats {
 
 #[test]
 fn bad_histories_are_rejected() {
-    let check = |story| stormproof::oracle::check(stormproof::oracle::judge::<Seats>(), story);
+    let check = |story| stormproof::oracle::check(stormproof::oracle::oracle::<Seats>(), story);
     check(
         "buyer tickets.seated guest=1 seat=0
          buyer tickets.seated guest=1 seat=0

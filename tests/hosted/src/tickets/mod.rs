@@ -4,7 +4,7 @@ mod app;
 mod judge;
 
 pub use judge::Seats;
-use stormproof::contract::plan::Role;
+use stormproof::actor::Role;
 use stormproof::hosted::{client, system};
 
 pub fn roles() -> [Role; 2] {

@@ -3,16 +3,19 @@
 use std::io;
 use std::process::ExitCode;
 
+use contract::plan::Directory;
 use futures::FutureExt;
+use runner::{Scenario, run};
 use serde::{Deserialize, Serialize};
-use stormproof::contract::plan::Directory;
-use stormproof::contract::{DiskError, File, Open, message};
-use stormproof::prelude::*;
-use stormproof::runner::{Scenario, run};
+use std::sync::Arc;
+use stormproof::actor::{Ctx, Halt, ProcessId, Service, config, facts, message, roles};
+use stormproof::oracle::{Observed, Oracle, Violation, oracle};
+use stormproof::storage::{DiskError, File, Open};
+use stormproof::testing::Registry;
 use stormproof_peers::duel::{self, DEFECTS, Host, Node, TICK};
 
 fn main() -> ExitCode {
-    let registry = Registry::of(roles(), [judge::<Judging>()]);
+    let registry = Registry::of(roles(), [oracle::<Judging>()]);
     let contest = duel::contest(|defect| {
         let number = DEFECTS.iter().position(|it| Some(it.0) == defect).map_or(0, |nth| nth + 1);
         let text = include_str!("../duel.toml").replace("defect = 0", &format!("defect = {number}"));
@@ -130,7 +133,7 @@ facts! {
 #[derive(Clone, Debug, Default)]
 struct Judging(duel::Judge);
 
-impl Judge for Judging {
+impl Oracle for Judging {
     type Fact = Fact;
     const NAME: &'static str = "log";
     const ABOUT: &'static str = "the judge that all simulators of the duel share";
