@@ -118,7 +118,7 @@ impl<'r> Test<'r> {
         }
         program::is_called("cargo run --");
         warn_if_unoptimised();
-        for warning in scenario.fallback_warnings() {
+        for warning in scenario.fallback_warnings().into_iter().chain(scenario.stamp_warning()) {
             let _ = writeln!(std::io::stderr(), "warning: {warning}");
         }
         let options = Options {

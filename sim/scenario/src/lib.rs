@@ -60,6 +60,7 @@ mod setup_warnings;
 #[doc(hidden)]
 pub mod stalls;
 pub mod stamp;
+pub mod stored_run;
 mod surroundings;
 mod system_calls;
 #[doc(hidden)]

@@ -105,7 +105,7 @@ impl RunResult {
             disk: None,
             verdict,
             host_files,
-            stamp: scenario.migrated_by_token,
+            stamp: scenario.migration.by_token,
             tested,
             blame: blame(end, judge),
             excused: *end == End::Hopeless && unexplained_stall.is_none(),

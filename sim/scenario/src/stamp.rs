@@ -43,6 +43,15 @@ impl fmt::Display for Stamp {
     }
 }
 
+/// The defaults of an earlier simulator that a scenario has been given, although its file does not state them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Migration {
+    /// Each as a file would state it.
+    pub settings: Vec<&'static str>,
+    /// The stamp of the token that they come from. The file does not imply them, so new tokens must keep that stamp.
+    pub by_token: Option<Stamp>,
+}
+
 impl Model {
     /// The version of the simulator that stored this scenario's run; the current one if it stores none.
     pub fn stamp(&self) -> Stamp {
@@ -56,9 +65,10 @@ impl Model {
         self.seed.is_some() && (self.expect.signature.is_some() || !self.expect.reached.is_empty())
     }
 
-    /// Marks the scenario as stored by this simulator.
+    /// Marks the scenario as stored by this simulator. Its text states whatever it was given on loading.
     pub fn set_current_stamp(&mut self) {
         self.options.top.behaviour = Some(Stamp::CURRENT);
+        self.migration = Migration::default();
     }
 
     /// Gives a parsed file the settings that it had when it was stored.
@@ -68,40 +78,71 @@ impl Model {
 
     /// Gives the scenario the settings that it had when a token or a recording was made, unless the file has a stamp.
     pub fn migrate_from(&mut self, stamp: Stamp) {
-        if self.options.top.behaviour.is_none() && self.state_defaults_of(stamp) {
-            self.migrated_by_token = Some(stamp);
+        if self.options.top.behaviour.is_some() {
+            return;
+        }
+        let by_file = self.migration.settings.len();
+        self.state_defaults_of(stamp);
+        if self.migration.settings.len() > by_file {
+            self.migration.by_token = Some(stamp);
         }
     }
 
-    /// States the defaults that have changed since that version, and returns whether the scenario has left any open.
-    fn state_defaults_of(&mut self, stamp: Stamp) -> bool {
-        let lacks_profile = stamp < Stamp::EXT4 && self.defaults_to_linux();
-        if lacks_profile {
+    /// States the defaults that have changed since that version, wherever the scenario leaves them open.
+    fn state_defaults_of(&mut self, stamp: Stamp) {
+        if stamp < Stamp::EXT4 && self.defaults_to_linux() {
             self.set_profile(DiskProfile::Abstract(Profile::PosixMin));
+            self.migration.settings.push("disk.profile = \"posix-min\"");
         }
-        let has_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
-        let (conditions, fixes_steps) = (self.conditions(), stamp < Stamp::VARIED_STEPS);
-        let mut has_changed = lacks_profile;
-        for (is_on, key) in [
-            (has_backoff, &mut self.options.limits.backoff),
-            (fixes_steps && conditions.has_rests, &mut self.options.swarm.rests),
-            (fixes_steps && conditions.omits_values, &mut self.options.swarm.omit),
+        let lacked_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
+        let (conditions, had_fixed_steps) = (self.conditions(), stamp < Stamp::VARIED_STEPS);
+        for (was_off, key, setting) in [
+            (lacked_backoff, &mut self.options.limits.backoff, "limits.backoff = false"),
+            (had_fixed_steps && conditions.has_rests, &mut self.options.swarm.rests, "swarm.rests = false"),
+            (had_fixed_steps && conditions.omits_values, &mut self.options.swarm.omit, "swarm.omit = false"),
         ] {
-            if is_on && key.is_none() {
+            if was_off && key.is_none() {
                 *key = Some(false);
-                has_changed = true;
+                self.migration.settings.push(setting);
             }
         }
-        has_changed
     }
 
-    /// Adds this scenario's stamp to its source, unless that states one or takes it from another file.
-    pub fn with_stamp(&self, source: &str) -> String {
-        let table = toml::de::DeTable::parse_recoverable(source).0;
-        if ["behaviour", "like"].iter().any(|key| table.get_ref().contains_key(*key)) {
+    /// Warns of a file that gets earlier defaults only because it resembles a stored run.
+    pub fn stamp_warning(&self) -> Option<String> {
+        let is_doubtful = self.options.top.behaviour.is_none() && self.expect.signature.is_none();
+        (is_doubtful && !self.migration.settings.is_empty()).then(|| {
+            format!(
+                "{} has `seed` and `expect.reached` but no `behaviour`, so it gets the defaults of earlier releases ({}): add \
+                 `behaviour = {}` to keep them, or `behaviour = {}` for the current ones",
+                self.path,
+                self.migration.settings.join(", "),
+                Stamp::UNSTATED,
+                Stamp::CURRENT
+            )
+        })
+    }
+
+    /// The text of this scenario with the current stamp. It keeps the form of the `source` if it can.
+    pub fn stamped_text(&self, source: &str) -> String {
+        let is_migrated = !self.migration.settings.is_empty();
+        if is_migrated || self.like.is_some() || self.options.top.behaviour.is_some_and(|it| it < Stamp::CURRENT) {
+            return self.restamped_text();
+        }
+        if self.options.top.behaviour.is_some() {
             return source.to_owned();
         }
-        let stamp = self.migrated_by_token.unwrap_or(self.stamp());
-        format!("behaviour = {stamp}\n{}", source.trim_start_matches('\u{feff}'))
+        format!("behaviour = {}\n{}", Stamp::CURRENT, source.trim_start_matches('\u{feff}'))
+    }
+
+    /// Whether both have the same settings, whichever simulator stored them.
+    pub fn has_settings_of(&self, other: &Model) -> bool {
+        self.restamped_text() == other.restamped_text()
+    }
+
+    fn restamped_text(&self) -> String {
+        let mut restamped = self.clone();
+        restamped.set_current_stamp();
+        restamped.text()
     }
 }

@@ -117,7 +117,7 @@ impl Token {
             forks: scenario.forks.clone(),
             signature: Some(Token::digest(signature)),
             fingerprint: 0,
-            stamp: scenario.migrated_by_token.unwrap_or(Stamp::CURRENT),
+            stamp: scenario.migration.by_token.unwrap_or(Stamp::CURRENT),
             host_files: None,
             inputs: None,
         }

@@ -23,8 +23,6 @@ pub struct Checkout {
     /// The counterpart of the current folder in the clone.
     here: PathBuf,
     cargo: Vec<String>,
-    /// The scenario without its key `behaviour`, if it has one.
-    unversioned: Option<String>,
     /// Two commands in one clone would test each other's commits.
     _lock: File,
 }
@@ -167,22 +165,18 @@ fn complaint(output: &Output) -> String {
     line.map_or_else(|| output.status.to_string(), str::to_owned)
 }
 
-/// Older commits understand a file best as it is written. But a path in it would lead nowhere, and it lacks a token's
-/// strategy, aim and forks.
+/// Older commits understand a file best as it is written. But a path in it would lead nowhere, it lacks a token's
+/// strategy, aim and forks, and they would refuse a later stamp than their own.
 fn text_of(scenario: &Model) -> Result<String, String> {
     let is_changed = scenario.strategy != Strategy::Uniform || scenario.aim.is_some() || !scenario.forks.is_empty();
-    Ok(if is_changed || scenario.needs_other_files() { scenario.text() } else { input::source(&scenario.path)? })
-}
-
-fn without_behaviour(scenario: &Model) -> Option<String> {
-    let mut bare = scenario.clone();
-    bare.options.top.behaviour.take().map(|_| bare.text())
-}
-
-/// Whether the program's schema has the key `behaviour`. Earlier releases reject a file with that key.
-fn knows_behaviour(program: &Path) -> bool {
-    let printed = succeeds(Command::new(program).arg("schema")).unwrap_or_default();
-    serde_json::from_str::<Value>(&printed).is_ok_and(|schema| schema["properties"]["behaviour"].is_object())
+    if !is_changed && !scenario.needs_other_files() && scenario.options.top.behaviour.is_none() {
+        return Ok(input::source(&scenario.path)?);
+    }
+    // With a seed and no stamp, it would get the defaults of early releases. Every command names its seeds.
+    let mut plain = scenario.clone();
+    plain.options.top.behaviour = None;
+    plain.seed = None;
+    Ok(plain.text())
 }
 
 impl Checkout {
@@ -198,17 +192,14 @@ impl Checkout {
         lock.try_lock().map_err(|_| {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
-        let text = text_of(scenario)?;
-        let versioned = scenario.with_stamp(&text);
-        let unversioned = if versioned == text { without_behaviour(scenario) } else { Some(text) };
-        fs::write(folder.join("scenario.toml"), versioned).map_err(broken)?;
+        fs::write(folder.join("scenario.toml"), text_of(scenario)?).map_err(broken)?;
         let root = folder.join("clone");
         if !root.join(".git").exists() {
             let origin = git(&["rev-parse", "--show-toplevel"])?.concat();
             git(&["clone", "--quiet", "--shared", "--no-checkout", &origin, &root.to_string_lossy()])?;
         }
         let here = root.join(git(&["rev-parse", "--show-prefix"])?.concat());
-        Ok(Checkout { root, here, cargo: cargo.to_vec(), unversioned, _lock: lock })
+        Ok(Checkout { root, here, cargo: cargo.to_vec(), _lock: lock })
     }
 
     /// Switches to a commit.
@@ -230,12 +221,7 @@ impl Checkout {
         let own = std::env::current_exe().unwrap_or_default();
         let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
         let program = program.ok_or("the build has several programs, or none: add `-- --bin NAME`")?.clone();
-        let mut scenario = self.root.with_file_name("scenario.toml");
-        if let Some(text) = self.unversioned.as_ref().filter(|_| !knows_behaviour(&program)) {
-            scenario.set_file_name("unversioned.toml");
-            fs::write(&scenario, text).map_err(|error| format!("cannot write {}: {error}", scenario.display()))?;
-        }
-        Ok(Built { program, scenario })
+        Ok(Built { program, scenario: self.root.with_file_name("scenario.toml") })
     }
 }
 
@@ -284,10 +270,9 @@ mod tests {
     fn another_build_gets_the_aim_of_a_token_and_no_key_that_it_lacks() {
         let mut aimed = super::Model::default().aimed(0, "log.acked");
         let plain = aimed.text();
-        assert_eq!(super::without_behaviour(&aimed), None);
+        aimed.seed = Some(4);
         aimed.set_current_stamp();
-        assert!(super::text_of(&aimed).unwrap().contains("behaviour"));
-        assert_eq!(super::without_behaviour(&aimed), Some(plain));
+        assert_eq!(super::text_of(&aimed), Ok(plain));
     }
 
     #[test]

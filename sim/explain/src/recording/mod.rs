@@ -58,7 +58,7 @@ impl Recording {
         let kept = world.happenings().count() as u64;
         Ok(Recording {
             path: scenario.path.clone(),
-            text: scenario.with_stamp(text),
+            text: scenario.stamped_text(text),
             seed,
             signature: verdict.signature.clone(),
             fingerprint: world.fingerprint(),

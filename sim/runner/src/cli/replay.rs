@@ -9,6 +9,7 @@ use scenario::host_files::HostFiles;
 use scenario::internal::{Blame, FinishedRun, Model, RunResult};
 use scenario::run::Keep;
 use scenario::stamp::Stamp;
+use scenario::stored_run::StoredRun;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
@@ -17,7 +18,6 @@ use search::sweep::findings::MINIMAL;
 use serde_json::json;
 use std::io::Read;
 use std::path::Path;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// Another machine has other versions of most libraries, so only this many changed files are named.
 const CHANGED_MAX: usize = 10;
@@ -50,10 +50,7 @@ pub struct ReplayArgs {
 /// The earlier run and its result.
 struct Earlier {
     scenario: Model,
-    seed: u64,
-    /// The digest of its signature; `None` for a run that passed.
-    signature: Option<u32>,
-    fingerprint: Option<u64>,
+    run: StoredRun,
     /// The digests of this machine's files, if a token or the folder of a failure has them.
     host_files: Option<String>,
     /// The one digest that a token has in place of many.
@@ -77,7 +74,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         Some(recording) => recorded(session, recording)?,
         None => find(session, what)?,
     };
-    let Earlier { ref scenario, seed, .. } = earlier;
+    let (scenario, seed) = (&earlier.scenario, earlier.run.seed);
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
     // The plan of a shrunk file would only repeat that file.
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
@@ -85,27 +82,26 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
     warn_of_changed_files(session, &earlier, &finished);
-    let (word, sentence) = compare(&earlier, verdict);
+    let (word, sentence) = compare(&earlier.run, verdict);
     if args.json {
         let mut object = verdict.object();
         if recording.is_some() {
             object["failure"] = word.into();
-            object["same_fingerprint"] = (verdict.fingerprint == earlier.fingerprint).into();
+            object["same_fingerprint"] = (verdict.fingerprint == earlier.run.fingerprint).into();
             object["divergence"] = json!(divergence);
         }
         session.console.say(object);
+        run::report_correction(session, &earlier.run, verdict, true);
         return Ok(verdict.exit);
     }
     run::report(session, &finished, verdict, false, args.trace);
     let console = &mut *session.console;
     console.say(format!("\n{sentence}"));
-    match (earlier.fingerprint, verdict.fingerprint.map(hex)) {
+    match (earlier.run.fingerprint, verdict.fingerprint.map(hex)) {
         (Some(before), Some(now)) if hex(before) == now => console.say(format!("the fingerprint is equal: {now}")),
         (Some(before), Some(now)) => {
-            let before = hex(before);
-            console.say(format!(
-                "the fingerprint differs: {before} then, {now} now; the code or the scenario has changed"
-            ));
+            let cause = if earlier.run.stamp == Stamp::CURRENT { "; the code or the scenario has changed" } else { "" };
+            console.say(format!("the fingerprint differs: {} then, {now} now{cause}", hex(before)));
         }
         _ => {}
     }
@@ -122,6 +118,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         console
             .say(format!("an unrelated change can also make one run pass: confirm the fix with a sweep of {origin}"));
     }
+    run::report_correction(session, &earlier.run, verdict, false);
     Ok(verdict.exit)
 }
 
@@ -173,15 +170,19 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
     let mut scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
-    scenario.migrate_from(Stamp::UNSTATED);
-    let is_recorded = |source: &String| source == text || scenario.with_stamp(source) == *text;
-    match input::source(path).ok().filter(is_recorded) {
-        Some(source) if !scenario.needs_other_files() => scenario.hash = xxh3_64(source.as_bytes()),
-        Some(_) => {}
+    let stamp = scenario.options.top.behaviour.unwrap_or(Stamp::UNSTATED);
+    scenario.migrate_from(stamp);
+    // The token of this replay must name the file, if that still describes the run.
+    let file = Model::load(path, session.registry).ok().map(|mut file| {
+        file.migrate_from(stamp);
+        file
+    });
+    match file.filter(|file| file.has_settings_of(&scenario)) {
+        Some(file) => scenario = file,
         None => session.console.note(format!("{path} has changed or is missing; running the text in the recording")),
     }
-    let signature = signature.as_deref().map(Token::digest);
-    Ok(Earlier { scenario, seed: *seed, signature, fingerprint: Some(*fingerprint), host_files: None, inputs: None })
+    let run = StoredRun::new(stamp, *seed, signature.as_deref().map(Token::digest), *fingerprint);
+    Ok(Earlier { scenario, run, host_files: None, inputs: None })
 }
 
 fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
@@ -191,31 +192,16 @@ fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
         let list = Some(Path::new(what))
             .filter(|it| it.ends_with(MINIMAL))
             .and_then(|it| input::read(it.with_file_name(INPUTS)).ok());
-        let signature = scenario.expect.signature.as_deref().map(Token::digest);
-        return Ok(Earlier {
-            seed: scenario.seed.unwrap_or(0),
-            scenario,
-            signature,
-            fingerprint: None,
-            host_files: list.map(|list| HostFiles::digests_in(&list)),
-            inputs: None,
-        });
+        let host_files = list.map(|list| HostFiles::digests_in(&list));
+        return Ok(Earlier { run: StoredRun::of_file(&scenario), scenario, host_files, inputs: None });
     }
-    let (scenario, token) = session.named(what)?;
-    let Token { seed, signature, fingerprint, .. } = token;
-    Ok(Earlier {
-        scenario,
-        seed,
-        signature,
-        fingerprint: Some(fingerprint),
-        host_files: token.host_files,
-        inputs: token.inputs,
-    })
+    let (scenario, Token { stamp, seed, signature, fingerprint, host_files, inputs, .. }) = session.named(what)?;
+    Ok(Earlier { scenario, run: StoredRun::new(stamp, seed, signature, fingerprint), host_files, inputs })
 }
 
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's
 /// stable interface, and a sentence.
-fn compare(earlier: &Earlier, verdict: &RunResult) -> (&'static str, String) {
+fn compare(earlier: &StoredRun, verdict: &RunResult) -> (&'static str, String) {
     match (earlier.signature, verdict.signature.as_deref()) {
         (Some(digest), Some(now)) if digest == Token::digest(now) => ("same", "it still fails the same way".to_owned()),
         (before, Some(now)) if verdict.is_late() || verdict.blame == Some(Blame::Machine) => {

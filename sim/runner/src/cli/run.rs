@@ -1,6 +1,7 @@
 //! `stormproof run` in the simulator.
 
 use super::{Error, Outcome, Session, real_run, record};
+use crate::console::Tone;
 use crate::show;
 use clap::Args;
 use explain::determinism;
@@ -8,6 +9,7 @@ use scenario::Exit;
 use scenario::engine::{Engine, Phase};
 use scenario::internal::{FinishedRun, Model, RunResult};
 use scenario::run::Keep;
+use scenario::stored_run::StoredRun;
 use scenario::units::counted;
 use search::internal::RunLimit;
 use search::sweep::options::time_or_zero;
@@ -83,6 +85,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
         }
     }
     report(session, &finished, &verdict, args.json, args.trace);
+    report_correction(session, &StoredRun::of_file(&scenario), &verdict, args.json);
     if checks_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
     }
@@ -169,4 +172,15 @@ pub fn report(session: &mut Session<'_, '_>, finished: &FinishedRun, verdict: &R
         session.console.say("");
     }
     show::verdict(session.console, verdict, &lines);
+}
+
+/// Says so if a correction of the simulator may explain how a stored run has ended. Beside JSON, that is a note.
+pub fn report_correction(session: &mut Session<'_, '_>, stored: &StoredRun, verdict: &RunResult, json: bool) {
+    for line in stored.notice(verdict) {
+        if json {
+            session.console.note(line);
+        } else {
+            session.console.say_as(Tone::Doubtful, line);
+        }
+    }
 }

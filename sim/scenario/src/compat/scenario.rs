@@ -100,7 +100,7 @@ impl Model {
             scenario.groups.first().map(|first| annex::load(&first.set, annex::SCENARIO)).unwrap_or_default();
         let mut model = Model {
             prepared: crate::prepared::Cache::default(),
-            migrated_by_token: None,
+            migration: crate::stamp::Migration::default(),
             path: scenario.path.clone(),
             hash: scenario.hash,
             title: scenario.title.clone(),

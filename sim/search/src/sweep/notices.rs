@@ -3,6 +3,7 @@
 use scenario::Exit;
 use scenario::internal::RunResult;
 use scenario::panics::without_numbers;
+use scenario::stored_run::StoredRun;
 use scenario::units::counted;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,10 @@ pub(super) struct Notices {
     pub error_exits: Distinct,
     pub unrepeatable: Distinct,
     pub unsimulated: Distinct,
+    /// The run that the scenario stores, unless a strategy changes every run.
+    stored: Option<StoredRun>,
+    /// Says that a correction of the simulator may explain how that run has ended.
+    pub correction: Vec<String>,
 }
 
 /// Notices of one kind, by their signatures.
@@ -38,7 +43,14 @@ pub(super) struct Notice {
 }
 
 impl Notices {
+    pub fn new(stored: Option<StoredRun>) -> Notices {
+        Notices { stored, ..Notices::default() }
+    }
+
     pub fn add(&mut self, run: &RunResult) {
+        if let Some(stored) = self.stored.take_if(|stored| stored.seed == run.seed) {
+            self.correction = stored.notice(run);
+        }
         for exit in &run.error_exits {
             self.error_exits.add(exit.signature(), &exit.to_string(), run.seed);
         }

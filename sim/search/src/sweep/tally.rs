@@ -18,6 +18,7 @@ use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
 use scenario::internal::{Blame, RunResult, Tested, how_to_decide};
+use scenario::stored_run::StoredRun;
 use scenario::units::counted;
 use scenario::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -225,6 +226,7 @@ impl Tally {
         Tally {
             demanded: demanded::of(scenario, options),
             amounts: Amounts::new(&learned.amounts),
+            notices: Notices::new(recipe.strategy.is_none().then(|| StoredRun::of_file(scenario))),
             usual: learned.reach.marks,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
@@ -384,7 +386,8 @@ impl Tally {
 
     /// Like [`Tally::warnings`], with at most `most` of those that single runs gave.
     pub(super) fn warnings_up_to(&self, most: usize) -> Vec<String> {
-        let mut lines = self.notices.warnings.lines(self.counts.runs, "passed with a warning", most);
+        let mut lines = self.notices.correction.clone();
+        lines.extend(self.notices.warnings.lines(self.counts.runs, "passed with a warning", most));
         lines.extend(self.notices.unexplained_stalls.lines(self.counts.runs, "stalled", most));
         // Failures end their runs early, and show that the faults were enough.
         if !self.is_regression && !self.is_negative() && self.groups.is_empty() && self.has_faults() {

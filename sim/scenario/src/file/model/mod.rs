@@ -20,7 +20,7 @@ use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::prepared;
-use crate::stamp::Stamp;
+use crate::stamp::Migration;
 use crate::units::Bounds;
 use contract::internal::LinuxFs;
 use contract::internal::{Application, Main};
@@ -73,8 +73,8 @@ pub struct Model {
     pub like: Option<String>,
     /// The optional keys, by table. `file/settings.rs` declares them.
     pub options: Options,
-    /// The stamp of a token whose defaults were written into `options`. The file lacks them, so new tokens keep that stamp.
-    pub(crate) migrated_by_token: Option<Stamp>,
+    /// The defaults of an earlier simulator that it has been given.
+    pub(crate) migration: Migration,
     /// The lower end of `limits.requests`, if that is a range.
     pub(crate) requests_least: Option<u64>,
     /// The only operations that the workloads take, if the file lists them.
