@@ -13,7 +13,7 @@ type Files = BTreeMap<String, String>;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    sources::internal::embed_commit("scenarios");
+    sources::embed_commit("scenarios");
     if env::var("PROFILE")? == "release" && env::var("TARGET")?.ends_with("-linux-gnu") {
         // Uncompressed, the line tables would be half of the program.
         println!("cargo::rustc-link-arg-bins=-Wl,--compress-debug-sections=zlib");
@@ -22,7 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("provoked.rs"), provoked(&negative)?)?;
     if env::var_os("CARGO_FEATURE_EXAMPLES").is_some() {
         fs::write(out.join("examples.rs"), examples(negative)?)?;
-        sources::internal::embed_framework(env::var("CARGO_MANIFEST_DIR")?.as_ref(), &out)?;
+        sources::embed_framework(env::var("CARGO_MANIFEST_DIR")?.as_ref(), &out)?;
     }
     Ok(())
 }

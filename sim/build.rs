@@ -8,8 +8,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     #[cfg(feature = "cli")]
     {
         use std::env::var;
-        sources::internal::embed_commit(sources::FACADE_FOLDER);
-        sources::internal::embed_framework(var("CARGO_MANIFEST_DIR")?.as_ref(), var("OUT_DIR")?.as_ref())?;
+        sources::embed_commit(sources::FACADE_FOLDER);
+        sources::embed_framework(var("CARGO_MANIFEST_DIR")?.as_ref(), var("OUT_DIR")?.as_ref())?;
         // The folder has symbolic links, which `cargo package` replaces with the files.
         let mut examples = std::collections::BTreeMap::new();
         sources::read_tree("src/cli/programs".as_ref(), "programs".to_owned(), &mut examples)?;

@@ -34,11 +34,10 @@ fn assert_says(output: &Output, words: &str) {
 }
 
 /// The first three have a byte order mark.
-fn saved_forms(text: &str) -> [Vec<u8>; 5] {
+fn saved_forms(text: &str) -> [Vec<u8>; 4] {
     let windows = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
     let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect();
-    let [crlf, cr] = ["\r\n", "\r"].map(|end| text.replace('\n', end).into());
-    [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), windows.into(), crlf, cr]
+    [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), windows.into(), text.replace('\n', "\r\n").into()]
 }
 
 fn latin1(text: &str) -> Vec<u8> {
@@ -61,6 +60,7 @@ fn saved_forms_give_the_clean_result_or_name_the_cause() {
             assert_eq!(run(&setup, line, saved, 0), clean);
         }
         assert_says(&run(&setup, line, &latin1(text), 2), "Windows-1252");
+        assert_says(&run(&setup, line, text.replace('\n', "\r").as_bytes(), 2), "carriage return");
     }
     for line in
         ["check in.toml", "cluster down in.toml", "rcs status --cluster in.toml", CHECK_POLICY, "workspace append w"]
@@ -71,7 +71,7 @@ fn saved_forms_give_the_clean_result_or_name_the_cause() {
     for saved in saved_forms(&EVENT.repeat(2)) {
         run(&setup, "workspace append w", &saved, 0);
     }
-    assert_eq!(setup.check(&["workspace", "log", "w"], 0).matches(" \"Zoë\"\n").count(), 10);
+    assert_eq!(setup.check(&["workspace", "log", "w"], 0).matches(" \"Zoë\"\n").count(), 8);
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn records_and_values_come_back_exactly() {
     for (index, saved) in saved_forms("\nZoë\nZoë\n").iter().enumerate() {
         run(&setup, if index < 3 { "log append --log 3" } else { "log append --log 3 --input text" }, saved, 0);
     }
-    assert_eq!(read("--log 3"), (1..=10).map(|lsn| format!("{lsn}\tZoë\n")).collect::<String>().as_bytes());
+    assert_eq!(read("--log 3"), (1..=8).map(|lsn| format!("{lsn}\tZoë\n")).collect::<String>().as_bytes());
 
     run(&setup, "rcs put key", binary, 0);
     for cluster in saved_forms(&fs::read_to_string(setup.folder.join("cluster.toml")).unwrap()) {

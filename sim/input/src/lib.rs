@@ -1,21 +1,17 @@
 //! Input for command-line programs.
 //!
-//! [`read`] returns a whole text file, and [`Text`] streams one. Both accept UTF-8 and UTF-16, with or without a byte
-//! order mark, and lines that end in LF, CRLF or CR. [`bytes`] reads a payload unchanged. All use bounded memory.
+//! [`read`] returns a whole text file, and [`Text`] streams one. Both accept UTF-8, UTF-16 with a byte order mark,
+//! and lines that end in LF or CRLF. [`bytes`] reads a payload unchanged. All use bounded memory.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it reads the files of real programs")]
 
-mod encoding;
 mod error;
-mod lines;
 #[cfg(test)]
 mod tests;
 mod text;
 
-pub use encoding::is_marked_text;
 pub use error::{Error, lookalike, lookalike_at};
-pub use lines::{Line, Lines};
-pub use text::Text;
+pub use text::{Line, Text, is_marked_text};
 
 use std::fmt::Display;
 use std::fs::File;

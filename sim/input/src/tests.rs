@@ -30,9 +30,10 @@ fn encodings(text: &str) -> [Vec<u8>; 3] {
 #[test]
 fn every_saved_form_gives_the_same_lines() {
     let clean = "Zoë 🦀\n\n \t\n twelve byte";
-    for end in ["\n", "\r\n", "\r"] {
+    for end in ["\n", "\r\n"] {
         let text = clean.replace('\n', end);
-        for saved in [format!("\u{feff}{text}"), format!("{text}{end}"), text].iter().flat_map(|text| encodings(text)) {
+        let marked = encodings(&format!("\u{feff}{text}"));
+        for saved in marked.into_iter().chain([format!("{text}{end}").into(), text.into()]) {
             assert_eq!(lines(&saved[..]), [line(1, "Zoë 🦀"), line(4, " twelve byte")]);
             assert_eq!(lines(Trickle(&saved)), lines(&saved[..]));
             assert!(Text::new("f", &saved[..]).whole().unwrap().lines().eq(clean.lines()));
@@ -45,7 +46,9 @@ fn every_saved_form_gives_the_same_lines() {
 fn a_source_in_utf8_is_unchanged() {
     let text = "\u{feff}a = 1\r\n\nb = 2";
     assert_eq!(Text::new("f", text.as_bytes()).source().unwrap(), text);
-    assert_eq!(io::read_to_string(Text::new("f", text.as_bytes())).unwrap(), text[3..]);
+    assert_eq!(io::read_to_string(Text::new("f", text.as_bytes()).reader().unwrap()).unwrap(), text[3..]);
+    assert_eq!(Text::new("f", &encodings(text)[1][..]).source().unwrap(), text[3..]);
+    assert_eq!(lines("\u{fffd}".as_bytes()), [line(1, "\u{fffd}")]);
     assert!(encodings(text).iter().all(|saved| is_marked_text(saved)));
     assert!(!is_marked_text(b"\xff\xfe\x00\x01") && !is_marked_text(b"\xff\xfe\n"));
 }
@@ -53,19 +56,28 @@ fn a_source_in_utf8_is_unchanged() {
 #[test]
 fn errors_name_the_line_and_the_cause() {
     for (saved, message) in [
-        (&b"a\r\n\rZo\xeb\n"[..], "f, line 3: the byte 0xeb is not UTF-8"),
+        (&b"a\r\n\nZo\xeb\n"[..], "f, line 3: the byte 0xeb is not UTF-8"),
         (b"a\n\xc3", "f, line 2: the byte 0xc3"),
         (b"ab\nc\0d\0", "f, line 2: it has a zero byte"),
         (b"\xff\xfea\0\n\0b", "f, line 2: it begins as UTF-16"),
         (b"\xff\xfe\x3d\xd8a\0b\0", "f, line 1: it begins as UTF-16"),
-        (b"\xff\xfe\0\0a\0\0\0", "f: its encoding is UTF-32"),
-        (b"\x1f\x8b\x08\0", "f: it is compressed with gzip"),
-        (b"PK\x03\x04", "f: it is a zip archive"),
+        (b"\xff\xfe\0\0a\0\0\0", "f, line 1: it has a zero byte"),
+        (b"a\0\n\0", "f, line 1: it has a zero byte"),
+        (b"\x1f\x8b\x08", "f, line 1: the byte 0x8b"),
+        (b"a\n# b\rc\n", "f, line 2: it has a carriage return"),
+        (b"one\rtwo\rthree\rfour\rfive\r", "f, line 1: it has a carriage return"),
         (b"a\nthirteen byte\n", "f, line 2: it is longer than 12 bytes"),
     ] {
         let error = lines(saved).pop().unwrap().unwrap_err().to_string();
         assert!(error.starts_with(message), "{error}");
     }
+}
+
+#[test]
+fn only_a_parser_gets_a_lone_cr() {
+    let text = || Text::new("f", &b"# a\rb = 1\n"[..]);
+    assert!(text().whole().unwrap_err().to_string().starts_with("f, line 1: it has a carriage return"));
+    assert_eq!(io::read_to_string(text().reader().unwrap()).unwrap(), "# a\rb = 1\n");
 }
 
 #[test]

@@ -1,61 +1,33 @@
 //! A stream of decoded text with limits.
 
-use crate::encoding::{Encoding, MARK};
-use crate::{Error, FILE_BYTES_MAX, LINE_BYTES_MAX, Lines};
+use crate::{Error, FILE_BYTES_MAX, LINE_BYTES_MAX};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use std::fmt::Display;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read, Stdin};
+use std::io::{self, BufRead, BufReader, Cursor, Read, Stdin, Take};
+use std::iter;
 use std::path::Path;
 
-const CHUNK_BYTES: usize = 16 << 10;
+/// The byte order mark.
+const MARK: &str = "\u{feff}";
+const LONE_CR: &str = "it has a carriage return (CR) without a line feed; save it with Unix or Windows line ends";
 
-/// Text from a file or pipe. As a [`Read`], it yields UTF-8 without the byte order mark, with line ends unchanged.
-/// The text before an error is delivered first.
+/// Text from a file or pipe.
 #[derive(Debug)]
 pub struct Text<R> {
     name: String,
     from: R,
     line_bytes_max: usize,
     bytes_max: Option<u64>,
-    keeps_utf8_mark: bool,
-    encoding: Option<Encoding>,
-    /// Bytes that are not decoded yet.
-    raw: Vec<u8>,
-    /// Checked text, of which `delivered` bytes are consumed.
-    decoded: String,
-    delivered: usize,
-    /// The end of `decoded`.
-    position: Position,
-    /// How the input ends after `decoded`, once that is known.
-    end: Option<Result<(), Error>>,
 }
 
-/// A place in decoded text.
-#[derive(Debug, Default)]
-pub(crate) struct Position {
-    bytes: u64,
-    lines_ended: u64,
-    line_bytes: usize,
-    after_cr: bool,
-}
-
-impl Position {
-    #[inline]
-    pub(crate) fn advance(&mut self, byte: u8) {
-        self.bytes += 1;
-        self.lines_ended += u64::from(byte == b'\r' || (byte == b'\n' && !self.after_cr));
-        self.line_bytes = if is_line_end(byte) { 0 } else { self.line_bytes + 1 };
-        self.after_cr = byte == b'\r';
-    }
-
-    pub(crate) fn line(&self) -> u64 {
-        self.lines_ended + 1
-    }
-}
-
-#[inline]
-pub(crate) fn is_line_end(byte: u8) -> bool {
-    byte == b'\n' || byte == b'\r'
+/// A line that is not blank.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Line {
+    /// From 1, counting blank lines too.
+    pub number: u64,
+    /// Without the line end.
+    pub text: String,
 }
 
 impl Text<File> {
@@ -72,22 +44,10 @@ impl Text<Stdin> {
     }
 }
 
-impl<R: Read> Text<R> {
+impl<'r, R: Read + 'r> Text<R> {
     /// Decodes `from`. Errors begin with `name`.
     pub fn new(name: impl Display, from: R) -> Self {
-        Text {
-            name: name.to_string(),
-            from,
-            line_bytes_max: LINE_BYTES_MAX,
-            bytes_max: None,
-            keeps_utf8_mark: false,
-            encoding: None,
-            raw: Vec::new(),
-            decoded: String::new(),
-            delivered: 0,
-            position: Position::default(),
-            end: None,
-        }
+        Text { name: name.to_string(), from, line_bytes_max: LINE_BYTES_MAX, bytes_max: None }
     }
 
     /// Replaces [`LINE_BYTES_MAX`].
@@ -100,113 +60,145 @@ impl<R: Read> Text<R> {
         Text { bytes_max: Some(max), ..self }
     }
 
-    /// The lines that are not blank.
-    pub fn lines(self) -> Lines<R> {
-        Lines::new(self)
+    /// The lines that are not blank, up to the first error. Each is returned as soon as its end is read.
+    pub fn lines(self) -> impl Iterator<Item = Result<Line, Error>> {
+        // Nothing is read before the first line is asked for.
+        iter::once_with(|| self.decode()).flat_map(|decoder| {
+            let mut next = Some(decoder);
+            iter::from_fn(move || {
+                let line = next.take()?.and_then(|mut decoder| {
+                    let line = decoder.next_filled_line()?;
+                    next = Some(Ok(decoder));
+                    Ok(line)
+                });
+                line.transpose()
+            })
+        })
     }
 
-    /// The whole text, by default up to [`FILE_BYTES_MAX`] and with no other limit on a line. A CR without an LF becomes
-    /// an LF, since TOML and [`str::lines`] know only LF and CRLF.
-    pub fn whole(mut self) -> Result<String, Error> {
-        self.bytes_max.get_or_insert(FILE_BYTES_MAX as u64);
-        self.line_bytes_max = usize::MAX;
-        let mut all = Vec::new();
-        while let piece @ [_, ..] = self.fill()? {
-            all.extend_from_slice(piece);
-            self.delivered = self.decoded.len();
-        }
-        replace_lone_crs(&mut all);
-        String::from_utf8(all).map_err(|error| Error::of(&self.name, error))
+    /// The whole text, by default up to [`FILE_BYTES_MAX`] and with no other limit on a line.
+    pub fn whole(self) -> Result<String, Error> {
+        let text = self.source()?;
+        Ok(text.strip_prefix(MARK).map(str::to_owned).unwrap_or(text))
     }
 
     /// Like [`Text::whole`], but keeps the byte order mark of UTF-8, so that valid TOML has the hash of its file.
     pub fn source(self) -> Result<String, Error> {
-        Text { keeps_utf8_mark: true, ..self }.whole()
+        let max = self.bytes_max.unwrap_or(FILE_BYTES_MAX as u64);
+        let mut decoder = self.bytes_max(max).line_bytes_max(usize::MAX).decode()?;
+        let mut text = String::new();
+        while let Some(line) = decoder.next_line()? {
+            decoder.refuse_lone_cr(line.as_bytes())?;
+            text += &line;
+        }
+        Ok(text)
     }
 
-    /// The next piece of text; empty at the end.
-    pub(crate) fn fill(&mut self) -> Result<&[u8], Error> {
-        while self.delivered == self.decoded.len() {
-            if let Some(end) = &self.end {
-                return end.clone().map(|()| &[][..]);
-            }
-            self.decoded.clear();
-            self.delivered = 0;
-            if let Err(error) = self.decode_chunk() {
-                self.end = Some(Err(error));
-            }
-        }
-        Ok(&self.decoded.as_bytes()[self.delivered..])
+    /// The text as UTF-8 without the byte order mark, for a parser that handles every line end itself, even a lone CR.
+    pub fn reader(self) -> Result<impl Read, Error> {
+        Ok(Reader { decoder: self.decode()?, line: Cursor::default() })
     }
 
-    pub(crate) fn consume(&mut self, bytes: usize) {
-        self.delivered += bytes;
-    }
-
-    fn decode_chunk(&mut self) -> Result<(), Error> {
-        let mut chunk = [0; CHUNK_BYTES];
-        match self.from.read(&mut chunk) {
-            Ok(0) => self.end = Some(Ok(())),
-            Ok(length) => self.raw.extend_from_slice(&chunk[..length]),
-            Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(()),
-            Err(error) => return Err(Error::io(&self.name, &error)),
-        }
-        let is_first = self.encoding.is_none();
-        let ended = self.end.is_some();
-        if is_first && (ended || Encoding::is_decided(&self.raw)) {
-            self.encoding = Some(Encoding::detect(&self.raw).map_err(|why| Error::of(&self.name, why))?);
-        }
-        let Some(encoding) = self.encoding else { return Ok(()) };
-        let validity = encoding.decode(&mut self.raw, ended, &mut self.decoded);
-        if is_first && self.decoded.starts_with(MARK) && !(self.keeps_utf8_mark && encoding == Encoding::Utf8) {
-            self.decoded.remove(0);
-        }
-        self.check()?;
-        validity.map_err(|why| self.here(why))
-    }
-
-    /// Cuts `decoded` off at the first zero byte or exceeded limit.
-    fn check(&mut self) -> Result<(), Error> {
-        let line_max = self.line_bytes_max;
-        let max = self.bytes_max.unwrap_or(u64::MAX);
-        let Some(at) = first_refused(self.decoded.as_bytes(), &mut self.position, line_max, max) else { return Ok(()) };
-        self.decoded.truncate(self.decoded.floor_char_boundary(at));
-        Err(if self.position.bytes > max {
-            Error::too_large(&self.name, max)
-        } else if self.position.line_bytes > line_max {
-            self.here(format!(
-                "it is longer than {line_max} bytes; check that it is the right input, or split the line"
-            ))
+    fn decode(self) -> Result<Decoder<'r>, Error> {
+        let mut from = BufReader::new(self.from);
+        // The library waits for three bytes, which would hold back a short command on a pipe. No UTF-8 begins like this.
+        let is_utf16 = matches!(from.fill_buf().map_err(|error| Error::io(&self.name, &error))?, [0xfe | 0xff, ..]);
+        let from: Box<dyn BufRead> = if is_utf16 {
+            Box::new(BufReader::new(DecodeReaderBytesBuilder::new().strip_bom(true).build(from)))
         } else {
-            self.here("it has a zero byte, so the input is binary or mixes encodings; save it as UTF-8 text")
-        })
+            Box::new(from)
+        };
+        let bytes_max = self.bytes_max.unwrap_or(u64::MAX);
+        let from = from.take(bytes_max.saturating_add(1));
+        Ok(Decoder { name: self.name, from, is_utf16, line_bytes_max: self.line_bytes_max, bytes_max, number: 0 })
+    }
+}
+
+struct Decoder<'r> {
+    name: String,
+    from: Take<Box<dyn BufRead + 'r>>,
+    is_utf16: bool,
+    line_bytes_max: usize,
+    bytes_max: u64,
+    /// Of the line that was read last.
+    number: u64,
+}
+
+impl Decoder<'_> {
+    /// The next line with its end.
+    fn next_line(&mut self) -> Result<Option<String>, Error> {
+        let (mut line, max) = (Vec::new(), self.line_bytes_max);
+        let room = max.saturating_add(MARK.len() + "\r\n".len()) as u64;
+        self.from.by_ref().take(room).read_until(b'\n', &mut line).map_err(|error| Error::io(&self.name, &error))?;
+        self.number += 1;
+        if line.contains(&0) {
+            return Err(self.here("it has a zero byte, so the input is binary or not UTF-8; save it as UTF-8 text"));
+        }
+        if self.from.limit() == 0 {
+            return Err(Error::too_large(&self.name, self.bytes_max));
+        }
+        if without_end(line.strip_prefix(MARK.as_bytes()).unwrap_or(&line)).len() > max {
+            self.refuse_lone_cr(&line[..max])?;
+            let remedy = "check that it is the right input, or split the line";
+            return Err(self.here(format!("it is longer than {max} bytes; {remedy}")));
+        }
+        let line = String::from_utf8(line).map_err(|error| {
+            let byte = error.as_bytes()[error.utf8_error().valid_up_to()];
+            let cause = "the input is binary, or in a code page such as Windows-1252";
+            self.here(format!("the byte {byte:#04x} is not UTF-8, so {cause}; save it as UTF-8 text"))
+        })?;
+        // The library replaces what it cannot decode.
+        if self.is_utf16 && line.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(self.here("it begins as UTF-16, but has a damaged character here; save it again as UTF-8"));
+        }
+        Ok((!line.is_empty()).then_some(line))
+    }
+
+    fn next_filled_line(&mut self) -> Result<Option<Line>, Error> {
+        while let Some(line) = self.next_line()? {
+            self.refuse_lone_cr(line.as_bytes())?;
+            // Concatenated files have a byte order mark where each of them began.
+            let text = line.trim_start_matches(MARK).trim_end_matches(['\r', '\n']);
+            if !text.trim_start().is_empty() {
+                return Ok(Some(Line { number: self.number, text: text.to_owned() }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Otherwise several lines would pass for one record, or for one comment.
+    fn refuse_lone_cr(&self, line: &[u8]) -> Result<(), Error> {
+        if without_end(line).contains(&b'\r') { Err(self.here(LONE_CR)) } else { Ok(()) }
     }
 
     fn here(&self, problem: impl Display) -> Error {
-        Error::at(&self.name, self.position.line(), problem)
+        Error::at(&self.name, self.number, problem)
     }
 }
 
-fn replace_lone_crs(text: &mut [u8]) {
-    for at in 0..text.len() {
-        if text[at] == b'\r' && text.get(at + 1) != Some(&b'\n') {
-            text[at] = b'\n';
-        }
-    }
+fn without_end(line: &[u8]) -> &[u8] {
+    line.strip_suffix(b"\r\n").or(line.strip_suffix(b"\n")).unwrap_or(line)
 }
 
-/// Not generic, so that it is optimised even where its caller's crate is not.
-fn first_refused(text: &[u8], position: &mut Position, line_max: usize, max: u64) -> Option<usize> {
-    text.iter().position(|&byte| {
-        position.advance(byte);
-        byte == 0 || position.line_bytes > line_max || position.bytes > max
-    })
+struct Reader<'r> {
+    decoder: Decoder<'r>,
+    line: Cursor<String>,
 }
 
-impl<R: Read> Read for Text<R> {
+impl Read for Reader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let length = self.fill()?.read(into)?;
-        self.consume(length);
-        Ok(length)
+        if self.line.fill_buf()?.is_empty() {
+            self.line = Cursor::new(self.decoder.next_line()?.unwrap_or_default());
+            if self.decoder.number == 1 && self.line.get_ref().starts_with(MARK) {
+                self.line.consume(MARK.len());
+            }
+        }
+        self.line.read(into)
     }
+}
+
+/// Whether input that may also be binary begins with a byte order mark. Two bytes are weak evidence, so UTF-16 must
+/// continue with a character of Latin-1.
+pub fn is_marked_text(start: &[u8]) -> bool {
+    matches!(start, [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, b'\t'..=0xff, 0, ..] | [0xfe, 0xff, 0, b'\t'..=0xff, ..])
 }

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
+use tempfile::{Builder, NamedTempFile};
 
 /// The longest chain of symbolic links that Linux follows.
 const LINKS_MAX: usize = 40;
@@ -10,52 +11,33 @@ const LINKS_MAX: usize = 40;
 /// The new contents of a regular file, in a temporary file beside it. Dropping it leaves the old file as it was.
 #[derive(Debug)]
 pub struct Replacement {
-    file: File,
-    temporary: PathBuf,
+    file: NamedTempFile,
     target: PathBuf,
-    committed: bool,
 }
 
 impl Replacement {
     /// Starts to replace or create `target`. Its folder must exist.
     pub fn begin(target: &Path) -> io::Result<Replacement> {
-        let name = target.file_name().unwrap_or_default().to_string_lossy();
-        let mut attempt = 0_u64;
-        loop {
-            // The name is shortened so that the suffix fits within the file system's limit.
-            let temporary = target.with_file_name(format!("{name:.48}.{}-{attempt}.part", std::process::id()));
-            match File::create_new(&temporary) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => attempt += 1,
-                file => return Ok(Replacement { file: file?, temporary, target: target.to_owned(), committed: false }),
-            }
-        }
+        // `tempfile_in` would let only the owner read the file, and add the temporary name to errors.
+        let file = Builder::new().suffix(".part").make_in(target.with_file_name(""), |path| File::create_new(path))?;
+        Ok(Replacement { file, target: target.to_owned() })
     }
 
     /// Syncs the contents and moves them into place.
-    pub fn commit(mut self) -> io::Result<()> {
-        self.file.sync_all()?;
-        fs::rename(&self.temporary, &self.target)?;
-        self.committed = true;
+    pub fn commit(self) -> io::Result<()> {
+        self.file.as_file().sync_all()?;
+        self.file.persist(self.target)?;
         Ok(())
     }
 }
 
 impl Write for Replacement {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.file.write(bytes)
+        self.file.as_file().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
-impl Drop for Replacement {
-    fn drop(&mut self) {
-        if !self.committed {
-            // The caller reports the error that led here, which matters more.
-            let _ = fs::remove_file(&self.temporary);
-        }
+        self.file.as_file().flush()
     }
 }
 
@@ -93,7 +75,7 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
         old => Some(old?.metadata()?.permissions()),
     };
     let replaced = Replacement::begin(&target).and_then(|mut new| {
-        permissions.map_or(Ok(()), |permissions| new.file.set_permissions(permissions))?;
+        permissions.map_or(Ok(()), |permissions| new.file.as_file().set_permissions(permissions))?;
         new.write_all(bytes)?;
         new.commit()
     });

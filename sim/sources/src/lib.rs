@@ -5,12 +5,12 @@
 
 #![allow(clippy::disallowed_methods, reason = "it reads the sources of a build")]
 
+mod embed;
 mod git;
-#[doc(hidden)]
-pub mod internal;
 mod layout;
 mod manifest;
 
+pub use embed::{embed_commit, embed_framework};
 pub use git::Git;
 
 use layout::{FACADE, Layout};

@@ -1,21 +1,30 @@
 //! HTTP/1, with the rules of RFC 9112 for the length of a body.
 
-use super::{Conversation, frames, shown, take_line, take_until};
+use super::{Conversation, frames, shown, take_line};
+use httparse::{EMPTY_HEADER, Header, Request, Response, Status, parse_chunk_size};
+
+/// As in hyper.
+const HEADERS_MAX: usize = 100;
 
 pub(super) fn decode(requests: &[u8], replies: &[u8], is_telling: &dyn Fn(&str) -> bool) -> Option<Conversation> {
     let mut methods = Vec::new();
     let requests = frames(requests, |rest| {
-        let (request, _) = take_line(rest)?.rsplit_once(" HTTP/1.")?;
-        methods.push(request.split(' ').next()?.to_owned());
-        take_message(rest, request, Body::Declared, is_telling)
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut request = Request::new(&mut headers);
+        rest.split_off(..complete(request.parse(rest))?)?;
+        methods.push(request.method?.to_owned());
+        let first_line = format!("{} {}", request.method?, request.path?);
+        take_message(rest, first_line, request.headers, Body::Declared, is_telling)
     });
     let mut methods = methods.iter();
     let replies = frames(replies, |rest| {
-        let (_, status) = take_line(rest)?.strip_prefix("HTTP/1.")?.split_once(' ')?;
-        let has_none = status.starts_with('1')
-            || methods.next().is_some_and(|method| method == "HEAD")
-            || ["204", "304"].iter().any(|code| status.starts_with(code));
-        take_message(rest, &format!("HTTP {status}"), if has_none { Body::None } else { Body::UntilClose }, is_telling)
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut reply = Response::new(&mut headers);
+        rest.split_off(..complete(reply.parse(rest))?)?;
+        let code = reply.code?;
+        let has_none = code < 200 || methods.next().is_some_and(|method| method == "HEAD") || matches!(code, 204 | 304);
+        let body = if has_none { Body::None } else { Body::UntilClose };
+        take_message(rest, format!("HTTP {code} {}", reply.reason?), reply.headers, body, is_telling)
     });
     (!requests.is_empty()).then_some(Conversation { requests, replies, is_database: false })
 }
@@ -29,15 +38,26 @@ enum Body {
     UntilClose,
 }
 
-fn take_message(rest: &mut &[u8], first_line: &str, body: Body, is_telling: &dyn Fn(&str) -> bool) -> Option<String> {
-    let mut text = first_line.to_owned();
+fn complete<T>(parsed: Result<Status<T>, impl Sized>) -> Option<T> {
+    let Ok(Status::Complete(value)) = parsed else { return None };
+    Some(value)
+}
+
+fn take_message(
+    rest: &mut &[u8],
+    mut text: String,
+    headers: &[Header<'_>],
+    body: Body,
+    is_telling: &dyn Fn(&str) -> bool,
+) -> Option<String> {
     let (mut length, mut is_chunked) = (None, false);
-    while let header @ [_, ..] = take_until(rest, b"\r\n")? {
-        let header = shown(header);
-        match header.to_ascii_lowercase().split_once(':')? {
-            ("content-length", value) => length = Some(value.trim().parse::<usize>().ok()?),
-            ("transfer-encoding", value) => is_chunked = value.ends_with("chunked"),
-            (name, _) if name.ends_with("idempotency-key") || is_telling(&header) => text += &format!(" ({header})"),
+    for Header { name, value } in headers {
+        let value = shown(value);
+        let header = format!("{name}: {value}");
+        match &*name.to_ascii_lowercase() {
+            "content-length" => length = Some(value.parse::<usize>().ok()?),
+            "transfer-encoding" => is_chunked = value.to_ascii_lowercase().ends_with("chunked"),
+            name if name.ends_with("idempotency-key") || is_telling(&header) => text += &format!(" ({header})"),
             _ => {}
         }
     }
@@ -53,10 +73,11 @@ fn take_message(rest: &mut &[u8], first_line: &str, body: Body, is_telling: &dyn
 
 fn take_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
-    while let size @ 1.. = usize::from_str_radix(take_line(rest)?.split(';').next()?.trim(), 16).ok()? {
-        body.extend(rest.split_off(..size)?);
+    while let (line, size @ 1..) = complete(parse_chunk_size(rest))? {
+        body.extend(rest.split_off(..line.checked_add(size.try_into().ok()?)?)?.get(line..)?);
         take_line(rest)?;
     }
+    // The last chunk's line, and the trailers.
     while !take_line(rest)?.is_empty() {}
     Some(body)
 }

@@ -2,11 +2,11 @@
 
 use super::keys::Key;
 use super::value::{Bad, Value};
+use jiff::{Timestamp, civil, tz::TimeZone};
 use std::ops::RangeInclusive;
 use toml::de::DeValue;
 use toml::value::{Datetime, Offset};
 
-const DAY: u64 = 86_400;
 /// The wall clock overflows in 2262, and a run may last 73 years.
 const YEARS: RangeInclusive<u16> = 1970..=2150;
 
@@ -21,46 +21,25 @@ impl Value for Date {
     }
 
     fn write(&self, _: &Key) -> String {
-        let mut days = self.0 / DAY;
-        let time = format!("{:02}:{:02}:{:02}", self.0 % DAY / 3_600, self.0 % 3_600 / 60, self.0 % 60);
-        for (year, month) in months() {
-            match days.checked_sub(days_in(year, month)) {
-                Some(rest) => days = rest,
-                None => return format!("\"{year}-{month:02}-{:02}T{time}Z\"", days + 1),
-            }
-        }
-        unreachable!("`read` accepts only these years")
+        let time = Timestamp::from_second(self.0.cast_signed()).expect("`read` accepts only these years");
+        format!("\"{time}\"")
     }
 }
 
 fn seconds(Datetime { date, time, offset }: Datetime) -> Option<u64> {
     let date = date.filter(|date| YEARS.contains(&date.year))?;
-    let mut seconds = seconds_before(date.year, date.month) + u64::from(date.day - 1) * DAY;
+    let day = civil::Date::new(date.year.cast_signed(), date.month.cast_signed(), date.day.cast_signed()).ok()?;
+    let mut seconds = TimeZone::UTC.to_timestamp(day.into()).ok()?.as_second();
     if let Some(time) = time {
         if time.nanosecond.unwrap_or(0) != 0 {
             return None;
         }
-        seconds += u64::from(time.hour) * 3_600 + u64::from(time.minute) * 60 + u64::from(time.second.unwrap_or(0));
+        // TOML allows a 60th second, which a civil time does not have.
+        seconds += i64::from(time.hour) * 3_600 + i64::from(time.minute) * 60 + i64::from(time.second.unwrap_or(0));
     }
     if let Some(Offset::Custom { minutes }) = offset {
-        seconds = seconds.checked_add_signed(-60 * i64::from(minutes))?;
+        seconds -= 60 * i64::from(minutes);
     }
-    (seconds < seconds_before(YEARS.end() + 1, 1)).then_some(seconds)
-}
-
-fn seconds_before(year: u16, month: u8) -> u64 {
-    months().take_while(|earlier| *earlier < (year, month)).map(|(year, month)| days_in(year, month) * DAY).sum()
-}
-
-fn months() -> impl Iterator<Item = (u16, u8)> {
-    YEARS.flat_map(|year| (1..=12).map(move |month| (year, month)))
-}
-
-fn days_in(year: u16, month: u8) -> u64 {
-    match month {
-        2 if year.is_multiple_of(4) && year != 2100 => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    let year = TimeZone::UTC.to_datetime(Timestamp::from_second(seconds).ok()?).year();
+    YEARS.contains(&year.cast_unsigned()).then_some(seconds.cast_unsigned())
 }

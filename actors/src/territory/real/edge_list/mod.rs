@@ -94,7 +94,8 @@ pub fn read_file(path: &Path, options: &Options, progress: impl FnMut(u64)) -> R
 /// # Errors
 /// If it is malformed, ambiguous or beyond a limit.
 pub fn read(from: impl Read, options: &Options, mut progress: impl FnMut(u64)) -> Result<EdgeList, ReadError> {
-    let mut text = input::Text::new("", source::unpack(from, options).map_err(ReadError::new)?);
+    let bytes = source::unpack(from, options).map_err(ReadError::new)?;
+    let mut text = input::Text::new("", bytes).reader().map_err(|error| ReadError::new(error.reason()))?;
     let mut start = Vec::new();
     text.by_ref().take(rows::BYTES_MAX as u64 + 1).read_to_end(&mut start).map_err(|error| ReadError::io(&error))?;
     let header = Header::find(&start, options)?;

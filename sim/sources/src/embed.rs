@@ -1,4 +1,4 @@
-//! For the build scripts of our own programs. Nothing here is part of the supported interface.
+//! What build scripts embed in our programs.
 
 use crate::Framework;
 use std::path::Path;
@@ -31,7 +31,7 @@ pub fn embed_framework(package: &Path, out: &Path) -> io::Result<()> {
 /// The abbreviated commit of a package or a checkout. A plain copy of the sources has none.
 fn commit(folder: &str) -> Option<String> {
     let hash = match fs::read_to_string(".cargo_vcs_info.json") {
-        Ok(packaged) => packaged.split_once("\"sha1\"")?.1.split('"').nth(1)?.to_owned(),
+        Ok(packaged) => serde_json::from_str::<serde_json::Value>(&packaged).ok()?["git"]["sha1"].as_str()?.to_owned(),
         Err(_) => checked_out(folder)?,
     };
     Some(hash.get(..8)?.to_owned())
