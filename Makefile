@@ -1,5 +1,5 @@
 # `make` lists these targets, and `make help ALL=1` all. Those that need more than Rust say so.
-COMMON := help run test quick fmt lint tools fingerprints doc book sweep hosted chaos bench
+COMMON := help run test test-all quick fmt lint tools fingerprints doc book sweep hosted chaos bench
 # Long sweeps and benchmarks repay the longer build.
 export CARGO_PROFILE_RELEASE_OPT_LEVEL ?= 3
 STORMPROOF := cargo run --quiet --release --locked --
@@ -8,8 +8,10 @@ BANK := cargo run --quiet --locked --profile first -p stormproof-bank --
 TWICE := book/bank/scenarios/booked_twice.toml
 SEEDS := 0..10000
 HOSTED_SEEDS := 0..1000
-NIGHT := 0..1000000
 MUTANTS := 30
+# Some systems have a NAME in the environment.
+NAME :=
+PARTS := framework systems
 SAMPLE := 0
 COVER_SEEDS := 0..16
 # The program without real networking, which builds sooner.
@@ -21,44 +23,33 @@ DECODERS := $(basename $(notdir $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 KILLS := 5000
 OUTAGES := 10
 LOG_KILLS := 300
-# The records that an offline edge takes in `log-kills`.
+# The records that an offline edge takes in `kills`.
 EDGE_RECORDS := 1000000
 # The framework, the program, and all crates between them.
-PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* actors actors/* actors/*/* scenarios)))
-# English text for the archive's benchmark: what the dependencies say about themselves.
-SOURCES = $(or $(CARGO_HOME),$(HOME)/.cargo)/registry/src
+PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(addsuffix /Cargo.toml,sim sim/* sim/*/* actors actors/* actors/*/* scenarios)))
 # Where a measurement of the network and the protocol should not depend on how long the disk takes.
 MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
-# The programs from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
-RELEASED := $(abspath $(TARGET))/released
-RELEASED_PROGRAMS := $(patsubst %,$(RELEASED)/%/target/debug/stormproof,a085d81 6e590f6 1ecfe18)
+# The release from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
+RELEASE := 95f0447a
+RELEASED := $(abspath $(TARGET))/released/$(RELEASE)
+RELEASED_PROGRAM := $(RELEASED)/target/debug/stormproof
 PROCEDURES := idle load
-# Where the servers that Debian lacks are installed.
-SERVERS := $(TARGET)/servers
-# Those that `make engines` needs.
-NEEDED := etcd nats seaweedfs s2 tansu kubernetes
-# WEED names a SeaweedFS program that is not on the PATH.
-ifdef WEED
-export PATH := $(dir $(abspath $(WEED))):$(PATH)
-endif
-# One selection for all that `make engines` builds, so that it builds each crate once.
-ENGINES := --locked $(addprefix -p stormproof-,host rcs logbook snapshots territories scenarios) \
-	--features stormproof-scenarios/engines,stormproof-scenarios/grpc,stormproof-logbook/s2-stand-in,stormproof-rcs/peers
 LINTERS := $(TARGET)/linters
 # The workspaces in tests/ that are apart from the main one.
 SIDE := fuzz guests hosted madsim outside bench/peers
 SIDE_CARGO := env -u RUSTFLAGS -u MAKEFLAGS -u MFLAGS cargo
 # Their lints and unit tests need no optimisation, and share a folder.
 SIDE_FLAGS := --locked --target-dir $(abspath $(TARGET))/side --config profile.dev.opt-level=0 --config profile.dev.debug=false
+SIDE_LINTS := -D warnings $(addprefix -D clippy::,dbg_macro todo too_many_lines unimplemented)
 HAS_PROTOC = "$${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto 2>/dev/null
 
 ##@ Getting started
 
 help: ## Lists the common targets; `make help ALL=1` lists all.
 	@awk -F ':.*## ' -v all='$(ALL)' '/^##@ / && all { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
-		/^[a-z-]+:.*## / && (all || index(" $(COMMON) ", " " $$1 " ")) { printf "  %-$(if $(ALL),22,13)s %s\n", $$1, $$2 }' \
-		$(firstword $(MAKEFILE_LIST))
+		/^[a-z\/-]+:.*## / && (all || index(" $(COMMON) ", " " $$1 " ")) { sub(/.*\//, "", $$1); printf "  %-15s %s\n", $$1, $$2 }' \
+		$(MAKEFILE_LIST)
 
 run: ## Finds a planted bug in a small bank, then shrinks, explains and replays it.
 	@echo 'Building a small bank with a planted bug. The first build takes a minute or two.'
@@ -73,8 +64,11 @@ run: ## Finds a planted bug in a small bank, then shrinks, explains and replays 
 	@printf '\n== 4. Run it again: replay\n'
 	@$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-test: ## Builds and runs all tests, or those with ONLY in their name. Says what was skipped, and why.
-	@tests/scripts/test.sh $(TARGET)
+test: ## Builds and runs the tests of the framework, or those with ONLY in their name. Says what was skipped, and why.
+	@tests/scripts/test.sh $(TARGET) framework
+
+test-all: ## Also tests the shipped systems and the project as a whole; PARTS=systems tests only those.
+	@tests/scripts/test.sh $(TARGET) $(PARTS)
 
 quick: ## Formats, lints and tests the crates that changed, or CRATES='edge kernel'.
 	@tests/scripts/quick.sh $(CRATES)
@@ -90,14 +84,14 @@ tools: ## Installs the Debian packages and fetches the public data for lints and
 	tests/scripts/install-tools.sh
 	tests/scripts/fetch-data.sh
 
-lint-features: ## Checks the format, and runs clippy with every feature and without planted defects.
+lint-features: ## Checks the format, and runs clippy with every feature, which includes the frozen examples, and without planted defects.
 	cargo fmt --all --check
 	@$(HAS_PROTOC) || { echo 'Clippy skips the optional features: protoc or its imports are missing; run `make tools`.'; test -z "$$CI"; }
-	cargo clippy --workspace --exclude stormproof-unoptimised --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) -- -D warnings
+	cargo clippy --workspace --exclude 'stormproof-unoptimised*' --all-targets --locked $$($(HAS_PROTOC) && echo --all-features) -- -D warnings
 	cargo clippy --locked --no-default-features --features real -p stormproof-scenarios -- -D warnings
 
 lint-side: ## Runs clippy on the separate workspaces tests/{fuzz,guests,hosted,madsim,outside,bench/peers}.
-	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- -D warnings) || exit 1; done
+	for side in $(SIDE); do (cd tests/$$side && $(SIDE_CARGO) clippy $(SIDE_FLAGS) --workspace --all-targets --keep-going -- $(SIDE_LINTS)) || exit 1; done
 
 side-tests: ## Runs the unit tests of the separate workspaces tests/{madsim,bench/peers}.
 	for side in madsim bench/peers; do (cd tests/$$side && $(SIDE_CARGO) test $(SIDE_FLAGS) --quiet) || exit 1; done
@@ -112,11 +106,6 @@ $(LINTERS)/installed: tests/scripts/lint/requirements.txt
 	python3 -m venv --clear $(LINTERS)
 	$(LINTERS)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
-
-computing-tests: ## Runs the CPU-bound tests.
-	@tests/scripts/test.sh $(TARGET) $@
-waiting-tests: ## Runs the other tests and the doc tests.
-	@tests/scripts/test.sh $(TARGET) $@
 
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test $(RELEASE_TESTS) --test all determinism::
@@ -163,9 +152,6 @@ sweep: ## Checks planted defects, regressions and crash points, and sweeps scena
 	$(STORMPROOF) crash-points scenarios/fast/outbound_one.toml
 	$(STORMPROOF) sweep scenarios/fast --seeds $(SEEDS) --out $(TARGET)/sweep
 
-nightly: ## Sweeps the routing service's scenarios over NIGHT (0..1000000); takes hours, resumable.
-	$(STORMPROOF) sweep scenarios/fast/rcs_*.toml --seeds $(NIGHT) --out $(TARGET)/nightly $(if $(wildcard $(TARGET)/nightly/results.jsonl),--resume)
-
 guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and replays the failures found in one of them.
 	cd tests/guests && env -u CARGO_TARGET_DIR cargo build --locked && ./sweep.sh $(SEEDS)
 
@@ -192,7 +178,7 @@ loom: ## Model-checks the archive's shared tables with loom, and finds their pla
 	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR=$(TARGET)/loom cargo test --release --locked -p stormproof-archive --features planted --test loom -- --nocapture --test-threads 1
 
 miri: ## Checks the unsafe code of the archive's mapped memory under Miri; needs nightly Rust with the component miri.
-	cargo +nightly miri test --locked -p stormproof-archives --lib mapped
+	cargo +nightly miri test --locked -p stormproof-systems --features archive-real --lib mapped
 
 # The address sanitizer enforces the limit on allocations. Its flag is unstable, but the pinned toolchain has it.
 FUZZ := RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_OPT_LEVEL=s cargo fuzz
@@ -206,75 +192,18 @@ chaos: ## Runs all systems under faults for an hour, real and simulated, into ta
 	cargo build --release --locked
 	tests/chaos.sh $(TARGET)/release/stormproof $(TARGET)/chaos
 
-outages: ## Kills, pauses and restarts routing nodes OUTAGES (10) times; no client may wait for twice the election timeout.
+kills: ## Kills routing nodes OUTAGES (10) times, writers of a workspace KILLS (5000) times, log nodes LOG_KILLS (300) times, and an edge with EDGE_RECORDS (1000000).
 	STORMPROOF_RUN_IN=$(MEMORY) STORMPROOF_OUTAGES=$(OUTAGES) STORMPROOF_OUTAGE_MAX=1200 cargo test --quiet --locked -p stormproof-scenarios --test real service::clients -- --nocapture
-
-workspace-kills: ## Kills the writers of one workspace KILLS (5000) times: nothing lost, no gap, never two holders.
-	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-local --test kills
-
-log-kills: ## Kills bookies and log processes LOG_KILLS (300) times while clients append, then an edge with EDGE_RECORDS (1000000) and its primary: nothing lost or repeated.
+	STORMPROOF_WORKSPACE_KILLS=$(KILLS) cargo test --quiet --release --locked -p stormproof-systems --features workspace-real --test kills
 	STORMPROOF_LOG_KILLS=$(LOG_KILLS) cargo test --quiet --locked -p stormproof-scenarios --test real log::kills -- --nocapture
 	STORMPROOF_EDGE_RECORDS=$(EDGE_RECORDS) cargo test --quiet --release --locked -p stormproof-scenarios --test real ledger:: -- --nocapture
 
-procedures: $(RELEASED_PROGRAMS) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
-	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture
+procedures: $(RELEASED_PROGRAM) ## Follows the book's procedures for operators, idle and under load, and reads all data back; needs root for full disks.
+	STORMPROOF_RUNBOOK="$(PROCEDURES)" STORMPROOF_RELEASED=$(RELEASED_PROGRAM) cargo test --quiet --release --locked -p stormproof-scenarios --test runbook -- --nocapture
 
-$(RELEASED_PROGRAMS): $(RELEASED)/%/target/debug/stormproof:
-	mkdir -p $(RELEASED)/$* && git archive $* | tar -x -C $(RELEASED)/$*
-	cd $(RELEASED)/$* && cargo build --locked --target-dir target -p stormproof-scenarios --bin stormproof
-
-runbook: procedures ## Also follows "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
-	cargo build --release --locked
-	python3 -B tests/interop/runbook/follow.py $(TARGET)/release/stormproof
-
-##@ Integration tests with other software
-
-engines: ## Runs scenarios on secured etcd, SeaweedFS, S2, Kafka and NATS servers that are killed and paused, and Kubernetes on ours; installs them.
-	tests/interop/engines/install.sh $(SERVERS) $(NEEDED)
-	cargo test $(ENGINES) --lib --test etcd --test s2 --test engines
-	cargo test $(ENGINES) --test conformance --no-run
-	STORMPROOF_CRATES="$(ENGINES)" tests/interop/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) $(TESTS)
-
-engines-installed: ## Installs Debian's etcd and protoc where they are missing.
-	tests/interop/engines/install.sh $(SERVERS) etcd
-
-etcd-peers: engines-installed ## Compares our replies with etcd's, and runs etcdctl and Rust and Python clients while the leader is killed; needs Python 3.11.
-	cargo clippy --locked -p stormproof-rcs --features grpc,peers --all-targets -- -D warnings
-	cargo test --locked -p stormproof-rcs --features grpc --test port
-	cargo build --release --locked --features grpc
-	python3 -B tests/interop/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
-
-atproto-peers: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 20.
-	cargo build --release --locked
-	tests/atproto-peers.sh
-
-outbound-peers: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients through the gateway, kills it, and checks its charges; needs Python 3.11 and Node.js 20.
-	cargo build --release --locked
-	python3 -B tests/interop/outbound/peers.py $(TARGET)
-	$(TARGET)/outbound/venv/bin/python -B tests/interop/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
-	tests/scripts/lint/scripts.sh $(LINTERS) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
-
-queue-test: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
-	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
-	cargo clippy --locked -p stormproof-scenarios --features queue --all-targets -- -D warnings
-	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
-
-objects: ## Compares our object store with a local folder and S3, and runs a scenario on each; installs SeaweedFS.
-	tests/interop/engines/install.sh $(SERVERS) seaweedfs
-	cargo test --locked -p stormproof-snapshots --features objects --test conformance --no-run
-	cargo build --locked --features objects
-	tests/interop/engines/run.sh $(TARGET)/debug/stormproof $(SERVERS) test_s3
-
-territories-elsewhere: ## Like `engines`, only for territories on etcd, S2 and S3.
-	$(MAKE) engines NEEDED="etcd seaweedfs s2" TESTS=test_territories
-
-hubs-on-kafka: ## Like `engines`, only for the territories' stream on Kafka; with STORMPROOF_KAFKA=HOST:PORT, runs its scenario on that broker.
-ifdef STORMPROOF_KAFKA
-	cargo run --release --locked -p stormproof-scenarios --features kafka -- \
-		run scenarios/fast/territory_hubs.toml --real --seed 7 --engine stream=kafka://$(STORMPROOF_KAFKA)/graph
-else
-	$(MAKE) engines NEEDED="etcd seaweedfs tansu" TESTS=test_kafka
-endif
+$(RELEASED_PROGRAM):
+	mkdir -p $(RELEASED) && git archive $(RELEASE) | tar -x -C $(RELEASED)
+	cd $(RELEASED) && cargo build --locked --target-dir target -p stormproof-scenarios --bin stormproof
 
 ##@ Measurements: finding, shrinking and explaining bugs
 
@@ -288,78 +217,25 @@ outside-newest: ## Checks that a program with threads repeats its runs, and swee
 	cd tests/outside && env -u CARGO_TARGET_DIR cargo test --quiet --locked --workspace --lib
 	python3 -B tests/outside/newest.py $(CRATES)
 
-duel: peers ## Measures how soon this simulator and three others find twelve defects in one quorum log; about four minutes.
-	target/peers/release/duel
-
 cover: ## Shows what COVER_SEEDS (0..16) of the fast scenarios never reach in the shipped systems; writes a page to target/cover.
 	$(SIMULATOR) cover scenarios/fast --seeds $(COVER_SEEDS) --only actors --out $(TARGET)/cover -- $(SIMULATED)
 
 mutants: ## Makes MUTANTS (30) random mistakes drawn with SAMPLE (0), and measures how many sweeps find and explain; resumable.
 	$(SIMULATOR) mutants scenarios/fast --count $(MUTANTS) --seed $(SAMPLE) --shrink-time 3s --only actors --out $(TARGET)/mutants -- $(SIMULATED)
 
-scores: ## Like `mutants`, for EACH (10) mistakes per component, with ten-second sweeps and no explanations.
-	for component in $(wildcard actors/*/src); do $(SIMULATOR) mutants scenarios/fast --count $(or $(EACH),10) --seed $(SAMPLE) \
-		--time 10s --shrink-time 0 --only $$component --out $(TARGET)/scores -- $(SIMULATED) || exit 1; done
+##@ Benchmarks, and tests with other software
 
-false-alarms: ## Learns a quick scenario's coverage, then sweeps it a hundred times, 1,000,000 seeds in all; each sweep must pass.
-	cargo build --quiet --release --locked && tests/false-alarms.sh $(TARGET)/release/stormproof $(TARGET)/false-alarms
+bench: bench/$(or $(NAME),kernel) ## Runs the benchmark NAME (kernel); `make help ALL=1` lists them.
 
-reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
-	cargo run --quiet $(RELEASE_TESTS) --example reproductions
+interop: interop/$(or $(NAME),engines) ## Tests with the other software that NAME (engines) selects.
 
-##@ Benchmarks: the framework
+include tests/bench/names.mk tests/interop/names.mk
 
-bench: peers bench-seeds ## Measures seeds a second, and the kernel beside three other simulators; ten minutes; needs Python 3 and Valgrind. BEFORE names another built checkout.
-	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
-	target/peers/release/bench --stormproof $(TARGET)/release/bench-kernel $(if $(BEFORE),--contestant before=$(BEFORE)/target/release/bench-kernel)
-
-bench-seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BEFORE and OLDEST name other built checkouts to compare with; OLDEST needs Valgrind.
-	cargo build --quiet --release --locked
-	python3 -B tests/seeds.py $(TARGET)/release/stormproof $(if $(BEFORE),--before $(BEFORE)) $(if $(OLDEST),--released $(OLDEST) --instructions)
-
-bench-growth: ## Measures what an event costs with up to 100,000 nodes, timers or open requests.
-	cargo run --quiet --profile bench --locked -p stormproof-tests --bin bench-kernel -- growth
-
-peers: ## Builds the benchmarks for the other simulators.
-	cd tests/bench/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --workspace --locked
-
-bench-hosted: ## Runs the same TCP programs hosted and on three other simulators, and compares their processor time.
-	cd tests/bench/peers && env -u RUSTFLAGS -u CARGO_TARGET_DIR cargo build --release --locked -p peer-tcp
-	target/peers/release/tcp
-
-faults-cost: ## Measures what each fault costs the kernel per event, alone and with all others; at most twice the quiet kernel.
-	cargo build --profile bench --locked -p stormproof-tests --bin bench-kernel
-	$(TARGET)/release/bench-kernel faults
-
-##@ Benchmarks: the shipped systems
-
-bench-outbound: ## Measures what the gateway adds to a request, beside nginx, and its memory; needs Python 3, nginx, wrk and GNU time.
-	cargo build --release --locked
-	python3 -B tests/interop/outbound/bench.py $(TARGET) latency
-	python3 -B tests/interop/outbound/bench.py $(TARGET) memory
-
-bench-detection: ## Measures the gateway's recall of secrets, and its false changes in the dependencies' sources. FORMS names a file of forms to measure instead.
-	cargo bench --quiet --locked --profile release -p stormproof-outbound --bench detection -- $(or $(abspath $(FORMS)),benches/detection/forms.txt benches/detection/held-out.txt tuning held-out)
-
-bench-archive: ## Compares archive layouts for size and read cost, and checks how commits, memory and repairs scale.
-	cargo build --release --locked -p stormproof-archive --example reduction
-	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
-	cargo run --release --locked -p stormproof-archives --example growth
-
-large-graph: ## Imports, migrates and recovers 3 million edges, and compares the cost with a tenth of them; PROGRAM=path skips the build.
-	$(if $(PROGRAM),,cargo build --release --locked -p stormproof-scenarios)
-	cargo run --quiet --release --locked -p stormproof-tests --bin large-graph -- $(or $(PROGRAM),$(TARGET)/release/stormproof)
-
-observer: ## Measures the accuracy of an observer's view of the graph under message loss.
-	cargo bench --quiet --locked --profile release -p stormproof-scenarios --bench observer -- --plots $(CURDIR)/book/src/plots
-
-bench-relay: ## Runs a relay and its archive with 1 and 10 million known accounts, through bursts and kills. Needs 5 GB in TMPDIR.
-	cargo build --release --locked
-	cargo build --release --locked -p stormproof-firehose --example scale
-	$(TARGET)/release/examples/scale $(TARGET)/release/stormproof $(SCALE)
-
-audit-table: ## Measures how well the audit detects events that an AT Protocol relay omits, over a thousand runs.
-	cargo run --quiet $(RELEASE_TESTS) --example audit-table
+UNKNOWN_NAME = @echo 'There is no NAME=$* for `make $(@D)`; `make help ALL=1` lists the names.' >&2; exit 2
+bench/%:
+	$(UNKNOWN_NAME)
+interop/%:
+	$(UNKNOWN_NAME)
 
 # No target is a file.
-.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(firstword $(MAKEFILE_LIST)))
+.PHONY: $(shell sed -n 's|^\([a-z/-]*\):.*|\1|p' $(MAKEFILE_LIST))

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Cargo starts each test program through this script in both lanes of `make test`; the program runs in exactly one.
 # Usage: lane.sh computing-tests|waiting-tests PROGRAM [ARGUMENT]...
-# STORMPROOF_PART selects `framework` or `systems`. Each program appends its totals to the file STORMPROOF_RESULTS.
+# Each program appends its totals to the file STORMPROOF_RESULTS.
 lane=$1
 shift
 name=${1##*/}
@@ -15,11 +15,6 @@ title="${CARGO_MANIFEST_DIR#"$(cd "${0%/*}/.." && pwd -P)"/} $name"
 case $title in
     tests/unoptimised*) title=$(echo "$name" | sed 's,_,/,; s,_, ,') ;;
 esac
-case $title in
-    sim* | book*) part=framework ;;
-    *) part=systems ;;
-esac
-[ "$part" = "${STORMPROOF_PART:-$part}" ] || exit 0
 # Printed in one piece, because the other lane prints too. A pipe would stay open as long as a process that a test left.
 said=$(mktemp)
 began=$(date +%s)

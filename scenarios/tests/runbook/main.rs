@@ -24,9 +24,8 @@ struct Procedure {
 
 const PROCEDURES: &[Procedure] = &[
     Procedure { name: "restart", follow: routines::restart },
-    Procedure { name: "upgrade_a085d81", follow: routines::upgrade },
-    Procedure { name: "upgrade_6e590f6", follow: routines::upgrade_slowly },
-    Procedure { name: "upgrade_1ecfe18", follow: routines::upgrade_slowly },
+    Procedure { name: "upgrade", follow: routines::upgrade },
+    Procedure { name: "upgrade_slowly", follow: routines::upgrade_slowly },
     Procedure { name: "add_edge", follow: routines::add_edge },
     Procedure { name: "settings", follow: routines::change_settings },
     Procedure { name: "trim", follow: routines::trim },
@@ -64,11 +63,8 @@ fn an_operator_who_follows_the_book_loses_nothing() {
 }
 
 fn run(procedure: &Procedure, loaded: bool) -> String {
-    let released = |release| {
-        let folder = std::env::var("STORMPROOF_RELEASED").expect("STORMPROOF_RELEASED names the releases' folder");
-        format!("{folder}/{release}/target/debug/stormproof")
-    };
-    let mut site = Site::start(procedure.name.strip_prefix("upgrade_").map(released).as_deref());
+    let released = || std::env::var("STORMPROOF_RELEASED").expect("STORMPROOF_RELEASED names the released program");
+    let mut site = Site::start(procedure.name.starts_with("upgrade").then(released).as_deref());
     site.clients.set_load(loaded);
     site.clients.write();
     (procedure.follow)(&mut site);

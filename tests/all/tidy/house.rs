@@ -13,7 +13,7 @@ fn unreleased(changelog: &str) -> Option<&str> {
 fn unexplained_targets(makefile: &str) -> Vec<String> {
     let rules = makefile.lines().filter(|line| {
         let name = line.split(':').next().unwrap_or_default();
-        line.contains(':') && !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '-')
+        line.contains(':') && !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || "-/".contains(c))
     });
     rules.filter(|line| !line.contains("## ")).map(str::to_owned).collect()
 }
@@ -41,8 +41,9 @@ fn a_missing_section_is_seen_and_an_empty_one_is_accepted() {
 #[test]
 fn every_make_target_has_its_help() {
     let makefile = tree::file("Makefile").text;
-    demand("write `target: ## what it does` in the Makefile:", &unexplained_targets(&makefile));
-    for target in ["run", "test", "bench"] {
+    let names = ["tests/bench/names.mk", "tests/interop/names.mk"].map(|path| tree::file(path).text).concat();
+    demand("write `target: ## what it does`:", &unexplained_targets(&format!("{makefile}{names}")));
+    for target in ["run", "test", "test-all", "bench"] {
         assert!(makefile.lines().any(|line| line.starts_with(&format!("{target}:"))), "`make {target}` is missing");
     }
 }

@@ -1,4 +1,4 @@
-//! Separates code from comments, strings and tests, and measures functions.
+//! Separates code from comments, strings and tests.
 
 use proc_macro2::{TokenStream, TokenTree};
 use std::collections::BTreeMap;
@@ -12,17 +12,6 @@ pub struct Source {
     pub comments: Vec<String>,
     /// Which lines belong to an item under `#[cfg(test)]` or `#[test]`.
     pub test: Vec<bool>,
-}
-
-/// A function with a body.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Function {
-    /// Its name.
-    pub name: String,
-    /// Its first line, from 1.
-    pub line: usize,
-    /// Lines from `fn` to the closing brace.
-    pub lines: usize,
 }
 
 impl Source {
@@ -43,13 +32,6 @@ impl Source {
         let test = test_lines(&code);
         Source { code: lines(&code), comments: lines(&comments), test }
     }
-
-    /// Every function with a body, in order.
-    pub fn functions(&self) -> Vec<Function> {
-        let code: Vec<char> = self.code.join("\n").chars().collect();
-        let starts = (0..code.len()).filter(|&at| code[at] == 'f' && word_at(&code, at, "fn"));
-        starts.filter_map(|at| function(&code, at)).collect()
-    }
 }
 
 /// Whether `word` is at `at` and not part of a longer identifier.
@@ -63,16 +45,6 @@ pub fn word_at(code: &[char], at: usize, word: &str) -> bool {
 
 fn is_word(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
-}
-
-fn function(code: &[char], at: usize) -> Option<Function> {
-    let name: String = code[at + 2..].iter().skip_while(|c| c.is_whitespace()).take_while(|c| is_word(**c)).collect();
-    let end = item_end(code, at)?;
-    if name.is_empty() || code[end] == ';' {
-        return None;
-    }
-    let breaks = |range: &[char]| range.iter().filter(|c| **c == '\n').count();
-    Some(Function { name, line: breaks(&code[..at]) + 1, lines: breaks(&code[at..=end]) + 1 })
 }
 
 /// The end of the item that starts at `at`: its closing brace or semicolon.
@@ -160,16 +132,7 @@ mod tests {
     #[test]
     fn a_lifetime_opens_no_character() {
         let source = Source::read("fn f<'a>(x: &'a str) -> &'a str { x }\nfn g() {}\n");
-        let names: Vec<_> = source.functions().into_iter().map(|function| function.name).collect();
-        assert_eq!(names, ["f", "g"]);
-    }
-
-    #[test]
-    fn functions_are_measured_from_fn_to_brace() {
-        let text = "trait T {\n    fn no_body(&self) -> [u8; 4];\n    fn one(&self) { 1; }\n}\nfn outer()\nwhere\n    T: X,\n{\n    fn inner() {\n    }\n}\ntype P = fn(u8) -> u8;\n";
-        let found = Source::read(text).functions();
-        let found: Vec<_> = found.iter().map(|f| (f.name.as_str(), f.line, f.lines)).collect();
-        assert_eq!(found, [("one", 3, 1), ("outer", 5, 7), ("inner", 9, 2)]);
+        assert_eq!(source.code[0], "fn f<'a>(x: &'a str) -> &'a str { x }");
     }
 
     #[test]

@@ -4,6 +4,8 @@ use super::demand;
 use super::manifests::{self, Manifest};
 use super::source::Source;
 use super::tree::{self, TextFile};
+use std::collections::BTreeSet;
+use std::process::Command;
 use toml::{Table, Value};
 
 /// The test programs and features that `package` lacks, of the crates whose tests it takes over.
@@ -87,8 +89,28 @@ fn a_disabled_doc_test_is_seen() {
 
 #[test]
 fn every_test_program_is_built() {
-    let package = Manifest::parse(&tree::file("tests/unoptimised/Cargo.toml")).table;
-    demand("add these to tests/unoptimised/Cargo.toml:", &left_out(&package, &manifests::members(), &tree::sources()));
+    for path in ["tests/unoptimised/Cargo.toml", "tests/unoptimised-systems/Cargo.toml"] {
+        let package = Manifest::parse(&tree::file(path)).table;
+        demand(&format!("add these to {path}:"), &left_out(&package, &manifests::members(), &tree::sources()));
+    }
+}
+
+/// Each crate that the selected packages need, with its features, if it has any.
+fn featured_crates(selection: &str) -> BTreeSet<String> {
+    let options = ["tree", "--locked", "--prefix=none", "--format={p} with {f}", selection];
+    let output = Command::new(env!("CARGO")).args(options).current_dir(tree::top()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).unwrap();
+    let crates = text.lines().map(|line| line.trim_end_matches(" (*)"));
+    crates.filter(|it| !it.is_empty() && !it.ends_with(" with ")).map(str::to_owned).collect()
+}
+
+#[test]
+fn both_parts_of_the_tests_share_one_build() {
+    let mut missing = &featured_crates("--workspace") - &featured_crates("--package=stormproof-features");
+    // Nothing depends on these.
+    missing.retain(|it| !it.starts_with("stormproof-unoptimised"));
+    demand("ask for these crates and features in tests/features/Cargo.toml:", &Vec::from_iter(missing));
 }
 
 #[test]

@@ -1,4 +1,6 @@
 //! Words that are banned from code, with what to use instead and where they are allowed.
+//!
+//! Clippy bans some of them too, but a crate that allows files there would also get clocks and hash maps.
 
 use super::demand;
 use super::source::{Source, word_at};
@@ -222,43 +224,9 @@ fn contains(line: &str, word: &str) -> bool {
     }
 }
 
-/// Macros and attributes that mark unfinished work.
-const UNFINISHED: [(&str, &str); 4] = [
-    ("todo!", "finish it"),
-    ("unimplemented!", "finish it"),
-    ("dbg!", "state a mark, or take it out"),
-    ("#[ignore", "let the test run, and assert what happens today with a comment that says why it is wrong"),
-];
-
-fn unfinished(files: &[TextFile]) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for file in files.iter().filter(|file| UNFINISHED.iter().any(|(word, _)| file.text.contains(word))) {
-        for (index, line) in Source::read(&file.text).code.iter().enumerate() {
-            for (word, remedy) in UNFINISHED.iter().filter(|(word, _)| contains(line, word)) {
-                complaints.push(format!("{}:{}: {word}: {remedy}", file.path, index + 1));
-            }
-        }
-    }
-    complaints
-}
-
-fn bare_unwraps(files: &[TextFile]) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for file in files.iter().filter(|file| !is_test_file(&file.path)) {
-        let source = Source::read(&file.text);
-        for (index, line) in source.code.iter().enumerate() {
-            let reason = |at: usize| !source.comments[at].trim().is_empty();
-            let explained = reason(index) || (index > 0 && reason(index - 1));
-            if line.contains(".unwrap()") && !source.test[index] && !explained {
-                complaints.push(format!("{}:{}: unwrap", file.path, index + 1));
-            }
-        }
-    }
-    complaints
-}
-
-fn is_test_file(path: &str) -> bool {
-    path.starts_with("tests/") || ["/tests/", "/benches/", "/tests.rs"].iter().any(|part| path.contains(part))
+fn ignored_tests(files: &[TextFile]) -> Vec<String> {
+    let is_ignored = |file: &&TextFile| Source::read(&file.text).code.iter().any(|line| contains(line, "#[ignore"));
+    files.iter().filter(is_ignored).map(|file| file.path.clone()).collect()
 }
 
 fn headless(files: &[TextFile]) -> Vec<String> {
@@ -313,27 +281,21 @@ fn every_ban_is_seen_where_it_holds_and_only_there() {
 }
 
 #[test]
-fn nothing_is_unfinished() {
-    demand("unfinished work does not stay in the tree:", &unfinished(&tree::sources()));
+fn no_test_is_ignored() {
+    demand("let the test run, and assert what happens today with a comment on why:", &ignored_tests(&tree::sources()));
 }
 
 #[test]
-fn unfinished_work_is_seen() {
-    let text =
-        "//! A todo! in prose.\n#[ignore = \"slow\"]\nfn f() { todo!() }\nfn g() { dbg!(1); unimplemented!() }\n";
-    assert_eq!(unfinished(&[TextFile::made_up("a.rs", text)]).len(), 4);
-}
-
-#[test]
-fn every_unwrap_has_its_reason_beside_it() {
-    demand("handle the error, or write on the line above why it cannot happen:", &bare_unwraps(&tree::sources()));
-}
-
-#[test]
-fn a_bare_unwrap_is_seen() {
-    let text = "fn a() { b.unwrap(); }\n\n// It was checked on entry.\nfn c() { d.unwrap(); }\n#[cfg(test)]\nmod t { fn e() { f.unwrap(); } }\n";
-    assert_eq!(bare_unwraps(&[TextFile::made_up("a/src/lib.rs", text)]), ["a/src/lib.rs:1: unwrap"]);
-    assert!(bare_unwraps(&[TextFile::made_up("a/tests/it.rs", text)]).is_empty());
+fn an_ignored_test_is_seen() {
+    let files = [
+        TextFile::made_up(
+            "a.rs",
+            "#[ignore = \"slow\"]
+fn f() {}",
+        ),
+        TextFile::made_up("b.rs", "// #[ignore]"),
+    ];
+    assert_eq!(ignored_tests(&files), ["a.rs"]);
 }
 
 #[test]

@@ -1,0 +1,1 @@
+//! Empty: a package needs a target. See the manifest.
