@@ -1,4 +1,4 @@
-"""`make bench-seeds`: seeds a second on one core for each fast scenario, beside earlier builds.
+"""`make bench NAME=seeds`: seeds a second on one core for each fast scenario, beside earlier builds.
 
 All programs run the file of the oldest checkout that has it, with the same seeds. They take turns, and only processor
 time counts. The last rows are geometric means. Their instructions are those of one sweep over three seeds of each of

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. `make runbook` checks that each fires, and that a real cluster exports what it reads.
+# Alert rules for Prometheus. `make interop NAME=runbook` checks that each fires, and that a real cluster exports what it reads.
 groups:
   - name: stormproof
     rules:

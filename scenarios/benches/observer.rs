@@ -1,6 +1,6 @@
 //! How well an observer knows the graph if only a part of what hosts tell it arrives, beside the truth.
 //!
-//! `make observer` prints the table of the book's chapter and draws its plot.
+//! `make bench NAME=observer` prints the table of the book's chapter and draws its plot.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark ends at the first surprise")]
 

@@ -92,7 +92,7 @@ fn unavailable(role: &str, url: &str) -> String {
         |service, feature| format!("this build has no gateway to {service}: build it with `--features {feature}`");
     match role {
         consensus::real::ROLE => match etcd::Servers::read(url) {
-            Ok(_) => build("etcd", "etcd") + " (needs protoc; `make engines` installs it)",
+            Ok(_) => build("etcd", "etcd") + " (needs protoc; `make interop NAME=engines` installs it)",
             Err(wrong) => wrong,
         },
         STREAM => build("Kafka", "kafka"),

@@ -1,7 +1,7 @@
 //! Tests that sweeps over a NATS work queue give the same results as local sweeps, even if processes are killed, and
 //! that workers with another build or scenario are refused.
 //!
-//! Needs `nats-server`, which `make queue-test` installs. Without it, each test is skipped with a message.
+//! Needs `nats-server`, which `make interop NAME=queue` installs. Without it, each test is skipped with a message.
 
 #![allow(
     clippy::disallowed_types,
@@ -76,7 +76,7 @@ impl Server {
     /// Starts a server. If there is none, reports a skip.
     fn start(test: &str) -> Option<Server> {
         let Some(program) = program() else {
-            skip::because("there is no nats-server on this machine; `make queue-test` installs it");
+            skip::because("there is no nats-server on this machine; `make interop NAME=queue` installs it");
             return None;
         };
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("queue-{test}-{}", std::process::id()));

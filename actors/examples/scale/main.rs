@@ -1,5 +1,5 @@
 //! A running relay with its archive and millions of known accounts: `scale PROGRAM [COMMITS [ACCOUNTS...]]`, or
-//! `make bench-relay`.
+//! `make bench NAME=relay`.
 //!
 //! The first half of the commits comes at once and gives the rate. The second half comes in bursts, with a kill in the middle of
 //! each, and with repeats of old commits. The run fails if a commit is missing or doubled, or the directory is asked. It also

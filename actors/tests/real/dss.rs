@@ -1,6 +1,6 @@
 //! What every object store must do, asked of all of them: our own, local folders, memory, and an S3.
 //!
-//! The S3 is the empty one at the URL in `STORMPROOF_S3`, which `make engines` starts.
+//! The S3 is the empty one at the URL in `STORMPROOF_S3`, which `make interop NAME=engines` starts.
 
 use component::alone::Alone;
 use contract::Disk;
@@ -127,7 +127,7 @@ async fn a_folder_that_is_gone_is_an_error_and_not_an_empty_store() {
 #[test]
 fn an_s3_conforms() {
     let Ok(url) = std::env::var("STORMPROOF_S3") else {
-        return skip::because("there is no STORMPROOF_S3; `make engines` starts an S3");
+        return skip::because("there is no STORMPROOF_S3; `make interop NAME=engines` starts an S3");
     };
     examine_bucket(&url);
     assert!(rustls::crypto::CryptoProvider::get_default().is_none(), "the choice of a default is the program's");

@@ -33,7 +33,7 @@ fn the_ledger_is_printed_and_trimmed() {
     setup.expect("edge status 0000000000000007", 1, "0000000000000007 unknown");
 }
 
-/// `make log-kills` is the long form. `STORMPROOF_RUN_IN` names the folder for the data, in which each record takes one sync.
+/// `make kills` is the long form. `STORMPROOF_RUN_IN` names the folder for the data, in which each record takes one sync.
 #[test]
 fn an_offline_edge_delivers_each_record_once_and_the_primary_starts_as_fast_with_ten_times_as_many() {
     let records = std::env::var("STORMPROOF_EDGE_RECORDS").map_or(200, |count| count.parse().unwrap());

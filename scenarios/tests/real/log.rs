@@ -1,5 +1,5 @@
 //! Runs a replicated log as operators do, and kills its bookies and log processes while clients append: nothing that was
-//! acknowledged is lost, nothing is repeated, and the order has no gaps. `make log-kills` is the long form.
+//! acknowledged is lost, nothing is repeated, and the order has no gaps. `make kills` is the long form.
 
 use crate::running::Running;
 use std::collections::BTreeMap;

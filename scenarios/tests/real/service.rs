@@ -1,5 +1,5 @@
 //! Runs the routing service as operators do, from an empty folder, and kills, pauses and restarts its nodes while clients
-//! write, read and watch. `make outages` also checks how long the clients wait.
+//! write, read and watch. `make kills` also checks how long the clients wait.
 
 use crate::running::Running;
 use host::ReservedPort;

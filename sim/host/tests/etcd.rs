@@ -1,6 +1,6 @@
 //! The gateway to etcd against real servers: what its answers mean, and what it does when servers die.
 //!
-//! Needs the feature `etcd` and the program `etcd` (`make engines` installs it); without the program each test says
+//! Needs the feature `etcd` and the program `etcd` (`make interop NAME=engines` installs it); without the program each test says
 //! that it was skipped.
 
 #![allow(

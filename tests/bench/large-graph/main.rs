@@ -1,4 +1,4 @@
-//! `make large-graph`: imports, migrates and recovers a graph of the size of a fly's brain and a tenth of it, on real
+//! `make bench NAME=large-graph`: imports, migrates and recovers a graph of the size of a fly's brain and a tenth of it, on real
 //! processes of the program that is its argument. Fails if an edge differs, or if a cost grows faster than the graph.
 
 // This program measures real processes.

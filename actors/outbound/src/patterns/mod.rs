@@ -5,7 +5,7 @@
 //! name ([`names`]). The weaker the link between name and value, the more random the value must look ([`shape`]).
 //!
 //! Every rule either looks a bounded distance around its trigger or resumes after what it has read, so time is linear.
-//! Run `make bench-detection` after changing one.
+//! Run `make bench NAME=detection` after changing one.
 
 /// A regular expression over ASCII, compiled on first use. White space and `#` comments in it are ignored.
 macro_rules! pattern {

@@ -1,4 +1,4 @@
-//! What the gateway takes for a secret or an address. `make bench-detection` measures the same on more samples.
+//! What the gateway takes for a secret or an address. `make bench NAME=detection` measures the same on more samples.
 
 #[path = "../../benches/detection/forms.rs"]
 mod forms;

@@ -1,4 +1,4 @@
-//! The limits of the port for etcd's clients. `make etcd-peers` checks the replies, and mutual TLS.
+//! The limits of the port for etcd's clients. `make interop NAME=etcd` checks the replies, and mutual TLS.
 
 use contract::Duration;
 use host::ReservedPort;

@@ -25,7 +25,7 @@ impl Servers {
     /// Starts so many servers with these further options. Without etcd, reports a skip and returns `None`.
     pub fn start(folder: &Path, count: usize, options: &[&str]) -> Option<Servers> {
         let Some(program) = program() else {
-            skip::because("there is no etcd on this machine; `make engines` installs it");
+            skip::because("there is no etcd on this machine; `make interop NAME=engines` installs it");
             return None;
         };
         std::fs::create_dir_all(folder).unwrap_or_else(|error| panic!("make {}: {error}", folder.display()));
