@@ -33,8 +33,8 @@ impl TextFile {
     }
 }
 
-/// Build products and version control data.
-const SKIPPED: [&str; 4] = [".git", "target", "out", "proptest-regressions"];
+/// Build products, version control data, and the frozen examples, which must not change when a rule does.
+const SKIPPED: [&str; 5] = [".git", "target", "out", "proptest-regressions", "frozen"];
 const TEXT_SUFFIXES: [&str; 10] = ["rs", "toml", "md", "sh", "yml", "yaml", "json", "txt", "html", "css"];
 const TEXT_NAMES: [&str; 4] = ["Makefile", "run", "LICENSE", ".gitignore"];
 
