@@ -14,7 +14,7 @@ export STORMPROOF_RESULTS=$target/results.tsv STORMPROOF_SKIPS=$target/skipped.t
 
 # The compiler's allocator is faster with huge pages, which many distributions give only on request.
 huge_pages=${MALLOC_CONF-thp:always,metadata_thp:always}
-members=$(cargo tree --workspace --locked --depth 0 | grep .)
+members=$(cargo tree --workspace --locked --depth 0 --prefix none | grep .)
 top=$(pwd -P)
 
 # Sets the options that select a part's test programs and its doc tests.

@@ -1,9 +1,7 @@
-//! Checks which crates may depend on which. The table matches the one in ARCHITECTURE.md. A new edge needs a decision
-//! record in `book/src/decisions/` with the line "Edge: `from -> to`".
+//! Checks which crates may depend on which. The table matches the one in ARCHITECTURE.md.
 
 use super::demand;
 use super::manifests::{self, KINDS, Manifest};
-use super::tree::{self, TextFile};
 
 /// What the crates of one layer may depend on inside the project.
 struct Layer {
@@ -162,9 +160,29 @@ const LAYERS: &[Layer] = &[
         real: true,
     },
     Layer { folder: "scenarios", may_know: EVERYONE, tests_may_know: &[], real: true },
+    Layer { folder: "tests/features", may_know: EVERYONE, tests_may_know: &[], real: true },
+    Layer { folder: "tests/unoptimised-systems", may_know: EVERYONE, tests_may_know: &[], real: false },
     Layer { folder: "tests/unoptimised", may_know: EVERYONE, tests_may_know: &[], real: false },
     Layer { folder: "tests/", may_know: &[], tests_may_know: &[], real: true },
     Layer { folder: "tests", may_know: EVERYONE, tests_may_know: &[], real: true },
+];
+
+/// What single crates may depend on beyond their layer.
+const FURTHER_EDGES: &[&str] = &[
+    "archive -> atproto",
+    "client -> host",
+    "dss -> consensus",
+    "edge -> edge-protocol",
+    "edge -> outbound",
+    "intake -> edge",
+    "intake -> territory",
+    "names -> consensus",
+    "outbound -> edge-protocol",
+    "rls -> consensus",
+    "territory -> consensus",
+    "territory -> dss",
+    "territory -> rls",
+    "tickets -> tokio",
 ];
 
 /// All crates that the contract may depend on.
@@ -190,7 +208,7 @@ const REAL_WORLD: [&str; 16] = [
     "turmoil",
 ];
 
-fn forbidden_edges(members: &[Manifest], projects: &[String], recorded: &[String]) -> Vec<String> {
+fn forbidden_edges(members: &[Manifest], projects: &[String]) -> Vec<String> {
     let mut complaints = Vec::new();
     for member in members {
         let Some(layer) = layer_of(&member.folder) else {
@@ -201,7 +219,7 @@ fn forbidden_edges(members: &[Manifest], projects: &[String], recorded: &[String
             for (name, _) in member.dependencies(kind) {
                 let edge = format!("{} -> {name}", short(&member.folder));
                 let test = kind == "dev-dependencies";
-                if !allowed(layer, name, test, projects) && !recorded.contains(&edge) {
+                if !allowed(layer, name, test, projects) && !FURTHER_EDGES.contains(&&*edge) {
                     complaints.push(format!("{edge} ({kind})"));
                 }
             }
@@ -226,7 +244,7 @@ fn allowed(layer: &Layer, name: &str, test: bool, projects: &[String]) -> bool {
     !foreign_codec && (layer.real || !real)
 }
 
-/// What decision records call a crate: its last folder.
+/// A crate's name in an edge: its last folder.
 fn short(folder: &str) -> &str {
     folder.rsplit('/').next().unwrap_or_default()
 }
@@ -246,28 +264,16 @@ fn projects() -> Vec<String> {
     declared.iter().filter(|(_, value)| value.get("path").is_some()).map(|(name, _)| name.clone()).collect()
 }
 
-/// The edges that decision records allow.
-fn recorded(files: &[TextFile]) -> Vec<String> {
-    let records = files.iter().filter(|file| file.under("book/src/decisions/"));
-    let lines = records.flat_map(|file| file.text.lines());
-    let edges = lines.filter_map(|line| line.trim().strip_prefix("Edge: `")?.strip_suffix('`'));
-    edges.map(str::to_owned).collect()
-}
-
 #[test]
 fn crates_know_only_whom_they_may() {
-    let complaints = forbidden_edges(&manifests::members(), &projects(), &recorded(&tree::texts()));
-    demand(
-        "take these dependencies out, or write a decision record in book/src/decisions/ with the line \
-         \"Edge: `from -> to`\":",
-        &complaints,
-    );
+    let complaints = forbidden_edges(&manifests::members(), &projects());
+    demand("take these dependencies out, or allow them here and in ARCHITECTURE.md:", &complaints);
 }
 
 #[test]
 fn a_forbidden_edge_is_seen() {
     let projects = ["contract", "kernel", "oracles", "host", "edge", "pds"].map(str::to_owned);
-    let check = |folder: &str, text: &str| forbidden_edges(&[Manifest::made_up(folder, text)], &projects, &[]);
+    let check = |folder: &str, text: &str| forbidden_edges(&[Manifest::made_up(folder, text)], &projects);
     let dependency = |name: &str| format!("[dependencies]\n{name}.workspace = true\n");
     let test_dependency = |name: &str| format!("[dev-dependencies]\n{name}.workspace = true\n");
     for (folder, name, edge) in [
@@ -300,15 +306,4 @@ fn a_forbidden_edge_is_seen() {
     ] {
         assert!(check(folder, &text).is_empty(), "{folder}: {text}");
     }
-}
-
-#[test]
-fn a_decision_record_allows_its_edge_and_no_other() {
-    let record = TextFile::made_up("book/src/decisions/0009-x.md", "# 9\n\nEdge: `kernel -> edge`\n");
-    let recorded = recorded(&[record, TextFile::made_up("README.md", "Edge: `a -> b`\n")]);
-    assert_eq!(recorded, ["kernel -> edge"]);
-    let text = "[dependencies]\nedge.workspace = true\nrunner.workspace = true\n";
-    let projects = ["edge".to_owned(), "runner".to_owned()];
-    let found = forbidden_edges(&[Manifest::made_up("sim/kernel", text)], &projects, &recorded);
-    assert_eq!(found, ["kernel -> runner (dependencies)"]);
 }

@@ -55,7 +55,8 @@ fn search(contestant: &str, defect: u64, range: u64, limit: Duration) -> Result<
     let program = std::env::current_exe()?.with_file_name(format!("peer-{contestant}"));
     let numbers = [defect, range, limit.as_millis() as u64].map(|it| it.to_string());
     let output = Command::new(&program).arg("duel").args(&numbers).output();
-    let output = output.with_context(|| format!("cannot start {}: `make bench NAME=duel` builds it", program.display()))?;
+    let output =
+        output.with_context(|| format!("cannot start {}: `make bench NAME=duel` builds it", program.display()))?;
     serde_json::from_slice(&output.stdout).with_context(|| {
         format!("{contestant} duel {}: {}", numbers.join(" "), String::from_utf8_lossy(&output.stderr))
     })
