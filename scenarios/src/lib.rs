@@ -71,7 +71,7 @@ fn cluster_commands() -> Vec<runner::Extra> {
         runner::Extra {
             name: "cluster",
             about: "Starts, shows and stops a cluster's nodes on this machine",
-            main: |args| service::cli::internal::cluster(&services(), removal::check_for, removal::uncordon, args),
+            main: |args| service::cli::cluster_with_cordons(&services(), removal::check_for, removal::uncordon, args),
         },
         runner::Extra {
             name: "node",

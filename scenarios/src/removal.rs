@@ -3,8 +3,7 @@
 //! The services are asked over the network, so the answer is the same on every machine. If they do not reply, it is no.
 
 use service::Cluster;
-use service::cli::internal::Lift;
-use service::cli::{Intent, Removal, RemovalCheck};
+use service::cli::{Intent, Lift, Removal, RemovalCheck};
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
@@ -61,7 +60,7 @@ fn check(cluster: &Cluster, node: usize, removal: Removal, intent: Intent) -> An
     })
 }
 
-/// See [`service::cli::internal::Uncordon`].
+/// See [`service::cli::Uncordon`].
 pub(crate) fn uncordon(cluster: &Cluster, node: usize, lift: Lift) -> Result<Option<Duration>, Box<dyn Error>> {
     if cluster.plan.nodes[node].role != edge::real::ROLE {
         return Ok(None);

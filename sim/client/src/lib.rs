@@ -34,15 +34,10 @@ pub mod blocking;
 pub mod cli;
 pub mod cluster;
 pub mod error;
-#[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod internal;
 #[cfg(all(feature = "cli", target_os = "linux"))]
 pub mod job;
 mod link;
 mod open;
-#[cfg(feature = "cli")]
-mod records;
 #[cfg(feature = "rig")]
 pub mod rig;
 

@@ -3,7 +3,7 @@
 use crate::Shared;
 use contract::admission::{Cookie, Roster};
 use contract::codec;
-use net::internal::Problem;
+use net::Problem;
 use net::stats::End;
 use net::{Caller, Outbox};
 use std::sync::{Arc, Mutex, PoisonError};

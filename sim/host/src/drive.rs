@@ -44,11 +44,9 @@ pub fn supports(kind: &str) -> Result<(), Skipped> {
     }
 }
 
-pub use Strike as Injection;
-
-/// One occurrence of a fault in real processes. New code calls it [`Injection`].
+/// One occurrence of a fault in real processes.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Strike {
+pub enum Injection {
     /// SIGKILL; the process starts again after `down`.
     Crash {
         /// The target.

@@ -6,12 +6,10 @@ use net::{Content, Delivery, Mailbox};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-pub use Door as ProcessHandle;
-
 /// Sends messages to a process from its own threads. They arrive as messages of the process to itself.
-/// The handle is closed until the process starts, and clones share it. New code calls it [`ProcessHandle`].
+/// The handle is closed until the process starts, and clones share it.
 #[derive(Clone, Default)]
-pub struct Door {
+pub struct ProcessHandle {
     inside: Arc<OnceLock<Inside>>,
     outlet: Option<Outlet>,
     health: Health,

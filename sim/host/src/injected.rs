@@ -27,11 +27,9 @@ pub struct Outage {
     pub lasts: Duration,
 }
 
-pub use Ailment as NodeFault;
-
-/// A fault of one node's disk, clocks or processor. New code calls it [`NodeFault`].
+/// A fault of one node's disk, clocks or processor.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Ailment {
+pub struct NodeFault {
     /// Its kind, as in a scenario file.
     pub kind: &'static str,
     /// The node.

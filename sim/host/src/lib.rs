@@ -26,7 +26,6 @@ mod child;
 mod clock;
 #[cfg(feature = "cluster")]
 pub mod cluster;
-mod compat;
 pub mod disk_fill;
 #[cfg(feature = "cluster")]
 pub mod drive;
@@ -65,25 +64,21 @@ pub mod storage;
 mod unsynced;
 mod vitals;
 
-#[cfg(feature = "cluster")]
-#[doc(hidden)]
 pub use clock::shift_date;
+#[cfg(feature = "cluster")]
 pub use cluster::{Cluster, ClusterConfig, ClusterError, RunLog, Seat};
 pub use disk_fill::Skipped;
 #[cfg(feature = "cluster")]
-pub use drive::{Injection, Planned, Strike};
+pub use drive::{Injection, Planned};
 #[cfg(feature = "cluster")]
-pub use handle::{Door, ProcessHandle, work_beside};
+pub use handle::{ProcessHandle, work_beside};
 #[cfg(feature = "cluster")]
-pub use injected::{Ailment, NodeFault, Outage};
+pub use injected::{NodeFault, Outage};
 pub use local::Local;
 pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
-#[doc(hidden)]
-pub use net::internal;
-#[cfg(feature = "cluster")]
-pub use net::{Address, Limits, LinkFault, Network, gate, stats, tls};
+pub use net::{Address, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, Problem, gate, stats, tls};
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};
 #[cfg(feature = "cluster")]

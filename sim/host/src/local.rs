@@ -43,9 +43,6 @@ impl Local {
     }
 
     /// Makes `resolver` open the directory of each file that is opened, examined, created, renamed or removed.
-    ///
-    /// Internal.
-    #[doc(hidden)]
     pub fn set_resolver(&mut self, resolver: Box<dyn Resolver>) {
         self.storage.resolver = Some(std::panic::AssertUnwindSafe(resolver));
     }

@@ -15,10 +15,10 @@ use actix::{Actor, Addr, Arbiter};
 use contract::cell::Blueprint;
 use contract::host::Identity;
 use contract::{Duration, ProcessId};
-use net::internal::{Names, Problem};
 use net::router::Locals;
 use net::stats::Stats;
 use net::{Limits, Mailbox, Network, Router};
+use net::{Names, Problem};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 use std::collections::BTreeMap;
@@ -87,28 +87,12 @@ pub struct Node {
 impl Node {
     /// Binds, boots every process on an arbiter of its own, then accepts. Must be called in an actix system.
     pub fn start(config: NodeConfig) -> Result<Node, NodeError> {
-        Node::start_with(config, None)
+        Node::start_with(config, None, None, None, None)
     }
 
-    /// The same; with `trust`, it speaks only mutual TLS.
-    pub fn start_with(config: NodeConfig, trust: Option<net::tls::Trust>) -> Result<Node, NodeError> {
-        Node::start_guarded(config, trust, None, None)
-    }
-
-    /// The same; with `gate`, it talks only to the peers that the gate admits. `hook` sees each new file.
-    pub fn start_guarded(
-        config: NodeConfig,
-        trust: Option<net::tls::Trust>,
-        gate: Option<Arc<dyn net::gate::Gate>>,
-        hook: Option<&Arc<dyn CreateHook>>,
-    ) -> Result<Node, NodeError> {
-        Node::start_named(config, trust, gate, hook, None)
-    }
-
-    /// Like [`Node::start_guarded`]. With `names`, its peers may number the processes differently.
-    /// Internal.
-    #[doc(hidden)]
-    pub fn start_named(
+    /// Like [`Node::start`]. With `trust`, it speaks only mutual TLS. With `gate`, it talks only to the peers that the
+    /// gate admits. `hook` sees each new file. With `names`, its peers may number the processes differently.
+    pub fn start_with(
         config: NodeConfig,
         trust: Option<net::tls::Trust>,
         gate: Option<Arc<dyn net::gate::Gate>>,
@@ -178,8 +162,6 @@ impl Node {
     }
 
     /// Returns the processes to which connections keep failing although they may be running.
-    /// Internal.
-    #[doc(hidden)]
     pub fn link_problems(&self) -> BTreeMap<ProcessId, Problem> {
         self.network.problems()
     }

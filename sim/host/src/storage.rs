@@ -44,9 +44,6 @@ pub struct DirStorage {
 }
 
 /// Opens the directories of paths, for a program that must not let the kernel follow their symbolic links.
-///
-/// Internal.
-#[doc(hidden)]
 pub trait Resolver: std::fmt::Debug + Send + Sync {
     /// Opens the directory `path`, or returns `None` to leave that to the kernel.
     fn open_directory(&self, path: &str) -> Result<Option<OwnedFd>, Errno>;

@@ -63,26 +63,11 @@ impl Caller {
     /// Why there is no connection. [`End::Closed`] means that the node refused it, for example because it belongs to another
     /// cluster.
     pub async fn connect(address: SocketAddr, cluster: u64, random: u32, limits: Limits) -> Result<Caller, End> {
-        Caller::connect_as(None, address, cluster, random, limits).await
+        Caller::connect_to(None, &address.into(), cluster, random, limits).await.map_err(|(end, _)| end)
     }
 
-    /// The same; with `tls`, it shows these credentials, and the other end must be the named node.
-    ///
-    /// # Errors
-    /// See [`Caller::connect`].
-    pub async fn connect_as(
-        tls: Option<(&Credentials, &str)>,
-        address: SocketAddr,
-        cluster: u64,
-        random: u32,
-        limits: Limits,
-    ) -> Result<Caller, End> {
-        Caller::connect_to(tls, &address.into(), cluster, random, limits).await.map_err(|(end, _)| end)
-    }
-
-    /// Like [`Caller::connect_as`], for an address that may have a host name.
-    /// Internal.
-    #[doc(hidden)]
+    /// Like [`Caller::connect`], for an address that may have a host name. With `tls`, it shows these credentials, and
+    /// the other end must be the named node.
     pub async fn connect_to(
         tls: Option<(&Credentials, &str)>,
         address: &Address,

@@ -1,21 +1,17 @@
 //! The dialling side of the handshake.
 //!
-//! A node greets by name. Releases up to 0.1.1 close the connection at that, so it then dials again and greets by
-//! number, which needs the same cluster file on both sides.
+//! A node of a cluster file greets by name, so that the two files may differ. Clients and the processes of a real run
+//! greet by number.
 //!
 //! A proxy without a backend closes connections too. So a failure counts as a refusal only if something has answered.
 
 use crate::address::{Address, connect_any};
-use crate::clients::client_id;
-use crate::faults::random_fraction;
 use crate::limits::Limits;
 use crate::names::{Names, Renumbering};
 use crate::problems::Problem;
 use crate::stats::End;
 use crate::tls::Credentials;
-use crate::wire::{
-    self, ANYONE, FrameReader, Greeting, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf,
-};
+use crate::wire::{self, FrameReader, Greeting, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf};
 use contract::ProcessId;
 use contract::codec::{self, Frame};
 use std::net::SocketAddr;
@@ -40,8 +36,6 @@ pub(crate) struct Dialled {
     pub(crate) from: ProcessId,
     pub(crate) to: ProcessId,
     pub(crate) renumbering: Option<Renumbering>,
-    /// Whether a greeting by number has replaced one by name.
-    pub(crate) is_fallback: bool,
 }
 
 /// Why there is no connection.
@@ -76,26 +70,10 @@ impl Dial<'_> {
     /// Looks the address up, connects and greets.
     pub(crate) async fn run(self) -> Result<Dialled, Failure> {
         let addresses = self.address.resolve().await.map_err(|_| Problem::Unresolved)?;
-        let Some(names) = self.names else { return self.by_number(&addresses).await };
-        match self.by_name(&addresses, names).await {
-            Err(Failure { end: End::Closed | End::System, problem: Some(Problem::Unexplained | Problem::Dropped) }) => {
-            }
-            outcome => return outcome,
+        match self.names {
+            Some(names) => self.by_name(&addresses, names).await,
+            None => self.by_number(&addresses).await,
         }
-        let mut failure = match self.by_number(&addresses).await {
-            Ok(dialled) => return Ok(dialled),
-            Err(failure) => failure,
-        };
-        if failure.problem == Some(Problem::Dropped) && self.answers_clients(&addresses).await {
-            failure.problem = Some(Problem::Unexplained);
-        }
-        Err(failure)
-    }
-
-    /// A node up to 0.1.1 refuses a peer without a word, but still greets the clients of its cluster.
-    async fn answers_clients(&self, addresses: &[SocketAddr]) -> bool {
-        let client = client_id((random_fraction() * f64::from(u32::MAX)) as u32);
-        self.exchange(addresses, &wire::greeting(client, ANYONE, self.greeting)).await.is_ok()
     }
 
     async fn by_name(&self, addresses: &[SocketAddr], names: &Names) -> Result<Dialled, Failure> {
@@ -116,7 +94,7 @@ impl Dial<'_> {
         if (frame.from, frame.to) != (to, from) {
             return Err(Problem::UnknownReceiver.into());
         }
-        Ok(Dialled { reader, writer, from, to, renumbering, is_fallback: false })
+        Ok(Dialled { reader, writer, from, to, renumbering })
     }
 
     async fn by_number(&self, addresses: &[SocketAddr]) -> Result<Dialled, Failure> {
@@ -128,7 +106,7 @@ impl Dial<'_> {
         if (frame.from, frame.to) != (to, from) {
             return Err(Problem::UnknownReceiver.into());
         }
-        Ok(Dialled { reader, writer, from, to, renumbering: None, is_fallback: self.names.is_some() })
+        Ok(Dialled { reader, writer, from, to, renumbering: None })
     }
 
     /// Opens a connection, sends `greeting`, and reads the frame that answers it.

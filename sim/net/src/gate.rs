@@ -1,9 +1,8 @@
 //! Lets nodes check each other's identity before they exchange messages.
 //!
-//! Each side sends its cookie as the body of its first heartbeat. Older programs send an empty body and ignore ours, so
-//! they can still connect during a rolling upgrade.
+//! Each side sends its cookie as the body of its first heartbeat. A side without a gate sends an empty
+//! body, and ignores the cookie that it gets.
 
-use crate::address::Address;
 use crate::dial::{Dial, Dialled};
 use crate::limits::Limits;
 use crate::names::Names;
@@ -12,7 +11,6 @@ use crate::tls::Trust;
 use crate::wire::{self, FrameReader, Greeting, ReadHalf};
 use contract::ProcessId;
 use std::fmt::Debug;
-use std::net::SocketAddr;
 use tokio::io::AsyncWriteExt;
 
 /// Decides which peers a node talks to. It runs on the network's thread, and must not block.
@@ -45,28 +43,19 @@ impl Prober {
     ///
     /// # Errors
     /// Why the node did not answer.
-    pub async fn exchange(&self, to: ProcessId, address: SocketAddr, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
-        self.probe(to, &address.into(), None, ours).await
-    }
-
-    /// Like [`Prober::exchange`], for a peer whose cluster file may differ.
-    /// Internal.
-    #[doc(hidden)]
-    pub async fn exchange_by_name(&self, to: ProcessId, names: &Names, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
-        self.probe(to, names.address(to), Some(names), ours).await
-    }
-
-    async fn probe(
-        &self,
-        to: ProcessId,
-        address: &Address,
-        names: Option<&Names>,
-        ours: Option<Vec<u8>>,
-    ) -> Result<Vec<u8>, End> {
+    pub async fn exchange(&self, to: ProcessId, names: &Names, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
         let limits = Limits::default();
         let greeting = Greeting { cluster: self.cluster, incarnation: 0 };
         let tls = self.trust.as_ref().map(|trust| trust.towards(to));
-        let dial = Dial { address, tls, names, from: self.from, to, greeting, limits: &limits };
+        let dial = Dial {
+            address: names.address(to),
+            tls,
+            names: Some(names),
+            from: self.from,
+            to,
+            greeting,
+            limits: &limits,
+        };
         let Dialled { mut reader, mut writer, from, to, .. } = dial.run().await.map_err(|failure| failure.end)?;
         let theirs = read_cookie(&mut reader, to, &limits).await?;
         if let Some(ours) = ours {

@@ -46,13 +46,8 @@ pub use address::{Address, InvalidAddress};
 pub use caller::{Caller, Outbox};
 pub use faults::LinkFault;
 pub use limits::Limits;
+pub use names::Names;
 pub use network::Network;
+pub use problems::Problem;
 pub use router::{Content, Delivery, Mailbox, Router, Trace, Unsendable};
-
-/// Only the framework's crates use this module, and any release may change it.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::names::Names;
-    pub use crate::problems::Problem;
-    pub use crate::wire::{NamedAnswer, NamedGreeting};
-}
+pub use wire::{NamedAnswer, NamedGreeting};

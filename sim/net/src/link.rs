@@ -104,16 +104,13 @@ impl Link {
                 return Err(Problem::Identity.into());
             }
         }
-        if dialled.is_fallback {
-            wire::write(&mut dialled.writer, &wire::knows_names(from, to), limits.write_timeout).await?;
-        }
         Ok(dialled)
     }
 
     /// Sends until the connection ends. Keeps reading while a write is blocked, since a peer that reads slowly still
     /// sends heartbeats.
     async fn pump(&self, dialled: Dialled) -> End {
-        let Dialled { mut reader, mut writer, from, to, renumbering, .. } = dialled;
+        let Dialled { mut reader, mut writer, from, to, renumbering } = dialled;
         let heartbeat = wire::heartbeat(from, to);
         tokio::select! {
             biased;

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 pub(crate) const NOBODY: ProcessId = ProcessId((u32::MAX >> 1) - 1);
 
 /// The names and addresses of all processes in a node's cluster file.
-/// Internal.
 #[derive(Debug)]
 pub struct Names {
     pub(crate) names: Vec<String>,

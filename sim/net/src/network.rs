@@ -55,8 +55,6 @@ impl Network {
     }
 
     /// Greets peers by name, and takes their addresses from `names`. Call it once, before [`Network::serve`].
-    /// Internal.
-    #[doc(hidden)]
     pub fn use_names(&mut self, names: Arc<Names>) {
         assert!(self.tasks.is_empty(), "no connection has been made without them");
         for link in &mut self.links {
@@ -66,8 +64,6 @@ impl Network {
     }
 
     /// Returns the processes to which connections keep failing although they may be running.
-    /// Internal.
-    #[doc(hidden)]
     pub fn problems(&self) -> BTreeMap<ProcessId, Problem> {
         self.context.problems.confirmed()
     }

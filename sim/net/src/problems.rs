@@ -11,7 +11,6 @@ const GRACE: Duration = Duration::from_secs(2);
 
 /// Why a link cannot connect, other than that nothing listens at its address. Greetings and status files contain
 /// this type, so new variants go last.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Problem {

@@ -4,8 +4,9 @@ use crate::address::tests::{loopback, resolved_by};
 use crate::names::{NOBODY, Names};
 use crate::problems::Problem;
 use crate::stats::End;
-use crate::wire::{NamedAnswer, NamedGreeting};
+use crate::wire::{self, Greeting, NamedAnswer, NamedGreeting};
 use crate::{Address, Content, Delivery, Limits, Mailbox, Network, Trace};
+use contract::codec::Frame;
 use contract::message::ForChild;
 use contract::plan::Directory;
 use contract::{Addr, Duration, Payload, ProcessId, Protocol, codec};
@@ -13,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
-use tokio::net::TcpListener;
+use tokio::io::AsyncWriteExt;
+use tokio::net::{TcpListener, TcpStream};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Letter {
@@ -52,15 +54,13 @@ struct Node {
 }
 
 impl Node {
-    /// Starts the process `me`, whose peers all listen at `peer`. Without `names`, it greets as 0.1.1 does.
+    /// Starts the process `me`, whose peers all listen at `peer`.
     fn start(me: u32, names: &[&str], listener: TcpListener, peer: &Address) -> Node {
         let me = ProcessId(me);
-        let peers = (0..names.len().max(2) as u32).map(|id| (ProcessId(id), peer.ip_or_placeholder()));
+        let peers = (0..names.len() as u32).map(|id| (ProcessId(id), peer.ip_or_placeholder()));
         let mut network = Network::new(7, [(me, 1)], peers.collect(), Limits::default());
-        if !names.is_empty() {
-            let processes = names.iter().map(|name| ((*name).to_owned(), peer.clone()));
-            network.use_names(Arc::new(Names::new(processes.collect(), Vec::new())));
-        }
+        let processes = names.iter().map(|name| ((*name).to_owned(), peer.clone()));
+        network.use_names(Arc::new(Names::new(processes.collect(), Vec::new())));
         let inbox = Arc::new(Inbox::default());
         network.open([(me, Arc::clone(&inbox) as Arc<dyn Mailbox>)].into());
         network.serve(listener);
@@ -118,23 +118,17 @@ async fn ids_in_headers_and_bodies_arrive_in_the_numbers_of_the_receiver() {
 }
 
 #[tokio::test]
-async fn a_peer_without_names_is_greeted_by_number() {
-    let (new, old) = pair(0, &["a", "b"], 1, &[]).await;
-    new.send(1, letter(0, &[1]));
-    old.expect(0, letter(0, &[1])).await;
-    old.send(0, letter(1, &[0]));
-    new.expect(1, letter(1, &[0])).await;
-}
-
-#[tokio::test]
-async fn a_dropped_connection_does_not_make_two_named_nodes_trust_numbers() {
-    let ((a_listener, a_address), (b_listener, b_address)) = (listen().await, listen().await);
-    let a = Node::start(0, &["a", "b"], a_listener, &b_address);
-    a.send(1, letter(0, &[]));
-    drop(b_listener.accept().await);
-    let b = Node::start(1, &["other", "b", "a"], b_listener, &a_address);
+async fn a_peer_that_knows_names_is_not_trusted_with_numbers() {
+    let (listener, address) = listen().await;
+    let mut peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let b = Node::start(1, &["other", "b", "a"], listener, &address);
+    let (from, to) = (ProcessId(0), ProcessId(1));
+    let mut bytes = wire::greeting(from, to, Greeting { cluster: 7, incarnation: 1 });
+    Frame { from, to, protocol: wire::HEARTBEAT, body: wire::KNOWS_NAMES.to_vec() }.write(&mut bytes).unwrap();
+    Frame { from, to, protocol: Protocol::of("test.letter/1"), body: Vec::new() }.write(&mut bytes).unwrap();
+    peer.write_all(&bytes).await.unwrap();
     until(|| (b.network.stats().ended(End::Greeting) > 0).then_some(())).await;
-    assert!(b.inbox.0.lock().unwrap().iter().all(|delivery| delivery.from == ProcessId(2)));
+    assert!(b.inbox.0.lock().unwrap().is_empty());
 }
 
 #[tokio::test]
@@ -148,14 +142,12 @@ async fn a_refused_node_learns_the_reason() {
 }
 
 #[tokio::test]
-async fn a_proxy_without_a_backend_is_told_from_an_old_node_that_refuses() {
+async fn a_proxy_without_a_backend_does_not_count_as_a_refusal() {
     let (proxy, proxy_address) = listen().await;
     tokio::spawn(async move { while proxy.accept().await.is_ok() {} });
     let behind_proxy = Node::start(0, &["a", "b"], listen().await.0, &proxy_address);
-    let (added, _old) = pair(2, &["a", "b", "added"], 1, &[]).await;
     behind_proxy.send(1, letter(0, &[]));
-    added.send(1, letter(2, &[]));
-    assert_eq!([behind_proxy.problem().await, added.problem().await], [Problem::Dropped, Problem::Unexplained]);
+    assert_eq!(behind_proxy.problem().await, Problem::Dropped);
 }
 
 #[tokio::test]

@@ -52,9 +52,8 @@ pub(crate) const ANYONE: ProcessId = ProcessId(u32::MAX);
 pub(crate) const GREETING: Protocol = Protocol::of("host.greeting/1");
 /// The protocol of [`NamedGreeting`] and [`NamedAnswer`].
 pub(crate) const NAMED_GREETING: Protocol = Protocol::of("host.greeting/2");
-/// A node that has fallen back to a greeting by number sends a heartbeat with this body before any message. Older
-/// releases ignore it. A peer that knows names has only dropped the first connection by chance, and may have other
-/// numbers, so it closes this one too.
+/// If its greeting by name goes unanswered, a node of 0.1.2 greets by number, and sends a heartbeat with this body
+/// before any message. Its numbers may differ from ours, so we close that connection, and it tries by name again.
 pub(crate) const KNOWS_NAMES: &[u8] = b"host.greeting/2";
 /// The protocol of heartbeats. Their body is empty, a [cookie](crate::gate) or [`KNOWS_NAMES`].
 pub(crate) const HEARTBEAT: Protocol = Protocol::of("host.heartbeat/1");
@@ -86,7 +85,6 @@ impl Greeting {
 }
 
 /// The first frame of a node that knows its peers [by name](crate::names).
-/// Internal.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NamedGreeting {
     pub(crate) cluster: u64,
@@ -96,7 +94,6 @@ pub struct NamedGreeting {
 }
 
 /// The answer to a [`NamedGreeting`].
-/// Internal.
 #[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum NamedAnswer {
@@ -111,11 +108,6 @@ pub enum NamedAnswer {
 /// Returns the frame of a [`NamedGreeting`] or a [`NamedAnswer`].
 pub(crate) fn named(from: ProcessId, to: ProcessId, body: &impl Serialize) -> Result<Vec<u8>, End> {
     Ok(control(from, to, NAMED_GREETING, codec::encode(body)?))
-}
-
-/// Returns the heartbeat that carries [`KNOWS_NAMES`].
-pub(crate) fn knows_names(from: ProcessId, to: ProcessId) -> Vec<u8> {
-    control(from, to, HEARTBEAT, KNOWS_NAMES.to_vec())
 }
 
 /// The bytes of a greeting.

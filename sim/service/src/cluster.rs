@@ -235,12 +235,6 @@ impl Cluster {
         })
     }
 
-    /// [`Cluster::index_of`] with its error as text.
-    #[deprecated(note = "use `index_of`, whose error has a type")]
-    pub fn node(&self, name: &str) -> Result<usize, String> {
-        self.index_of(name).map_err(|error| error.to_string())
-    }
-
     /// The value of a role's setting, or its default; `None` if the cluster has no such role or setting.
     pub fn setting(&self, role: &str, name: &str) -> Option<u64> {
         self.settings.get(role)?.iter().find_map(|(known, value)| (known == name).then_some(value))

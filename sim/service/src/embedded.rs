@@ -47,18 +47,6 @@ impl Embedded {
         Embedded::launch_at(cluster, &Vec::from_iter(nodes), catalog)
     }
 
-    /// [`Embedded::launch`] with its error as an exit status.
-    #[deprecated(note = "use `launch`, whose error says what to do next")]
-    pub fn start(cluster: Cluster, catalog: &Catalog) -> Result<Embedded, ExitStatus> {
-        Ok(Embedded::launch(cluster, catalog)?)
-    }
-
-    /// [`Embedded::launch_nodes`] by the nodes' indexes, with its error as an exit status.
-    #[deprecated(note = "use `launch_nodes`, whose error says what to do next")]
-    pub fn start_nodes(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, ExitStatus> {
-        Ok(Embedded::launch_at(cluster, nodes, catalog)?)
-    }
-
     fn launch_at(cluster: Cluster, nodes: &[usize], catalog: &Catalog) -> Result<Embedded, StartError> {
         let monitors: Vec<_> = nodes.iter().map(|node| Monitor::for_node(&cluster, *node, catalog)).collect();
         let stop = watch::Sender::new(false);

@@ -5,7 +5,7 @@ use crate::edges::{is_edge, is_primary};
 use crate::{Cluster, StartError};
 use contract::{NodeId, ProcessId, Protocol};
 use host::Address;
-use host::internal::Names;
+use host::Names;
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;

@@ -6,12 +6,11 @@
 
 use crate::folder::{self, Status};
 use component::metrics::{Meter, Reading};
-use host::internal::Problem;
+use host::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Nodes up to 0.1.1 report none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Obstacles {
@@ -101,9 +100,7 @@ impl Obstacles {
                     format!("because TLS fails: check `tls` and ca.pem on both nodes, and the address of {peer}")
                 }
                 Problem::Identity => format!("because one of them has the wrong disk: see `cluster logs {node}`"),
-                _ => format!(
-                    "without a reason: check `tls`, and the address and the log of {peer}; up to 0.1.1, nodes need the same [nodes]"
-                ),
+                _ => format!("without a reason: check `tls`, and the address and the log of {peer}"),
             };
             Some(format!("{peer} refuses its connections {why}"))
         };

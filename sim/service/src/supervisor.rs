@@ -241,7 +241,7 @@ impl Supervisor<'_> {
         let address = self.listen;
         let config = self.config(incarnation)?;
         let names = Some(self.cluster.names(self.node));
-        let node = host::Node::start_named(
+        let node = host::Node::start_with(
             config,
             self.trust.clone(),
             Some(self.keeper.gate()),

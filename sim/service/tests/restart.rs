@@ -139,8 +139,7 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     );
 
     // The address is in use by the nodes above, and so is the folder.
-    #[allow(deprecated, reason = "programs of 0.1.0 match on this error")]
-    let refused = Embedded::start(cluster(), &catalog).map(|_| ()).unwrap_err();
+    let refused = ExitStatus::from(Embedded::launch(cluster(), &catalog).map(|_| ()).unwrap_err());
     assert!(matches!(&refused, ExitStatus::CouldNotStart(why) if why.contains("is in use by process")), "{refused:?}");
     assert_eq!(nodes.stop(), ExitStatus::Stopped);
 

@@ -10,8 +10,8 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok([ours, peers @ ..]) = codec::decode::<Vec<Cookie>>(bytes).as_deref_mut() {
         let _ = ours.admit(peers);
     }
-    let _ = codec::decode::<host::internal::NamedGreeting>(bytes);
-    let _ = codec::decode::<host::internal::NamedAnswer>(bytes);
+    let _ = codec::decode::<host::NamedGreeting>(bytes);
+    let _ = codec::decode::<host::NamedAnswer>(bytes);
     let _ = String::from_utf8_lossy(bytes).parse::<host::Address>();
     let mut rest = bytes;
     while let Ok(Some((frame, used))) = Frame::read(rest) {

@@ -111,7 +111,7 @@ async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, No
 /// The status of a member that has disk space, and has applied all that is committed, as a linearizable read proves.
 async fn confirmed_status(member: client::Client) -> Result<admin::Status, NoState> {
     revision(&member, true).await?;
-    // Members up to 0.1.1 do not reply. A newer one that has stopped or restarted fails the request for its status.
+    // A member that does not reply has stopped or restarted, and fails the request for its status.
     if let Ok(lacking_bytes @ 1..) = member.ask(SpaceLacking::default(), RETRY).await {
         return Err(NoState::Full { lacking_bytes });
     }

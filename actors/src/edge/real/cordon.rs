@@ -7,7 +7,7 @@ use edge::message::{Cordon, CordonControl, Cordoned};
 
 const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(2), deadline: Some(Duration::from_secs(5)) };
-/// This deadline is short, because a caller waits that long for every edge that has not been upgraded.
+/// This deadline is short, because a caller waits that long for every edge that is down.
 const CONTROL_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Why a request for a cordon has no reply.
@@ -17,7 +17,7 @@ pub enum CordonError {
     /// The cluster file has no such edge.
     #[error("the cluster has no edge named {0}")]
     UnknownEdge(String),
-    /// The edge did not reply in time. An edge of 0.1.0 never does.
+    /// The edge did not reply in time.
     #[error("{}", .0.of_one_node())]
     NoReply(client::AskError),
 }
@@ -43,7 +43,7 @@ impl Client {
     /// Asks about the cordon of the edge named `node`, or ends it early. Returns how long it still lasts.
     ///
     /// # Errors
-    /// See [`CordonError`]. Edges up to 0.1.1 do not reply.
+    /// See [`CordonError`].
     pub async fn control_cordon(&self, node: &str, control: CordonControl) -> Result<Option<Duration>, CordonError> {
         let retry = Retry { deadline: Some(CONTROL_DEADLINE), ..RETRY };
         self.edge_named(node).await?.ask(control, retry).await.map_err(CordonError::NoReply)

@@ -46,8 +46,6 @@ pub struct Client {
     edges: client::Client,
     /// A client for each edge alone, shared by all probes.
     each_edge: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
-    /// The same for queries about cordons, because an edge up to 0.1.1 closes the connection that brings one.
-    cordon_queries: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
     next_id: Arc<AtomicU64>,
     deadline: Duration,
 }
@@ -81,14 +79,7 @@ impl Client {
         let edges = client::Client::new(&cluster.role(ROLE)?);
         // Ids count up from a random number, so the ids of two clients practically never meet.
         let next_id = Arc::new(AtomicU64::new(edges.random()));
-        Ok(Client {
-            cluster: cluster.clone(),
-            edges,
-            each_edge: Arc::default(),
-            cordon_queries: Arc::default(),
-            next_id,
-            deadline: DEADLINE,
-        })
+        Ok(Client { cluster: cluster.clone(), edges, each_edge: Arc::default(), next_id, deadline: DEADLINE })
     }
 
     /// The same client, which gives up a record after `deadline`.

@@ -7,7 +7,6 @@ use super::{Client, Place};
 use contract::Duration;
 use contract::calls::Retry;
 use edge::message::{CordonControl, Ingest, Ingested, Locate, Located};
-use std::sync::OnceLock;
 use tokio::task::JoinSet;
 
 /// The result of offering a record to one edge.
@@ -26,8 +25,7 @@ impl Client {
         let offer = once(within / 4);
         let locate = once(within / 2);
         let mut probes = JoinSet::new();
-        let queries = self.clients_in(&self.cordon_queries).await;
-        for ((node, edge), (_, query)) in self.each_edge().await.into_iter().zip(queries) {
+        for (node, edge) in self.each_edge().await {
             let id = ingest.0.id;
             let ingest = ingest.clone();
             probes.spawn(async move {
@@ -35,7 +33,7 @@ impl Client {
                     Ok(Ingested::Accepted) => Some(Finding::Stored),
                     Err(client::AskError::Unanswered(_)) => {
                         let (located, cordon) =
-                            tokio::join!(edge.ask(Locate(vec![id]), locate), query.ask(CordonControl::Query, locate));
+                            tokio::join!(edge.ask(Locate(vec![id]), locate), edge.ask(CordonControl::Query, locate));
                         finding(&node.name, &located.ok()?, cordon.ok().flatten())
                     }
                     _ => None,
@@ -46,18 +44,11 @@ impl Client {
     }
 
     pub(crate) async fn each_edge(&self) -> Vec<(client::Node, client::Client)> {
-        self.clients_in(&self.each_edge).await
-    }
-
-    async fn clients_in(
-        &self,
-        cache: &OnceLock<Vec<(client::Node, client::Client)>>,
-    ) -> Vec<(client::Node, client::Client)> {
-        if let Some(edges) = cache.get() {
+        if let Some(edges) = self.each_edge.get() {
             return edges.clone();
         }
         let edges = self.edges.each(std::future::ready).await;
-        cache.get_or_init(|| edges).clone()
+        self.each_edge.get_or_init(|| edges).clone()
     }
 }
 

@@ -85,7 +85,6 @@ pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(u64, Wall) -> bool) ->
     let mut cursor = Cursor::START;
     while let Some(from) = next {
         let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
-        // A primary of 0.1.0 does not answer `Follow`.
         if cursor != Cursor::START && !cursor.matches(&ledger.ask(cursor.probe()).await?) {
             return Err(failure(3, "the ledger was replaced while it was being read", "run the command again"));
         }

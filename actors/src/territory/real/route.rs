@@ -30,7 +30,7 @@ impl Route {
 
     /// Asks the host. While it is silent, a manager is asked too: one that still hears the host does not replace it.
     ///
-    /// An error is that of the direct request. Managers of earlier releases ignore the other one.
+    /// An error is that of the direct request.
     pub async fn ask<Q: Relayable>(&self, question: &Q, retry: Retry) -> Result<Q::Answer, AskError> {
         let mut direct = pin!(async {
             let reply = self.direct.ask(question.clone(), retry).await;

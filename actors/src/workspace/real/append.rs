@@ -4,7 +4,7 @@
 //! constant use, the program leaves the lock alone for [`Pace::rest`], so that other processes get their turn.
 
 use super::group::{Group, locked};
-use super::session::{Hands, Session, Sessions};
+use super::session::{Session, Sessions};
 use ::workspace::Error;
 use ::workspace::ledger::line::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{self, NewEvent, Tail, Unfit, batch};
@@ -65,7 +65,7 @@ impl Appender {
     ///
     /// # Errors
     /// When they are not acknowledged. The error says whether they may be in the ledger all the same.
-    pub fn append(&self, sessions: &Hands, events: &[NewEvent]) -> Result<Range<u64>, Error> {
+    pub fn append(&self, sessions: &Sessions, events: &[NewEvent]) -> Result<Range<u64>, Error> {
         let call = Call { events: events.to_vec(), bytes: measure(events)? };
         let first = self.calls.join(call, || self.lead(sessions)).unwrap_or(Err(Error::Abandoned))?;
         Ok(first..first + events.len() as u64)
@@ -93,7 +93,7 @@ impl Appender {
     }
 
     /// Releases the lock and closes the files.
-    pub fn close(&self, sessions: &Hands) {
+    pub fn close(&self, sessions: &Sessions) {
         let mut writer = locked(&self.writer);
         writer.release_lock();
         let tail = writer.tail.take();

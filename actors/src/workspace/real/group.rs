@@ -98,7 +98,7 @@ impl<J, R> Waiting<J, R> {
     }
 }
 
-/// Hands the lead to the next waiting thread, even if the leader panics.
+/// Sessions the lead to the next waiting thread, even if the leader panics.
 struct Next<'g, J, R>(&'g Group<J, R>);
 
 impl<J, R> Drop for Next<'_, J, R> {

@@ -33,10 +33,8 @@ impl Session {
     }
 }
 
-pub use Hands as Sessions;
-
-/// The idle sessions of one workspace. Released signatures of `Appender` have this name for [`Sessions`].
-pub struct Hands {
+/// The idle sessions of one workspace.
+pub struct Sessions {
     /// The directory that contains the workspace's directory.
     parent: PathBuf,
     /// The paths of the workspace.
@@ -49,10 +47,10 @@ pub struct Hands {
     is_prepared: AtomicBool,
 }
 
-impl Hands {
+impl Sessions {
     /// Starts without any sessions.
-    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Hands {
-        Hands {
+    pub fn new(parent: &Path, paths: Paths, limits: Limits) -> Sessions {
+        Sessions {
             parent: parent.to_owned(),
             paths,
             limits,
@@ -118,7 +116,7 @@ impl Hands {
         done
     }
 
-    /// Like [`Hands::run`], for an operation that writes a draft of the saved file `name`.
+    /// Like [`Sessions::run`], for an operation that writes a draft of the saved file `name`.
     pub(crate) fn run_save<T>(
         &self,
         name: &str,

@@ -1,6 +1,6 @@
 //! The events that wake the holder and the watchdog: signals, and the lines of the pipe between them.
 
-use crate::internal::ignored_signals;
+use crate::cli::stop::ignored_signals;
 use rustix::process::Signal;
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;

@@ -182,12 +182,7 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
 
 /// Runs the command for a program that can tell whether a node may be taken away.
 pub fn main_with(catalog: &Catalog, check: RemovalCheck, args: &[OsString]) -> ExitCode {
-    main_by_intent(catalog, |_| check, args)
-}
-
-/// Runs the command for a program whose check depends on why the operator asks.
-pub fn main_by_intent(catalog: &Catalog, check_for: impl Fn(Intent) -> RemovalCheck, args: &[OsString]) -> ExitCode {
-    run(catalog, &check_for, None, args)
+    run(catalog, &|_| check, None, args)
 }
 
 /// Runs the command for a program whose check cordons nodes.

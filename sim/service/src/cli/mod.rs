@@ -13,17 +13,11 @@ mod top;
 pub use certs::{ABOUT as CERTS_ABOUT, main as certs};
 pub use check::{Intent, Removal, RemovalCheck};
 pub use cluster::{
-    ABOUT as CLUSTER_ABOUT, main as cluster, main_by_intent as cluster_by_intent, main_with as cluster_with,
+    ABOUT as CLUSTER_ABOUT, main as cluster, main_with as cluster_with, main_with_cordons as cluster_with_cordons,
 };
+pub use cordon::{Lift, Uncordon};
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
-
-/// What only Stormproof's own program needs.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::cluster::main_with_cordons as cluster;
-    pub use super::cordon::{Lift, Uncordon};
-}
 
 use crate::Catalog;
 use clap::Parser;

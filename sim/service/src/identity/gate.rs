@@ -213,11 +213,6 @@ impl Gate for NodeGate {
 
     fn admit(&self, peer: ProcessId, cookie: &[u8]) -> bool {
         let Some(peer) = self.peer(peer) else { return false };
-        if cookie.is_empty() {
-            // The peer has not been upgraded yet.
-            peer.rejected.store(false, Ordering::Relaxed);
-            return true;
-        }
         let Some(cookie) = stored::decode::<Cookie>(cookie) else { return false };
         cookie.node == peer.name && self.meet(&cookie) && !self.state().missed_restore()
     }

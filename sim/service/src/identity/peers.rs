@@ -35,7 +35,7 @@ pub(super) async fn running(
         let names = Arc::clone(&names);
         let ours = ours.clone();
         probes.spawn(async move {
-            let bytes = timeout(wait_max, prober.exchange_by_name(to, &names, ours)).await.ok()?.ok()?;
+            let bytes = timeout(wait_max, prober.exchange(to, &names, ours)).await.ok()?.ok()?;
             stored::decode::<Cookie>(&bytes).filter(|cookie| cookie.node == peer.name)
         });
     }

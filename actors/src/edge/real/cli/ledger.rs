@@ -2,8 +2,7 @@
 
 use super::{LedgerArgs, TrimArgs};
 use crate::edge::real::status::PRIMARY;
-use client::cli::{Common, Failure, bytes};
-use client::internal::{UNAVAILABLE, UNKNOWN};
+use client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
 use client::{AskError, Client};
 use contract::Duration;
 use contract::calls::Retry;
@@ -80,8 +79,7 @@ pub(super) async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
         Err(error) => Failure {
             code: if progress.is_some() || matches!(error, AskError::Unanswered(_)) { UNKNOWN } else { UNAVAILABLE },
             error: format!("the primary has not confirmed the trim: {error}"),
-            remedy: "repeat the command, which is safe; a primary of 0.1.1 or earlier needs an upgrade first"
-                .to_owned(),
+            remedy: "repeat the command, which is safe".to_owned(),
         },
     };
     if let Some(first) = progress {

@@ -78,7 +78,7 @@ struct PutArgs {
     records: client::cli::Records,
     /// Goes on after a failure that printed this token. Records that had arrived are not delivered again.
     #[arg(long, value_name = "TOKEN")]
-    retry: Option<client::internal::RetryToken>,
+    retry: Option<client::cli::RetryToken>,
     #[command(flatten)]
     common: Common,
 }

@@ -2,8 +2,7 @@
 
 use super::{PutArgs, connect};
 use crate::edge::real::{Client, Error};
-use client::cli::Failure;
-use client::internal::{Input, RetryToken, UNAVAILABLE, UNKNOWN};
+use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use serde_json::json;
 use std::collections::VecDeque;
 use std::process::ExitCode;

@@ -7,8 +7,7 @@ mod whole;
 
 use super::{Error, Graph};
 use clap::{Args, Subcommand};
-use client::cli::{Common, Failure, parse};
-use client::internal::{RetryToken, report};
+use client::cli::{Common, Failure, RetryToken, parse, report};
 use serde_json::json;
 use std::ffi::OsString;
 use std::path::PathBuf;

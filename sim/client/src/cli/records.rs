@@ -5,7 +5,6 @@ use input::{Error, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io::{self, BufRead, Read};
-use tokio::sync::mpsc::{self, Receiver};
 
 const STDIN: &str = "standard input";
 /// JSON spells a byte with up to six characters, and needs room for the other members.
@@ -49,25 +48,6 @@ struct Exported {
 type Sink<'s> = &'s mut dyn FnMut(u64, Vec<u8>) -> bool;
 
 impl Records {
-    pub(crate) fn exact(given: &[String]) -> Records {
-        Records { records: given.to_vec(), input: Some(Format::Bytes) }
-    }
-
-    /// The arguments or, without any, the lines of standard input, of which at most `window` are read ahead. An error ends
-    /// them; it says which line cannot be read, or is longer than `longest` bytes. With `json`, warnings are JSON.
-    pub fn read(&self, window: usize, longest: usize, json: bool) -> Receiver<io::Result<Vec<u8>>> {
-        let (sender, receiver) = mpsc::channel(window);
-        let records = self.clone();
-        // Reading may block for long, and connections must be served meanwhile.
-        std::thread::spawn(move || {
-            // The receiver is gone after a failure.
-            if let Err(error) = records.feed(longest, json, &mut |_, record| sender.blocking_send(Ok(record)).is_ok()) {
-                let _ = sender.blocking_send(Err(error.into()));
-            }
-        });
-        receiver
-    }
-
     pub(crate) fn are_arguments(&self) -> bool {
         !self.records.is_empty()
     }

@@ -1,5 +1,10 @@
 //! Shared parts of the services' commands: which cluster to ask, how to print results, and how to fail.
 
+mod records;
+mod resume;
+mod retry;
+pub mod stop;
+
 use crate::{Cluster, ClusterError};
 use clap::{Args, Subcommand};
 use contract::Duration;
@@ -10,12 +15,17 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tokio::sync::mpsc::Receiver;
 
-pub use crate::records::Records;
+pub use records::Records;
+pub use resume::{Input, report};
+pub use retry::RetryToken;
 
 /// The exit code for wrong usage, and for a cluster file that cannot be used.
 pub const USAGE: u8 = 2;
+/// The exit code of a request that has changed nothing, and can simply be repeated.
+pub const UNAVAILABLE: u8 = 3;
+/// The exit code of a request that may or may not take effect.
+pub const UNKNOWN: u8 = 4;
 
 /// The default of `territories` under `[settings.manager]`.
 const DEFAULT_TERRITORIES: u32 = 2;
@@ -220,12 +230,6 @@ pub fn parse<C: Subcommand>(
         output::track(error.print());
         output::finish(ExitCode::from(if error.use_stderr() { USAGE } else { 0 }))
     })
-}
-
-/// The records that a command is given: its arguments or, without any, the lines of the standard input. At most `window` of
-/// them are read ahead. An error ends them; it says which line cannot be read, or is longer than `longest` bytes.
-pub fn records(given: &[String], window: usize, longest: usize) -> Receiver<io::Result<Vec<u8>>> {
-    Records::exact(given).read(window, longest, false)
 }
 
 /// Prints a warning on standard error; with `json`, as `{ "warning": "..." }`.
