@@ -2,7 +2,7 @@
 //!
 //! It runs a node's store in the temporary directory, measures processor time, and fails if a figure exceeds its limit.
 
-use archive::internal::{Repair, check_chains, needs_tending, tend_briefly};
+use archive::Repair;
 use archive::planted::Planted;
 use archive::store::{Config, Store};
 use atproto::identity::key::SigningKey;
@@ -74,7 +74,7 @@ fn open(dir: &Path) -> Result<(Store, Local)> {
     let mut host = Local::open(dir, 256, Box::new(Silent))?;
     let config: Arc<Config> = Arc::new(component::config::defaults()?);
     let (mut store, _) = Store::open(&config, [1, 2], Planted::default(), &mut Disk::new(host.storage()))?;
-    check_chains(&mut store);
+    store.check_chains();
     Ok((store, host))
 }
 
@@ -150,8 +150,8 @@ fn take_commits(dir: &Path, key: &SigningKey) -> Result<()> {
         let messages = messages.collect::<Result<_>>()?;
         seconds -= processor_seconds()?;
         store.add(0, messages, disk)?;
-        while needs_tending(&store) {
-            tend_briefly(&mut store, disk)?;
+        while store.needs_tending() {
+            store.tend_briefly(disk)?;
         }
         seconds += processor_seconds()?;
     }
@@ -192,7 +192,7 @@ fn repair(key: &SigningKey) -> Result<f64> {
     let disk = &mut Disk::new(host.storage());
     while store.last() + LIVE_BATCH < COMMITS {
         store.add(0, live_batch(&store, key)?, disk)?;
-        tend_briefly(&mut store, disk)?;
+        store.tend_briefly(disk)?;
     }
     let did = did(0);
     let public = key.public().to_did_key();
@@ -214,7 +214,7 @@ fn repair(key: &SigningKey) -> Result<f64> {
             let batch = live_batch(&store, key)?;
             let start = processor_seconds()?;
             store.add(0, batch, disk)?;
-            tend_briefly(&mut store, disk)?;
+            store.tend_briefly(disk)?;
             if let Some(result) = running.step(&mut store, disk)? {
                 assert!(result?, "the stored records make up the signed tree");
                 // A node frees the rest of the repair in its last step.

@@ -14,27 +14,17 @@ const MODELLED: [&str; 2] = ["P57", "P59"];
 pub fn defects() -> Vec<DefectInfo> {
     let mut titles: Vec<Title> = [
         archive::planted::Defect::ALL,
-        archive::planted::backfill::Defect::ALL,
-        archive::planted::leaks::Defect::ALL,
-        archive::planted::repairs::Defect::ALL,
         atproto::planted::Defect::ALL,
-        atproto::planted::joining::Defect::ALL,
-        atproto::planted::trust::Defect::ALL,
         edge::planted::Defect::ALL,
-        edge::planted::storage::Defect::ALL,
-        edge::ledger::planted::Defect::ALL,
         edge::outbound::planted::Defect::ALL,
         workspace::planted::Defect::ALL,
-        workspace::planted::storage::Defect::ALL,
         consensus::planted::Defect::ALL,
-        consensus::planted::storage::Defect::ALL,
         dss::planted::Defect::ALL,
         component::admission::Defect::ALL,
         component::family::Defect::ALL,
         names::Defect::ALL,
         rls::planted::Defect::ALL,
         territory::planted::Defect::ALL,
-        territory::planted::storage::Defect::ALL,
     ]
     .concat();
     titles.retain(|defect| !MODELLED.contains(&defect.id));

@@ -4,8 +4,7 @@
 //! has sent again what came last.
 
 use crate::fact::{Fact, REPAIRED_TO, id};
-use crate::message::Read;
-use crate::paging;
+use crate::node::{Node, Timer};
 use crate::planted::Planted;
 use crate::rules;
 use crate::segment::Subject;
@@ -14,7 +13,7 @@ use atproto::message::{Batch, Subscribe};
 use atproto::stream::outlet::{ARCHIVE, batch_max};
 use atproto::stream::parts::Joiner;
 use atproto::wire::Frame;
-use component::{Ctx, Facts, Reply, Request, Service, To, once};
+use component::{Ctx, Facts, Reply, Service, To, once};
 use contract::mark::Meaning;
 use contract::{Blob, Duration, Halt, Time, mark};
 use journal::Failure;
@@ -30,19 +29,9 @@ component::config! {
     }
 }
 
-component::hears! {
-    /// Messages that a keeper receives.
-    pub enum Heard {
-        /// From the relay.
-        Batch(Reply<Subscribe>),
-        /// From readers.
-        Read(Request<Read>),
-    }
-}
-
-/// The keeper. The role `archive` runs it within a [`Node`](crate::node::Node).
+/// The part of a [`Node`] that follows the relay.
 #[derive(Clone, Debug)]
-pub struct Keeper {
+pub(crate) struct Keeper {
     config: Arc<Config>,
     connection: u64,
     joiner: Joiner,
@@ -52,41 +41,8 @@ pub struct Keeper {
     pub(crate) store: Store,
 }
 
-impl Service for Keeper {
-    type Config = Config;
-    type Heard = Heard;
-    /// Time to connect again after the relay has refused.
-    type Timer = ();
-
-    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Keeper::start(config, ctx)
-    }
-
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.handle(heard, ctx)
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.reconnect(ctx);
-        Ok(())
-    }
-}
-
-/// A service that runs a keeper.
-pub(crate) trait Keeping: Service<Heard: From<Reply<Subscribe>>> {
-    /// The timer at which it calls [`Keeper::reconnect`].
-    const RECONNECT: Self::Timer;
-    /// Whether it has a timer for further steps of maintenance. Otherwise each batch does all that is due.
-    const TENDS_IN_STEPS: bool;
-}
-
-impl Keeping for Keeper {
-    const RECONNECT: () = ();
-    const TENDS_IN_STEPS: bool = false;
-}
-
 impl Keeper {
-    pub(crate) fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, impl Keeping>) -> Result<Self, Halt> {
+    pub(crate) fn start(config: &Arc<Config>, ctx: &mut Ctx<'_, Node>) -> Result<Self, Halt> {
         let connection = ctx.random();
         let random = [ctx.random(), ctx.random()];
         let limits = store::Limits::of(ctx);
@@ -107,55 +63,38 @@ impl Keeper {
         Ok(keeper)
     }
 
-    pub(crate) fn handle(&mut self, heard: Heard, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
-        match heard {
-            Heard::Batch(answer) => self.on_batch(answer, ctx),
-            Heard::Read(_) if self.store.is_behind() => {
-                // The reader repeats its request.
-                ctx.mark(mark!("archive.behind"));
-                Ok(())
-            }
-            Heard::Read(Request { call, question }) => {
-                let shown = paging::read(&mut self.store, &question, ctx.message_bytes_max(), &mut ctx.disk())?;
-                call.reply(shown, ctx);
-                Ok(())
-            }
-        }
-    }
-
-    pub(crate) fn reconnect(&mut self, ctx: &mut Ctx<'_, impl Keeping>) {
+    pub(crate) fn reconnect(&mut self, ctx: &mut Ctx<'_, Node>) {
         self.connection = ctx.random();
         self.subscribe(ctx);
     }
 
-    fn set_following(&mut self, is_following: bool, ctx: &mut Ctx<'_, impl Keeping>) {
+    fn set_following(&mut self, is_following: bool, ctx: &mut Ctx<'_, Node>) {
         if std::mem::replace(&mut self.is_following, is_following) != is_following {
             ctx.mark(if is_following { mark!("archive.following") } else { mark!("archive.disconnected") });
         }
     }
 
-    fn subscribe(&self, ctx: &mut Ctx<'_, impl Keeping>) {
+    fn subscribe(&self, ctx: &mut Ctx<'_, Node>) {
         let cursor = Some(self.joiner.cursor(self.store.cursor()));
         let request = Subscribe { server: ARCHIVE.to_owned(), connection: self.connection, cursor };
         ctx.request(self.config.relay, request, once(self.config.patience));
     }
 
     /// Sealing cuts the log, after which a restart cannot report its messages. So the caller reports them first.
-    pub(crate) fn tend<S: Keeping>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
-        let tend = if S::TENDS_IN_STEPS { Store::tend_briefly } else { Store::tend };
-        let news = tend(&mut self.store, &mut ctx.disk())?;
+    pub(crate) fn tend(&mut self, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+        let news = self.store.tend_briefly(&mut ctx.disk())?;
         report(&news, ctx);
         Ok(())
     }
 
-    pub(crate) fn add_repair(&mut self, message: Blob, ctx: &mut Ctx<'_, impl Keeping>) -> Result<(), Halt> {
+    pub(crate) fn add_repair(&mut self, message: Blob, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         let time_us = u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0);
         report(&self.store.add_repair(time_us, message, &mut ctx.disk())?, ctx);
         Ok(())
     }
 
     /// A relay sends no `OutdatedCursor` to a reader without a cursor. This is no alarm: an archive may join at any time.
-    fn report_late_start(&self, messages: &[Blob], ctx: &mut Ctx<'_, impl Keeping>) {
+    fn report_late_start(&self, messages: &[Blob], ctx: &mut Ctx<'_, Node>) {
         if self.store.cursor() == 0
             && let Some(first) = messages.iter().find_map(|message| Frame::decode(message).ok()?.seq())
             && first > 1
@@ -165,10 +104,10 @@ impl Keeper {
         }
     }
 
-    fn on_batch<S: Keeping>(
+    pub(crate) fn on_batch(
         &mut self,
         Reply { question, answer, .. }: Reply<Subscribe>,
-        ctx: &mut Ctx<'_, S>,
+        ctx: &mut Ctx<'_, Node>,
     ) -> Result<(), Halt> {
         let Some(batch) = answer.filter(|_| question.connection == self.connection) else {
             self.set_following(false, ctx);
@@ -215,7 +154,7 @@ impl Keeper {
         }
         self.tend(ctx)?;
         if is_refused {
-            ctx.set_timer(S::RECONNECT, self.config.patience);
+            ctx.set_timer(Timer::Reconnect, self.config.patience);
         } else {
             self.subscribe(ctx);
         }

@@ -1,10 +1,9 @@
-//! The process of the role `archive`: a [`Keeper`] that also serves long replies, erases deleted records, and repairs accounts.
+//! The process of the role `archive`: it follows the relay, serves readers, erases deleted records, and repairs accounts.
 
 use crate::inspect;
-use crate::keeper::{self, Keeper, Keeping};
+use crate::keeper::{self, Keeper};
 use crate::message::Read;
 use crate::paging::{self, Fetch};
-use crate::planted::leaks;
 use crate::repair::{self, Repairs};
 use crate::replay;
 use atproto::message::{Replay, Repos, Resolve, Subscribe};
@@ -26,13 +25,12 @@ component::config! {
         keeper: Arc<keeper::Config> = part(),
         erase_every: Duration = millis(86_400_000, 1_000..=2_592_000_000, "time between two erasures of all deleted records from the disk"),
         inspect_files: bool = flag(false, "for the oracle `erasure`: report the records in all files after each erasure"),
-        leaks: leaks::Planted = planted(),
+        repairs: Arc<repair::Config> = part(),
     }
 }
 
 component::hears! {
     /// Messages that an archive node receives.
-    #[non_exhaustive]
     pub enum Heard {
         /// From the relay.
         Batch(Reply<Subscribe>),
@@ -51,7 +49,6 @@ component::hears! {
 
 /// The timers of an archive node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Timer {
     /// Connect again after the relay has refused.
     Reconnect,
@@ -63,18 +60,14 @@ pub enum Timer {
     Work,
 }
 
-/// An archive node without repairs.
+/// An archive node.
 #[derive(Clone, Debug)]
 pub struct Node {
     config: Arc<Config>,
     keeper: Keeper,
+    repairs: Repairs,
     /// The last erasure that this process has reported.
     reported: u64,
-}
-
-impl Keeping for Node {
-    const RECONNECT: Timer = Timer::Reconnect;
-    const TENDS_IN_STEPS: bool = true;
 }
 
 impl Service for Node {
@@ -88,36 +81,45 @@ impl Service for Node {
         }
         ctx.set_timer(Timer::Erase, PAUSE);
         let mut keeper = Keeper::start(&config.keeper, ctx)?;
-        keeper.store.leaks = config.leaks;
-        let node = Node { config: Arc::clone(config), keeper, reported: 0 };
+        let repairs = Repairs::new(&config.repairs, &mut keeper);
+        let node = Node { config: Arc::clone(config), keeper, repairs, reported: 0 };
         node.schedule_work(false, ctx);
         Ok(node)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let limit = ctx.message_bytes_max();
+        let store = &mut self.keeper.store;
         match heard {
-            Heard::Batch(answer) => self.keeper.handle(answer.into(), ctx)?,
-            Heard::Read(ask) => self.keeper.handle(ask.into(), ctx)?,
-            Heard::Repos(_) | Heard::Resolved(_) => {}
+            Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
+                self.repairs.on_chunk(reply, store, ctx)?
+            }
+            Heard::Batch(reply) => self.keeper.on_batch(reply, ctx)?,
+            Heard::Repos(reply) => self.repairs.on_page(reply, &mut self.keeper, ctx)?,
+            Heard::Resolved(reply) => self.repairs.on_home(reply, store, ctx)?,
             // Readers ask again.
-            _ if self.keeper.store.is_behind() => ctx.mark(mark!("archive.behind")),
+            _ if store.is_behind() => ctx.mark(mark!("archive.behind")),
+            Heard::Read(Request { call, question }) => {
+                call.reply(paging::read(store, &question, limit, &mut ctx.disk())?, ctx);
+            }
             Heard::Replay(Request { call, question }) => {
                 let count = contract::limit!(ctx, replay::PAGE, 2);
-                call.reply(replay::page(&mut self.keeper.store, &question, count, limit, &mut ctx.disk())?, ctx);
+                call.reply(replay::page(store, &question, count, limit, &mut ctx.disk())?, ctx);
             }
             Heard::Fetch(Request { call, question }) => {
-                call.reply(paging::fetch(&mut self.keeper.store, &question, limit, &mut ctx.disk())?, ctx);
+                call.reply(paging::fetch(store, &question, limit, &mut ctx.disk())?, ctx);
             }
         }
         self.schedule_work(false, ctx);
+        self.continue_repairs(ctx);
         Ok(())
     }
 
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Reconnect => self.keeper.reconnect(ctx),
-            Timer::Repair => {}
+            Timer::Repair => self.repairs.step(&mut self.keeper, ctx)?,
+            Timer::Work if self.is_turn_of_repairs() => self.repairs.work(&mut self.keeper, ctx)?,
             Timer::Work => self.keeper.tend(ctx)?,
             Timer::Erase => {
                 if !self.keeper.store.is_behind() {
@@ -128,11 +130,32 @@ impl Service for Node {
             }
         }
         self.schedule_work(false, ctx);
+        if matches!(timer, Timer::Repair | Timer::Work) {
+            self.continue_repairs(ctx);
+        }
         Ok(())
     }
 }
 
 impl Node {
+    fn is_turn_of_repairs(&self) -> bool {
+        let store = &self.keeper.store;
+        store.admits_repairs() && !store.is_behind() && self.repairs.is_busy(store)
+    }
+
+    /// Fills the places for fetches, and sets the timers that the repairs need.
+    fn continue_repairs(&mut self, ctx: &mut Ctx<'_, Node>) {
+        let store = &self.keeper.store;
+        if store.is_behind() {
+            return;
+        }
+        self.repairs.start_fetches(store, ctx);
+        if self.repairs.has_work(store) && !ctx.timer_is_set(Timer::Repair) {
+            ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
+        }
+        self.schedule_work(self.repairs.is_busy(store), ctx);
+    }
+
     /// Repairs and maintenance share one timer, so that the stream never waits for a step of each.
     fn schedule_work(&self, is_repairing: bool, ctx: &mut Ctx<'_, Self>) {
         if (is_repairing || self.keeper.store.needs_tending()) && !ctx.timer_is_set(Timer::Work) {
@@ -153,77 +176,5 @@ impl Node {
             }
         }
         Ok(())
-    }
-}
-
-component::config! {
-    pub(crate) struct RepairingConfig {
-        node: Arc<Config> = part(),
-        repairs: Arc<repair::Config> = part(),
-    }
-}
-
-/// The actor of the role `archive`. It has a type of its own, because programs construct [`Config`].
-#[derive(Clone, Debug)]
-pub(crate) struct RepairingNode {
-    node: Node,
-    repairs: Repairs,
-}
-
-impl Service for RepairingNode {
-    type Config = RepairingConfig;
-    type Heard = Heard;
-    type Timer = Timer;
-
-    fn boot(config: &Arc<RepairingConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut node = Node::boot(&config.node, &mut ctx.lend())?;
-        Ok(RepairingNode { repairs: Repairs::new(&config.repairs, &mut node.keeper), node })
-    }
-
-    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let keeper = &mut self.node.keeper;
-        let ctx = &mut ctx.lend();
-        match heard {
-            Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
-                self.repairs.on_chunk(reply, &mut keeper.store, ctx)?;
-            }
-            Heard::Repos(reply) => self.repairs.on_page(reply, keeper, ctx)?,
-            Heard::Resolved(reply) => self.repairs.on_home(reply, &mut keeper.store, ctx)?,
-            heard => self.node.hear(heard, ctx)?,
-        }
-        self.continue_repairs(ctx);
-        Ok(())
-    }
-
-    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let ctx = &mut ctx.lend();
-        match timer {
-            Timer::Repair => self.repairs.step(&mut self.node.keeper, ctx)?,
-            Timer::Work if self.is_turn_of_repairs() => self.repairs.work(&mut self.node.keeper, ctx)?,
-            Timer::Work => self.node.wake(timer, ctx)?,
-            timer => return self.node.wake(timer, ctx),
-        }
-        self.continue_repairs(ctx);
-        Ok(())
-    }
-}
-
-impl RepairingNode {
-    fn is_turn_of_repairs(&self) -> bool {
-        let store = &self.node.keeper.store;
-        store.admits_repairs() && !store.is_behind() && self.repairs.is_busy(store)
-    }
-
-    /// Fills the places for fetches, and sets the timers that the repairs need.
-    fn continue_repairs(&mut self, ctx: &mut Ctx<'_, Node>) {
-        let store = &self.node.keeper.store;
-        if store.is_behind() {
-            return;
-        }
-        self.repairs.start_fetches(store, ctx);
-        if self.repairs.has_work(store) && !ctx.timer_is_set(Timer::Repair) {
-            ctx.set_timer(Timer::Repair, REPAIR_PAUSE);
-        }
-        self.node.schedule_work(self.repairs.is_busy(store), ctx);
     }
 }

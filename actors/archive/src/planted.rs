@@ -7,6 +7,10 @@ component::defects! {
     P57 PublishesIncomplete = "an identity is published before it is complete",
     P58 StaleClusterCache = "a cluster that was compressed again is kept under the segment alone, whatever is deleted later",
     P59 RacyDeletion = "a deletion reads a word, changes it and writes it back, so that two at once may lose one",
+    P81 ProofOfDeleted = "a proof is served although its message has a deleted record",
+    P205 IgnoresBrokenChains = "the archive does not repair an account whose commit does not follow from the last one",
+    P206 NoSurvey = "the archive does not look for the accounts that changed while it was away",
+    P213 EvictsUrgentMarks = "when the backfill is crowded, a failed fetch costs even an urgent repair its mark",
 }
 
 /// Sorts leaves by their places in the file; `index` follows its leaf.
@@ -15,26 +19,4 @@ pub(crate) fn sort_as_in_file<L: Copy, P: Copy + Ord>(leaves: &mut Vec<L>, index
     order.sort_by_key(|leaf| places[*leaf]);
     *leaves = order.iter().map(|leaf| leaves[*leaf]).collect();
     *index = order.iter().position(|leaf| leaf == index).unwrap_or_default();
-}
-
-/// Defects that let deleted records out. They have a list of their own, because programs may match all of [`Defect`].
-pub mod leaks {
-    component::defects! {
-        P81 ProofOfDeleted = "a proof is served although its message has a deleted record",
-    }
-}
-
-/// Defects that leave an account out of step.
-pub mod repairs {
-    component::defects! {
-        P205 IgnoresBrokenChains = "the archive does not repair an account whose commit does not follow from the last one",
-        P206 NoSurvey = "the archive does not look for the accounts that changed while it was away",
-    }
-}
-
-/// Defects of the backfill.
-pub mod backfill {
-    component::defects! {
-        P213 EvictsUrgentMarks = "when the backfill is crowded, a failed fetch costs even an urgent repair its mark",
-    }
 }

@@ -5,7 +5,7 @@
 
 mod sightings;
 
-use crate::audit::internal::{Event, FollowEvents, Kind, microseconds};
+use crate::audit::events::{Event, FollowEvents, Kind, microseconds};
 use crate::fact::{Fact, id};
 use crate::message::{Crawl, Follow, Hosts, Resolve, Subscribe, Verify};
 use crate::stream::guard::{self, Guard};
@@ -30,6 +30,7 @@ component::config! {
         intake: Arc<intake::Config> = part(),
         guard: Arc<guard::Config> = part(),
         sightings: usize = count(100_000, 10..=10_000_000, "commits that the mesh keeps for the audit"),
+        audits: usize = nodes_of("audit"),
     }
 }
 
@@ -40,6 +41,8 @@ component::hears! {
         Crawl(Request<Crawl>),
         /// From readers.
         Follow(Request<Follow>),
+        /// From the audit.
+        FollowEvents(Request<FollowEvents>),
         /// A request for the followed servers.
         Hosts(Request<Hosts>),
         /// From servers.
@@ -99,7 +102,40 @@ impl Service for Mesh {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Mesh::start(config, Sightings::default(), ctx)
+        let mut entries = Vec::new();
+        let log = Log::open("mesh.log", ctx, |entry| entries.push(entry))?;
+        let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
+        intake.attach(ctx)?;
+        let first = log.start();
+        let mut mesh = Mesh {
+            config: Arc::clone(config),
+            log,
+            intake,
+            watchdog: Watchdog::default(),
+            unwritten: VecDeque::new(),
+            sightings: if config.audits > 0 { Sightings::for_audit() } else { Sightings::default() },
+        };
+        for (number, entry) in (first..).zip(entries) {
+            match &entry {
+                Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
+                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
+                    mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
+                }
+                Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
+            }
+            if let Entry::Framed { server, did, origin: Origin::Dated(time), .. } = &entry {
+                mesh.intake.replay_date(number, server, did, *time);
+            }
+            mesh.add_sighting(number, entry, ctx);
+        }
+        mesh.intake.trim(mesh.log.next() - 1, ctx)?;
+        // The others follow when the crawler names them again.
+        let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
+        for server in &known {
+            mesh.intake.open(server, ctx);
+        }
+        mesh.watchdog.progress(ctx);
+        Ok(mesh)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -119,6 +155,10 @@ impl Service for Mesh {
             }
             Heard::Follow(Request { call, question }) => {
                 self.sightings.serve(Reader::Commits(call), question.after, ctx);
+                return Ok(());
+            }
+            Heard::FollowEvents(request) => {
+                self.sightings.follow(&request, self.log.next() - 1, ctx);
                 return Ok(());
             }
             Heard::Hosts(Request { call, question }) => {
@@ -163,43 +203,6 @@ impl Service for Mesh {
 }
 
 impl Mesh {
-    fn start(config: &Arc<Config>, sightings: Sightings, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut entries = Vec::new();
-        let log = Log::open("mesh.log", ctx, |entry| entries.push(entry))?;
-        let mut intake = Intake::new("mesh", &config.intake, Some(Guard::new(&config.guard)), None).overtaking();
-        intake.attach(ctx)?;
-        let first = log.start();
-        let mut mesh = Mesh {
-            config: Arc::clone(config),
-            log,
-            intake,
-            watchdog: Watchdog::default(),
-            unwritten: VecDeque::new(),
-            sightings,
-        };
-        for (number, entry) in (first..).zip(entries) {
-            match &entry {
-                Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
-                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
-                    mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
-                }
-                Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
-            }
-            if let Entry::Framed { server, did, origin: Origin::Dated(time), .. } = &entry {
-                mesh.intake.replay_date(number, server, did, *time);
-            }
-            mesh.add_sighting(number, entry, ctx);
-        }
-        mesh.intake.trim(mesh.log.next() - 1, ctx)?;
-        // The others follow when the crawler names them again.
-        let known: Vec<String> = mesh.intake.servers().map(str::to_owned).collect();
-        for server in &known {
-            mesh.intake.open(server, ctx);
-        }
-        mesh.watchdog.progress(ctx);
-        Ok(mesh)
-    }
-
     fn origin(&mut self, server: u32, message: &[u8]) -> Origin {
         match Frame::decode(message) {
             Ok(Frame::Commit(_)) => Origin::Commit,
@@ -245,60 +248,5 @@ impl Mesh {
             self.log.cut_before(oldest, &mut ctx.disk())?;
         }
         self.intake.trim(next - 1, ctx)
-    }
-}
-
-component::config! {
-    pub(crate) struct ConfigV2 {
-        mesh: Arc<Config> = part(),
-        audits: usize = nodes_of("audit"),
-    }
-}
-
-component::hears! {
-    /// [`Heard`], and the request that only the audit sends.
-    pub(crate) enum Input {
-        Crawl(Request<Crawl>),
-        Follow(Request<Follow>),
-        Hosts(Request<Hosts>),
-        Batch(Reply<Subscribe>),
-        Resolved(Reply<Resolve>),
-        Verified(Reply<Verify>),
-        FollowEvents(Request<FollowEvents>),
-    }
-}
-
-/// A mesh that also reports `#account` and `#identity` events, for which the released [`Heard`] has no request.
-#[derive(Clone, Debug)]
-pub(crate) struct MeshV2(Mesh);
-
-impl Service for MeshV2 {
-    type Config = ConfigV2;
-    type Heard = Input;
-    type Timer = ();
-
-    fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let sightings = if config.audits > 0 { Sightings::for_audit() } else { Sightings::default() };
-        Mesh::start(&config.mesh, sightings, &mut ctx.lend()).map(MeshV2)
-    }
-
-    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let heard = match input {
-            Input::Crawl(message) => Heard::Crawl(message),
-            Input::Follow(message) => Heard::Follow(message),
-            Input::Hosts(message) => Heard::Hosts(message),
-            Input::Batch(message) => Heard::Batch(message),
-            Input::Resolved(message) => Heard::Resolved(message),
-            Input::Verified(message) => Heard::Verified(message),
-            Input::FollowEvents(request) => {
-                self.0.sightings.follow(&request, self.0.log.next() - 1, ctx);
-                return Ok(());
-            }
-        };
-        self.0.hear(heard, &mut ctx.lend())
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake((), &mut ctx.lend())
     }
 }

@@ -11,11 +11,12 @@ mod entry;
 mod tests;
 mod window;
 
-use crate::audit::internal::{Introduction, WasRefused, microseconds};
+use crate::audit::Introduction;
+use crate::audit::events::{WasRefused, microseconds};
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
 use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
-use crate::planted::trust;
+use crate::planted::Defect;
 use crate::repair::ChunkRequest;
 use crate::stream::intake::{self, Arrival, Intake, New, What};
 use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED};
@@ -45,6 +46,7 @@ component::config! {
         server_accounts: u64 = count(100, 1..=100_000_000, "accounts of each server whose events are passed on"),
         taken_down: u64 = count(0, 0..=1_000, "accounts out of a thousand that the relay has taken down"),
         hidden: u64 = count(0, 0..=1_000, "commits out of a thousand that the relay hides without saying so"),
+        archive_outage: Duration = millis(window::ARCHIVE_OUTAGE_MS, 4_000..=2_592_000_000, "time for which events beyond the window are kept for an archive that is away"),
     }
 }
 
@@ -55,6 +57,8 @@ component::hears! {
         Subscribe(Request<Subscribe>),
         /// From the audit, about a missing commit.
         Standing(Request<message::Ask>),
+        /// From the audit, about a missing event.
+        WasRefused(Request<WasRefused>),
         /// From servers that want to be followed.
         Crawl(Request<Crawl>),
         /// A request for the followed servers.
@@ -102,7 +106,7 @@ impl Service for Relay {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let window = Window::open(&config.outlet, ctx, |entry| entries.push(entry))?;
+        let window = Window::open(&config.outlet, config.archive_outage, ctx, |entry| entries.push(entry))?;
         let mut servers = Vec::new();
         let named = Log::open("relay.servers", ctx, |server| servers.push(server))?;
         let intake = Intake::new("relay", &config.intake, None, Some(Arc::clone(&config.limits))).overtaking();
@@ -138,6 +142,7 @@ impl Service for Relay {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let arrival = match heard {
+            Heard::WasRefused(request) => return self.on_was_refused(request, ctx),
             Heard::Subscribe(ask) => {
                 match self.introduction.reply(&ask.question) {
                     Some(name) => ask.call.reply(name, ctx),
@@ -206,72 +211,18 @@ impl Service for Relay {
     }
 }
 
-component::config! {
-    pub(crate) struct ConfigV2 {
-        relay: Arc<Config> = part(),
-        archive_outage: Duration = millis(window::ARCHIVE_OUTAGE_MS, 4_000..=2_592_000_000, "time for which events beyond the window are kept for an archive that is away"),
-    }
-}
-
-component::hears! {
-    /// [`Heard`], and the request that only the audit sends.
-    pub(crate) enum Input {
-        Subscribe(Request<Subscribe>),
-        Standing(Request<message::Ask>),
-        Crawl(Request<Crawl>),
-        Hosts(Request<Hosts>),
-        Repos(Request<Repos>),
-        Batch(Reply<Subscribe>),
-        Resolved(Reply<Resolve>),
-        Verified(Reply<Verify>),
-        WasRefused(Request<WasRefused>),
-    }
-}
-
-/// A relay with the settings and requests that the released [`Config`] and [`Heard`] cannot take.
-#[derive(Clone, Debug)]
-pub(crate) struct RelayV2(Relay);
-
-impl Service for RelayV2 {
-    type Config = ConfigV2;
-    type Heard = Input;
-    type Timer = Timer;
-
-    fn boot(config: &Arc<ConfigV2>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut relay = Relay::boot(&config.relay, &mut ctx.lend())?;
-        relay.window.archive_outage = config.archive_outage;
-        Ok(RelayV2(relay))
-    }
-
-    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let heard = match input {
-            Input::Subscribe(message) => Heard::Subscribe(message),
-            Input::Standing(message) => Heard::Standing(message),
-            Input::Crawl(message) => Heard::Crawl(message),
-            Input::Hosts(message) => Heard::Hosts(message),
-            Input::Repos(message) => Heard::Repos(message),
-            Input::Batch(message) => Heard::Batch(message),
-            Input::Resolved(message) => Heard::Resolved(message),
-            Input::Verified(message) => Heard::Verified(message),
-            Input::WasRefused(Request { call, question: WasRefused { server, seq } }) => {
-                self.0.write_all(&mut ctx.lend())?;
-                let was_refused = self.0.intake.may_have_refused(&server, seq);
-                if was_refused {
-                    ctx.mark(mark!("relay.refusal_admitted", server = server, seq = seq));
-                }
-                call.reply(was_refused, ctx);
-                return Ok(());
-            }
-        };
-        self.0.hear(heard, &mut ctx.lend())
-    }
-
-    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake(timer, &mut ctx.lend())
-    }
-}
-
 impl Relay {
+    fn on_was_refused(&mut self, request: Request<WasRefused>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let Request { call, question: WasRefused { server, seq } } = request;
+        self.write_all(ctx)?;
+        let was_refused = self.intake.may_have_refused(&server, seq);
+        if was_refused {
+            ctx.mark(mark!("relay.refusal_admitted", server = server, seq = seq));
+        }
+        call.reply(was_refused, ctx);
+        Ok(())
+    }
+
     /// Takes in an event, and everything after it that is ready.
     fn take(&mut self, mut arrival: Option<Arrival>, ctx: &mut Ctx<'_, Self>) {
         while let Some(next) = arrival {
@@ -418,7 +369,7 @@ impl Relay {
 
     /// The event with the relay's number.
     fn event(&self, Arrival { server: (server, number), did, what, message }: Arrival, seq: u64) -> Event {
-        let message = if self.config.intake.planted.trust.has(trust::Defect::KeepsCarriedRecords) {
+        let message = if self.config.intake.planted.has(Defect::KeepsCarriedRecords) {
             message
         } else {
             without_carried_records(message)

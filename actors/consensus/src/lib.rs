@@ -1,6 +1,5 @@
 //! Raft, its append process, and the Routing Coordination Service built on them.
 
-mod compat;
 mod fact;
 pub mod member;
 pub mod metrics;
@@ -12,8 +11,6 @@ pub mod roles;
 pub mod testing;
 pub mod wal;
 
-#[doc(hidden)]
-pub use compat::{exam, files, judges, workload};
 pub use metrics::METRICS;
 pub use roles::roles;
 pub use testing::oracles::oracles;

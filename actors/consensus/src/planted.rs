@@ -11,14 +11,8 @@ component::defects! {
     P35 ExpiresRenewedLease = "the end of a lease is applied without looking whether it was renewed since",
     P67 VoteBeforeSync = "a vote is answered before it is durable",
     P68 OldAnswersConfirmReads = "answers to an earlier leadership of a member confirm the reads of its next one",
-}
-
-/// Defects that only operations reveal. They have a list of their own, because programs may match all of [`Defect`].
-pub mod storage {
-    component::defects! {
-        P90 LateChange = "a late copy of a membership change takes effect",
-        P91 IgnoresFreeSpace = "members fill their disks, and keep no room for the snapshot that would free them",
-    }
+    P90 LateChange = "a late copy of a membership change takes effect",
+    P91 IgnoresFreeSpace = "members fill their disks, and keep no room for the snapshot that would free them",
 }
 
 /// The end of a lease by the holder's wall clock, which may jump.

@@ -8,16 +8,16 @@ pub fn roles() -> Vec<Role> {
 }
 
 mod systems {
-    use crate::{buffer::EdgeBuffer, ledger::Primary, uplink::Uplink, worker::Worker};
+    use crate::{buffer::Buffer, ledger::Ledger, uplink::Uplink, worker::Worker};
 
     component::roles! {
         system "edge": "an edge node: takes custody of records and delivers them to the primary through an intermittent uplink" {
-            "buffer" => EdgeBuffer,
+            "buffer" => Buffer,
             "uplink" => Uplink,
             "worker"[workers = count(2, 1..=4, "recovery workers")] => Worker,
         }
         system "primary": "the primary: an append-only ledger that keeps each record once" only 1 node, {
-            "ledger" => Primary,
+            "ledger" => Ledger,
         }
     }
 }

@@ -9,8 +9,8 @@ use contract::mark::Meaning;
 use contract::plan::Directory;
 use contract::{Halt, mark};
 use edge::cursor::{Cursor, Follow, Followed};
-use edge::message::{Record, Rows, Scan};
-use edge::planted::storage::{Defect, Planted};
+use edge::message::Record;
+use edge::planted::Defect;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use territory::event::{Change, Edit, Weight};
@@ -25,33 +25,16 @@ const FIRST_NAMED: u32 = 1 << 31;
 const REMEDY: &str = "the primary's ledger is new or was restored. Bring the old one back, or restore the whole cluster. \
     `stormproof cluster replace intake-0` goes on with the present ledger";
 
-component::config! {
-    /// Configuration of an intake node.
-    pub(crate) struct NodeConfig {
-        intake: Arc<Config> = part(),
-        planted: Planted = planted(),
-    }
-}
-
 component::hears! {
     /// Replies from the ledger and from the hosts.
-    pub(crate) enum Input {
-        Rows(component::Reply<Scan>),
+    pub enum Heard {
+        /// From hosts, about a note of format 1.
         Reply(component::Reply<Request>),
+        /// From the ledger.
         Followed(component::Reply<Follow>),
+        /// From hosts.
         Fed(component::Reply<Feed>),
     }
-}
-
-/// Which requests an intake asks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    /// [`Follow`] and [`Feed`].
-    Current,
-    /// [`Scan`] and [`Request`], as in 0.1.0.
-    Released,
-    /// A planted defect: the same, but it drops a record whose outcome is unknown.
-    GivesUp,
 }
 
 /// A record that was read from the ledger.
@@ -62,16 +45,14 @@ struct Row {
     edge: Edge,
 }
 
+/// The intake's process.
 #[derive(Clone, Debug)]
-pub(crate) struct Feeder {
+pub struct Intake {
     config: Arc<Config>,
-    protocol: Protocol,
     notes: Notes,
     /// Whether the hosts may lack the positions of records that 0.1.0 sent.
     needs_backfill: bool,
     backfill: Option<Backfill>,
-    /// A reply to [`Scan`] that waits for the cursor's probe.
-    unchecked: Option<Rows>,
     /// The position behind the last record that was read.
     cursor: Cursor,
     rows: VecDeque<Row>,
@@ -82,53 +63,17 @@ pub(crate) struct Feeder {
     backoff: Backoff,
 }
 
-impl Service for Feeder {
-    type Config = NodeConfig;
-    type Heard = Input;
+impl Service for Intake {
+    type Config = Config;
+    type Heard = Heard;
     /// Time to look for new records, or to note one once more.
     type Timer = ();
 
-    fn boot(config: &Arc<NodeConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let protocol = if config.planted.has(Defect::IntakeGivesUp) { Protocol::GivesUp } else { Protocol::Current };
-        Feeder::start(&config.intake, protocol, ctx)
-    }
-
-    fn hear(&mut self, input: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match input {
-            Input::Rows(ended) => {
-                self.backoff.observe(&ended, ctx.now());
-                self.on_scanned(ended.answer, ctx)
-            }
-            Input::Followed(ended) => {
-                self.backoff.observe(&ended, ctx.now());
-                if self.backfill.is_some() {
-                    return self.on_old_page(ended.answer, ctx);
-                }
-                self.on_page(ended.answer, ctx)
-            }
-            Input::Reply(component::Reply { question, answer, to, .. }) => {
-                self.on_reply(question.subgraph, to, answer, ctx)
-            }
-            Input::Fed(component::Reply { question, answer, to, .. }) => {
-                self.on_reply(question.subgraph, to, answer, ctx)
-            }
-        }
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.advance(ctx)
-    }
-}
-
-impl Feeder {
-    pub(crate) fn start(config: &Arc<Config>, protocol: Protocol, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let (notes, last) = Notes::open(ctx)?;
         check_subgraphs(config.subgraphs, last.is_some(), ctx)?;
         let is_old = last.is_some_and(|note| matches!(note.dedup, Dedup::Since(_)));
         let sending = match last {
-            Some(_) if !is_old && protocol != Protocol::Current => {
-                return Err(Halt::new("this disk needs the intake of `intake::roles`: run that instead of `Intake`"));
-            }
             Some(note) if is_old && ctx.disk().exists(&note.settled_file())? => None,
             last => last,
         };
@@ -137,13 +82,11 @@ impl Feeder {
             // The previous start may have ended between the note and its mark.
             ctx.emit(note.sent());
         }
-        let mut feeder = Feeder {
+        let mut feeder = Intake {
             config: Arc::clone(config),
-            protocol,
             notes,
-            needs_backfill: is_old && protocol == Protocol::Current,
+            needs_backfill: is_old && !config.planted.has(Defect::IntakeGivesUp),
             backfill: None,
-            unchecked: None,
             cursor: last.map_or(Cursor::START, |note| note.cursor),
             rows: VecDeque::new(),
             sending,
@@ -155,6 +98,30 @@ impl Feeder {
         Ok(feeder)
     }
 
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Followed(ended) => {
+                self.backoff.observe(&ended, ctx.now());
+                if self.backfill.is_some() {
+                    return self.on_old_page(ended.answer, ctx);
+                }
+                self.on_page(ended.answer, ctx)
+            }
+            Heard::Reply(component::Reply { question, answer, to, .. }) => {
+                self.on_reply(question.subgraph, to, answer, ctx)
+            }
+            Heard::Fed(component::Reply { question, answer, to, .. }) => {
+                self.on_reply(question.subgraph, to, answer, ctx)
+            }
+        }
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.advance(ctx)
+    }
+}
+
+impl Intake {
     /// Sends what is noted, or notes the next record, or reads more records.
     fn advance(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(note) = self.sending {
@@ -170,7 +137,7 @@ impl Feeder {
                 self.read(self.cursor, ctx);
             }
         } else if let Some(row) = self.rows.front() {
-            if self.protocol == Protocol::Current {
+            if !self.config.planted.has(Defect::IntakeGivesUp) {
                 return self.note(Dedup::Source(row.timeline), ctx);
             }
             let subgraph = subgraph_of(row.edge.from, self.config.subgraphs);
@@ -183,29 +150,8 @@ impl Feeder {
 
     fn read(&mut self, cursor: Cursor, ctx: &mut Ctx<'_, Self>) {
         let limit = if ctx.choose("intake.short_page") { 1 } else { LIMIT };
-        let ledger = self.config.ledger;
         let retry = self.backoff.retry(self.config.retry, ctx.now());
-        match self.protocol {
-            Protocol::Current => ctx.request(Directory::known(ledger.process()), Follow::new(cursor, limit), retry),
-            _ if self.unchecked.is_some() => ctx.request(ledger, cursor.probe(), retry),
-            _ => ctx.request(ledger, Scan { from: cursor.lsn.saturating_add(1), limit }, retry),
-        };
-    }
-
-    /// Pages and probes alternate.
-    fn on_scanned(&mut self, answer: Option<Rows>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let followed = match (self.unchecked.take(), answer) {
-            (_, None) => None,
-            (None, page) => {
-                self.unchecked = page;
-                return self.advance(ctx);
-            }
-            (Some(page), Some(probed)) if self.cursor.matches(&probed) => {
-                Some(Followed::Rows { cursor: self.cursor, page, timeline: 0 })
-            }
-            (Some(_), Some(_)) => Some(Followed::Replaced),
-        };
-        self.on_page(followed, ctx)
+        ctx.request(self.config.ledger, Follow::new(cursor, limit), retry);
     }
 
     fn on_old_page(&mut self, answer: Option<Followed>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -318,10 +264,7 @@ impl Feeder {
                 None => return self.note(Dedup::Since(version), ctx),
             },
             (Some(note), Reply::Done(_)) => ctx.emit(Fact::Taken { record: note.cursor.record }),
-            (Some(note), Reply::TooLate(_)) if self.protocol == Protocol::Released => {
-                return Err(outcome_unknown(&note));
-            }
-            // The hosts have kept no trace of a change that was sent in the way of 0.1.0.
+            // The hosts have kept no trace of a change that was sent without its position.
             (Some(Note { cursor, dedup: Dedup::Since(_), .. }), Reply::TooLate(_)) => {
                 ctx.emit(Fact::Unknown { record: cursor.record });
             }
@@ -341,16 +284,6 @@ impl Feeder {
         let all = self.config.hosts.iter().chain(&self.config.passers);
         all.map(|host| Directory::known(host.process())).collect()
     }
-}
-
-fn outcome_unknown(note: &Note) -> Halt {
-    let Edge { from, to, weight } = note.edge;
-    let file = note.settled_file();
-    Halt::new(format!(
-        "the hosts have forgotten whether record {:016x} added {weight} to the edge from {from} to {to}. Add it if it is \
-         missing, and create the empty file `{file}` beside intake.log. The intake of `intake::roles` avoids this",
-        note.cursor.record
-    ))
 }
 
 /// The edge that a record describes.

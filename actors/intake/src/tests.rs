@@ -1,7 +1,5 @@
-//! Tests of the deprecated type, and of the disks that it and 0.1.0 leave behind.
-#![expect(deprecated, reason = "it is under test")]
+//! Tests of the disks that 0.1.0 and 0.1.1 leave behind.
 
-use crate::feeder::{Feeder, NodeConfig};
 use crate::{Config, Intake};
 use component::{Question, ReplyMessage, RequestMessage, Serving};
 use contract::calls::Retry;
@@ -9,8 +7,8 @@ use contract::cell::{Cell, Stop, blueprint};
 use contract::plan::Directory;
 use contract::{Disk, Duration, Open, ProcessId, Wall};
 use edge::cursor::{Cursor, Follow, Followed};
-use edge::message::{Record, Rows, Scan};
-use edge::planted::storage::Planted;
+use edge::message::{Record, Rows};
+use edge::planted::Planted;
 use kit::FakeHost;
 use std::sync::Arc;
 use territory::graph::mix;
@@ -28,6 +26,7 @@ fn config() -> Arc<Config> {
         look_every: SECOND,
         vertices: 0,
         subgraphs: 1,
+        planted: Planted::default(),
     })
 }
 
@@ -45,26 +44,20 @@ struct Rig {
 }
 
 impl Rig {
-    fn released(mut host: FakeHost) -> Rig {
+    fn boot(mut host: FakeHost) -> Rig {
         host.disk.power_loss();
         Rig { cell: blueprint::<Serving<Intake>>(config()).boot(&mut host).unwrap(), host }
     }
 
-    fn current(mut host: FakeHost) -> Rig {
-        host.disk.power_loss();
-        let config = Arc::new(NodeConfig { intake: config(), planted: Planted::default() });
-        Rig { cell: blueprint::<Serving<Feeder>>(config).boot(&mut host).unwrap(), host }
-    }
-
-    /// The deprecated type, which has brought record 7 into the graph and sent record 8.
+    /// Boots on notes of format 1: record 7 is in the graph, and record 8 was sent.
     fn sending() -> Rig {
-        let mut rig = Rig::released(FakeHost::default());
-        rig.answer::<Scan>(page(1, &[7, 8])).unwrap();
-        rig.answer::<Scan>(page(1, &[7])).unwrap();
-        for version in [0, 1, 1] {
-            rig.answer::<Request>(Reply::Done(version)).unwrap();
+        let mut host = FakeHost::default();
+        let disk = &mut Disk::new(&mut host.disk);
+        let mut log = journal::Log::recover(("intake.log", 1 << 20), 1, disk, |_, _: [u64; 8]| {}).unwrap();
+        for (lsn, record) in [(1, 7), (2, 8)] {
+            log.append_all(&[[lsn, record, 0, mix(record), lsn - 1, 1, 0, 1]], disk).unwrap();
         }
-        rig
+        Rig::boot(host)
     }
 
     /// Answers the last request. Returns it, or why the intake has halted.
@@ -77,32 +70,28 @@ impl Rig {
 }
 
 #[test]
-fn the_deprecated_type_halts_at_an_unknown_outcome_until_the_operator_settles_it() {
+fn an_old_note_whose_outcome_is_unknown_is_reported_once() {
     let mut rig = Rig::sending();
-    for _ in 0..2 {
-        let stop = rig.answer::<Request>(Reply::TooLate(99)).unwrap_err();
-        assert!(matches!(stop, Stop::Halt(halt) if halt.reason.contains("`settled-2`")));
-        rig = Rig::released(rig.host);
-    }
-    let mut disk = Disk::new(&mut rig.host.disk);
-    disk.open("settled-2", Open::Create).unwrap();
-    disk.sync_dir(".").unwrap();
-    assert_eq!(Rig::released(rig.host).answer::<Scan>(page(3, &[])).unwrap().from, 3);
+    rig.answer::<Request>(Reply::TooLate(99)).unwrap();
+    assert_eq!(rig.host.count("intake.unknown"), 1);
+    assert!(Rig::boot(rig.host).host.take::<RequestMessage<Request>>().is_empty());
 }
 
 #[test]
-fn the_deprecated_type_repeats_no_confirmed_record_and_pauses_at_another_ledger() {
+fn an_old_note_that_the_operator_has_settled_is_not_sent_again() {
     let mut rig = Rig::sending();
-    rig.answer::<Request>(Reply::Done(2)).unwrap();
-    let mut rig = Rig::released(rig.host);
-    rig.answer::<Scan>(page(3, &[23])).unwrap();
-    assert_eq!(rig.answer::<Scan>(page(2, &[22])).unwrap().from, 2);
-    assert_eq!([rig.host.count("intake.sent"), rig.host.count("intake.paused")], [2, 1]);
+    assert_eq!(rig.host.take::<RequestMessage<Request>>().len(), 1);
+    let mut disk = Disk::new(&mut rig.host.disk);
+    disk.open("settled-2", Open::Create).unwrap();
+    disk.sync_dir(".").unwrap();
+    let mut rig = Rig::boot(rig.host);
+    assert!(rig.host.take::<RequestMessage<Request>>().is_empty());
+    assert_eq!(rig.answer::<Follow>(Followed::Replaced).unwrap().cursor.lsn, 2);
 }
 
 #[test]
 fn an_upgraded_intake_first_tells_the_hosts_how_far_it_had_come() {
-    let mut rig = Rig::current(Rig::sending().host);
+    let mut rig = Rig::sending();
     rig.answer::<Request>(Reply::Done(2)).unwrap();
     let middle = Cursor::START.after(1, &record(7));
     let new = Followed::Rows { cursor: middle.after(2, &record(8)), page: page(3, &[9]), timeline: 51 };
@@ -141,7 +130,7 @@ fn any_sequence_of_headers_and_entries_resumes_with_the_last_note() {
                 expected = header.take().map(|source| (source, lsn));
             }
         }
-        let feed = Rig::current(host).host.take::<RequestMessage<Feed>>().pop();
+        let feed = Rig::boot(host).host.take::<RequestMessage<Feed>>().pop();
         assert_eq!(feed.map(|(_, asked)| (asked.question.source, asked.question.sequence)), expected, "seed {seed}");
     }
 }

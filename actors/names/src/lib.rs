@@ -11,14 +11,11 @@
 //! | N1 | an incarnation commits nothing once a later one has claimed the name | each commit compares the claim's revision |
 //! | N2 | no reply is taken back by a move, a failure or a sleep | answers leave after their state is durable |
 
-mod compat;
 pub mod fact;
 mod keys;
 pub mod registry;
 pub mod testing;
 
-#[doc(hidden)]
-pub use compat::{judge, judges, team};
 pub use registry::Registry;
 pub use testing::oracles::oracles;
 

@@ -29,9 +29,6 @@ impl Sample {
     }
 
     /// The identity and the length of each chunk.
-    ///
-    /// Internal.
-    #[doc(hidden)]
     pub fn chunks(&self) -> impl Iterator<Item = (u64, u64)> {
         self.0.iter().map(|chunk| (*chunk, chunk & LENGTH))
     }

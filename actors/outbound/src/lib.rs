@@ -20,7 +20,6 @@
 pub mod billing;
 pub mod boundary;
 pub mod chunks;
-mod compat;
 mod content;
 pub mod cost;
 mod cursor;
@@ -51,9 +50,6 @@ pub mod upload;
 mod walk;
 mod wide;
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "released programs use these paths")]
-pub use compat::{judge, workload, world};
 pub use denial::Denial;
 pub use metrics::METRICS;
 pub use roles::roles;

@@ -233,9 +233,6 @@ impl Policy {
     ///
     /// # Errors
     /// The first error of any other kind.
-    ///
-    /// Internal.
-    #[doc(hidden)]
     pub fn read_with_dead_rules(text: &str) -> Result<(Policy, Vec<PolicyError>), PolicyError> {
         let error = |at: usize, message: String| PolicyError {
             line: 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count(),

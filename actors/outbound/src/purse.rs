@@ -21,10 +21,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "released programs use these paths")]
-pub use crate::compat::purse::{Heard, Purse};
-
 component::config! {
     /// Configuration of a purse.
     pub struct Config {
@@ -34,8 +30,7 @@ component::config! {
 
 component::hears! {
     /// Messages that a purse receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// A boundary wants to release a transmission.
         Reserve(Request<Reserve>),
         /// A boundary reports what transmissions have cost.
@@ -94,7 +89,7 @@ enum Held {
 
 /// A purse.
 #[derive(Clone, Debug)]
-pub struct PurseV2 {
+pub struct Purse {
     config: Arc<Config>,
     log: Log<Entry>,
     states: BTreeMap<u64, State>,
@@ -115,16 +110,16 @@ pub struct PurseV2 {
     queue: Queue,
 }
 
-impl Service for PurseV2 {
+impl Service for Purse {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     /// Time to write.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("purse.log", ctx, |entry| entries.push(entry))?;
-        let mut purse = PurseV2 {
+        let mut purse = Purse {
             config: Arc::clone(config),
             due: log.next(),
             log,
@@ -145,7 +140,7 @@ impl Service for PurseV2 {
         Ok(purse)
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.unwritten.len().max(self.held.len()) >= batch_max(ctx) || ctx.choose("purse.small_batch") {
             self.wake((), ctx)?;
             // The disk refuses. The request will be repeated.
@@ -154,27 +149,27 @@ impl Service for PurseV2 {
             }
         }
         let held = match heard {
-            Input::Reserve(Request { call, question }) => {
+            Heard::Reserve(Request { call, question }) => {
                 Some(Held::Reserve(call, self.reserve_behind_queue(question, ctx)))
             }
-            Input::ReserveInTurn(request) => {
+            Heard::ReserveInTurn(request) => {
                 self.queue.join(request, ctx.now());
                 None
             }
-            Input::Cancel(Request { call, question }) => Some(Held::Cancel(call, self.cancel(question))),
-            Input::Settle(Request { call, question: Settle(costs) }) => {
+            Heard::Cancel(Request { call, question }) => Some(Held::Cancel(call, self.cancel(question))),
+            Heard::Settle(Request { call, question: Settle(costs) }) => {
                 for (transmission, cost) in costs {
                     self.settle(transmission, cost, State::Spent);
                 }
                 Some(Held::Settle(call))
             }
-            Input::SettleJobs(Request { call, question: SettleJobs(all) }) => {
+            Heard::SettleJobs(Request { call, question: SettleJobs(all) }) => {
                 for settlement in all {
                     self.settle_job(settlement, ctx);
                 }
                 Some(Held::SettleJobs(call))
             }
-            Input::Balances(Request { call, .. }) => {
+            Heard::Balances(Request { call, .. }) => {
                 // Periods sort by date, so the latest one of each budget remains.
                 let by_budget = self.balances.iter().map(|(name, balance)| (name.split(' ').next(), balance));
                 call.reply(by_budget.collect::<BTreeMap<_, _>>().into_values().cloned().collect(), ctx);
@@ -201,7 +196,7 @@ impl Service for PurseV2 {
     }
 }
 
-impl PurseV2 {
+impl Purse {
     fn state(&self, transmission: u64) -> Option<&State> {
         let is_forgotten = self.forgotten.get(&(transmission >> 32)).is_some_and(|last| transmission <= *last);
         self.states.get(&transmission).or(is_forgotten.then_some(&State::Spent))

@@ -11,8 +11,6 @@
 //!
 //! It is not a record of [`consensus::rcs::schema`]: those are JSON for people, and a long list would be too long.
 
-#[doc(hidden)]
-pub use crate::compat::Swap;
 use crate::message::LedgerId;
 use crate::producers::Producers;
 use consensus::rcs::message::{Compare, Keys, Relation, Step, Target, Transaction};

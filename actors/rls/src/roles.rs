@@ -1,7 +1,7 @@
 //! The systems and clients that scenario files can use.
 
-use crate::bookie::refill::BookieNode;
-use crate::log::node::LogNode;
+use crate::bookie::Bookie;
+use crate::log::TerritoryLog;
 use crate::single::Single;
 use crate::testing::workload::admin::Admin;
 use crate::testing::workload::copies::Copies;
@@ -13,12 +13,12 @@ component::roles! {
         core contract::plan::Core::Majority,
         ready crate::METRICS,
     {
-        "bookie" => BookieNode,
+        "bookie" => Bookie,
     }
     system "rls": "a node that can serve territories' logs: one process for each"
         core contract::plan::Core::AtLeast(1),
     {
-        "log"[logs = count(1, 1..=64, "territories whose logs each node can serve")] => LogNode,
+        "log"[logs = count(1, 1..=64, "territories whose logs each node can serve")] => TerritoryLog,
     }
     system "candidate": "a single-node log with configurable latency and concurrency, for a shadow to measure" only 1 node, {
         "log-0" => Single,

@@ -5,20 +5,18 @@
 //! Both copies have the same id and get the same kind of reply, so the caller hears whichever reply comes first.
 
 use crate::graph::mix;
-use crate::message::{Fetch, Mandate, Read, Request};
+use crate::message::{Mandate, Read, Request};
 use crate::observer::message::Survey;
 use component::config::Place;
 use component::{Ctx, Question, Reply, RequestMessage, Service, To};
 use contract::calls::Retry;
 use contract::knobs::Knob;
 use contract::plan::{Directory, PlanError};
-use contract::{Halt, ProcessId, mark};
+use contract::{ProcessId, mark};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// A request that a manager passes on to a host.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relayed<Q> {
     /// The host's number.
@@ -55,8 +53,24 @@ impl<Q: Relayable> Question for Relayed<Q> {
     const ANSWERED: &'static str = Q::ANSWERED;
 }
 
-/// Sends a service's requests to hosts. By default it knows no manager, and takes no detour.
+/// The managers through which a service may take a detour. A cluster may have none.
 #[derive(Clone, Debug, Default)]
+pub struct Managers(Vec<ProcessId>);
+
+impl component::Settings for Managers {
+    fn knobs() -> Vec<Knob> {
+        Vec::new()
+    }
+
+    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
+        let directory = place.site.directory;
+        let manager = |node| directory.addr("manager", node, "manager").map(|to: To<Relayed<Read>>| to.process());
+        (0..directory.count("manager")).map(manager).collect::<Result<_, _>>().map(Managers)
+    }
+}
+
+/// Sends a service's requests to hosts.
+#[derive(Clone, Debug)]
 pub(crate) struct Detours {
     managers: Vec<ProcessId>,
     /// The host of each open request.
@@ -66,6 +80,10 @@ pub(crate) struct Detours {
 }
 
 impl Detours {
+    pub fn new(managers: &Managers) -> Self {
+        Detours { managers: managers.0.clone(), open: BTreeMap::new(), relays: BTreeMap::new() }
+    }
+
     /// Sends a request to `hosts[host]`. Its outcome must be passed to [`Detours::observe`].
     pub fn request<Q: Relayable, S: Service<Heard: From<Reply<Q>>>>(
         &mut self,
@@ -97,53 +115,5 @@ impl Detours {
         } else {
             ctx.mark(mark!("territory.detour", host = host));
         }
-    }
-}
-
-/// A service that sends its requests to hosts through [`Detours`].
-pub(crate) trait AsksHosts: Service {
-    fn detours(&mut self) -> &mut Detours;
-}
-
-/// A service that is told the managers, for which its released configuration has no room.
-#[derive(Clone, Debug)]
-pub(crate) struct WithDetours<S>(S);
-
-pub(crate) struct Settings<C> {
-    service: Arc<C>,
-    managers: Vec<ProcessId>,
-}
-
-impl<C: component::Settings> component::Settings for Settings<C> {
-    fn knobs() -> Vec<Knob> {
-        C::knobs()
-    }
-
-    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
-        let directory = place.site.directory;
-        // A role of that name may run the released `Manager`, so the plan only demands a protocol that it has too.
-        let manager = |node| directory.addr("manager", node, "manager").map(|to: To<Fetch>| to.process());
-        let managers = (0..directory.count("manager")).map(manager).collect::<Result<_, _>>()?;
-        Ok(Settings { service: Arc::new(C::read(place)?), managers })
-    }
-}
-
-impl<S: AsksHosts> Service for WithDetours<S> {
-    type Config = Settings<S::Config>;
-    type Heard = S::Heard;
-    type Timer = S::Timer;
-
-    fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let mut service = S::boot(&config.service, &mut ctx.lend())?;
-        service.detours().managers.clone_from(&config.managers);
-        Ok(WithDetours(service))
-    }
-
-    fn hear(&mut self, heard: S::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.hear(heard, &mut ctx.lend())
-    }
-
-    fn wake(&mut self, timer: S::Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake(timer, &mut ctx.lend())
     }
 }

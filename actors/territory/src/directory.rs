@@ -42,7 +42,7 @@ pub struct Unreadable {
 
 impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let key = key(self.page);
+        let key = page_key(self.page);
         write!(f, "the routing service's key {} is missing, damaged or of a later version", key.escape_ascii())
     }
 }
@@ -69,7 +69,7 @@ impl Directory {
     /// # Errors
     /// The first page that cannot be used.
     pub fn read(rows: &[Row]) -> Result<Directory, Unreadable> {
-        internal::read_some(rows, 0..)
+        read_some(rows, 0..)
     }
 
     /// The vertex with this stored name.
@@ -121,7 +121,7 @@ impl End {
         let value = codec::encode(&Page::V1(page)).unwrap_or_else(|why| unreachable!("a page is small: {why}"));
         let mut transaction = self.check();
         transaction.compare.push(modified_at(self.pages, 0));
-        transaction.then.push(Step::Put { key: key(self.pages), value: value.into(), lease: 0 });
+        transaction.then.push(Step::Put { key: page_key(self.pages), value: value.into(), lease: 0 });
         transaction
     }
 
@@ -137,56 +137,47 @@ pub fn founding() -> Step {
     Step::Put { key: FOUNDED.as_bytes().into(), value: "1".as_bytes().into(), lease: 0 }
 }
 
-/// What the clients' index of pages needs.
-#[doc(hidden)]
-pub mod internal {
-    use super::{Arc, Binding, Blob, Directory, End, FOUNDED, Keys, PREFIX, Page, Row, Unreadable, codec, key};
-
-    /// Like [`Directory::read`], for rows that have only `pages`. The list's last page must be among them.
-    ///
-    /// # Errors
-    /// The first page that cannot be used.
-    pub fn read_some(rows: &[Row], pages: impl Iterator<Item = u32>) -> Result<Directory, Unreadable> {
-        let is_marker = |row: &Row| row.key[..] == *FOUNDED.as_bytes();
-        let mut all = Directory { is_founded: rows.iter().any(is_marker), ..Directory::default() };
-        for (row, page) in rows.iter().filter(|row| !is_marker(row)).zip(pages) {
-            for Binding { vertex, name } in bindings(row).filter(|_| row.key == key(page)).ok_or(Unreadable { page })? {
-                let name = Arc::<str>::from(name);
-                if all.names.insert(vertex, Arc::clone(&name)).is_some() || all.vertices.insert(name, vertex).is_some()
-                {
-                    return Err(Unreadable { page });
-                }
+/// Like [`Directory::read`], for rows that have only `pages`. The list's last page must be among them.
+///
+/// # Errors
+/// The first page that cannot be used.
+pub fn read_some(rows: &[Row], pages: impl Iterator<Item = u32>) -> Result<Directory, Unreadable> {
+    let is_marker = |row: &Row| row.key[..] == *FOUNDED.as_bytes();
+    let mut all = Directory { is_founded: rows.iter().any(is_marker), ..Directory::default() };
+    for (row, page) in rows.iter().filter(|row| !is_marker(row)).zip(pages) {
+        for Binding { vertex, name } in
+            bindings(row).filter(|_| row.key == page_key(page)).ok_or(Unreadable { page })?
+        {
+            let name = Arc::<str>::from(name);
+            if all.names.insert(vertex, Arc::clone(&name)).is_some() || all.vertices.insert(name, vertex).is_some() {
+                return Err(Unreadable { page });
             }
-            all.end = End { pages: page + 1, revision: row.modified };
         }
-        Ok(all)
+        all.end = End { pages: page + 1, revision: row.modified };
     }
-
-    /// Decodes a page.
-    pub fn bindings(row: &Row) -> Option<Vec<Binding>> {
-        codec::decode(&row.value).ok().map(|Page::V1(bindings)| bindings)
-    }
-
-    /// The key of a page.
-    pub fn page_key(page: u32) -> Blob {
-        key(page)
-    }
-
-    /// The keys of the directory from a page on.
-    pub fn pages_from(page: u32) -> Keys {
-        Keys::Between(key(page), [PREFIX.as_bytes(), &[u8::MAX]].concat().into())
-    }
-
-    /// The number of pages before `end`.
-    pub fn page_count(end: End) -> u32 {
-        end.pages
-    }
+    Ok(all)
 }
 
-fn key(page: u32) -> Blob {
+/// Decodes a page.
+pub fn bindings(row: &Row) -> Option<Vec<Binding>> {
+    codec::decode(&row.value).ok().map(|Page::V1(bindings)| bindings)
+}
+
+/// The keys of the directory from a page on.
+pub fn pages_from(page: u32) -> Keys {
+    Keys::Between(page_key(page), [PREFIX.as_bytes(), &[u8::MAX]].concat().into())
+}
+
+/// The number of pages before `end`.
+pub fn page_count(end: End) -> u32 {
+    end.pages
+}
+
+/// The key of a page.
+pub fn page_key(page: u32) -> Blob {
     format!("{PREFIX}{page:010}").into_bytes().into()
 }
 
 fn modified_at(page: u32, revision: u64) -> Compare {
-    Compare { key: key(page), target: Target::Modified(revision), relation: Relation::Equal }
+    Compare { key: page_key(page), target: Target::Modified(revision), relation: Relation::Equal }
 }

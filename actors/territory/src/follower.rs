@@ -1,8 +1,5 @@
 //! A territory for those who do not serve it: they read its newest snapshot, and then its log.
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::entry;
 use crate::entry::Entry;
 use crate::event::Event;
 use crate::loading::{Loaded, Loading};

@@ -4,6 +4,7 @@ use crate::event::{Change, Outage, Part};
 use crate::graph::Edge;
 use crate::growth::Reason;
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
 
 /// A client's request to the host of a subgraph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,8 +18,7 @@ component::request!(Request => Reply = "territory.request/1");
 
 /// A change from a source that numbers its changes, and sends the next only after the reply to this one.
 ///
-/// The subgraph remembers each source's highest number for good, so the reply is never [`Reply::TooLate`]. Hosts do not reply
-/// while a node of release 6e590f6 or earlier may read their logs.
+/// The subgraph remembers each source's highest number for good, so the reply is never [`Reply::TooLate`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Feed {
@@ -182,6 +182,26 @@ pub struct Order {
     pub duty: Option<Duty>,
 }
 component::request!(Order => Report = "territory.order/1");
+
+/// An [`Order`], and the setting that a host needs to log its outage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FullOrder {
+    /// The order.
+    pub order: Order,
+    /// The manager's `decay_time`.
+    pub decay_ms: NonZeroU64,
+}
+component::request!(FullOrder => Report = "territory.order/2");
+
+/// Asks a node for the newest [entry version](crate::entry) that it reads.
+///
+/// A manager of 0.1.2 that finds no format on record sends bare [`Order`]s until every reader of the logs has replied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Format;
+component::request!(Format => u8 = "territory.format/1");
+
+/// The reply to [`Format`].
+pub(crate) const FORMAT: u8 = 3;
 
 /// The assignment of a territory to a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

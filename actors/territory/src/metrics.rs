@@ -21,11 +21,6 @@ pub const METRICS: &[Role] = &[
                 "audits that found a snapshot missing or damaged",
                 &["dss.snapshot_lost"],
             ),
-            count(
-                "territory_moves_postponed",
-                "entries of migrations that exceeded `record_bytes` during an upgrade",
-                &["territory.move_postponed"],
-            ),
             count("territory_refills", "snapshots that it has put back into the store", &["territory.refilled"]),
             count(
                 "territory_spare_errors",
@@ -65,11 +60,6 @@ pub const METRICS: &[Role] = &[
         metrics: &[
             count("manager_elections", "times that this manager was elected", &["territory.manager"]),
             count("manager_writes", "records that this manager has written", &["territory.managed"]),
-            last(
-                "manager_awaited_upgrades",
-                "hosts, egresses and shadows that are down or old, and delay the end of an upgrade",
-                &[("territory.upgrade_awaits", "count")],
-            ),
             level("manager_migrations", "migrations that have not ended, as far as this manager knows", || {
                 let mut open = BTreeSet::new();
                 Box::new(move |mark| {

@@ -20,13 +20,7 @@ component::defects! {
     P47 AdoptsOlderPolicy = "a host takes over every policy that it hears, older ones too",
     P48 ReplaysWithNewestPolicy = "a host that reads the log decides by the newest policy, and not by the one in the log",
     P49 ShadowLeaksId = "what a shadow tries is taken back, but not its id among the changes that are remembered",
-}
-
-/// Defects of outages and snapshots. They have a list of their own, because programs may match all of [`Defect`].
-pub mod storage {
-    component::defects! {
-        P96 OutageByDates = "an outage is the difference between two dates of the managers",
-        P97 UnsplitHead = "what a subgraph remembers goes into one part of a snapshot or migration, whatever its size",
-        P98 NoSpare = "a host keeps no copy of its snapshots, so one crash after the loss of the store's disk loses the territory",
-    }
+    P96 OutageByDates = "an outage is the difference between two dates of the managers",
+    P97 UnsplitHead = "what a subgraph remembers goes into one part of a snapshot or migration, whatever its size",
+    P98 NoSpare = "a host keeps no copy of its snapshots, so one crash after the loss of the store's disk loses the territory",
 }

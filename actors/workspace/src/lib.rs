@@ -12,7 +12,6 @@
 //! | A1, A2, A3, A4 | a file is whole, old or new; an acknowledged save survives; versions never go back; failed saves leave nothing |
 
 pub mod atomic;
-mod compat;
 mod error;
 pub mod format;
 pub mod ledger;
@@ -28,8 +27,6 @@ pub mod telemetry;
 pub mod testing;
 pub mod work;
 
-#[doc(hidden)]
-pub use compat::{files, judges, workload};
 pub use component::date;
 pub use error::Error;
 pub use roles::roles;

@@ -168,7 +168,7 @@ fn an_intake_resumes_at_its_position() {
 }
 
 #[test]
-fn members_remember_that_all_are_upgraded() {
+fn members_open_with_the_marker_of_their_upgrade() {
     check(THIRD, "members");
 }
 

@@ -9,7 +9,7 @@ pub(super) fn restart(site: &mut Site) {
     site.run("cluster restart");
 }
 
-/// The nodes were started with the released program.
+/// The nodes were started with the program of the last release, the only one from which a cluster rolls.
 pub(super) fn upgrade(site: &mut Site) {
     restart(site);
     site.clients.read_back();
@@ -17,16 +17,15 @@ pub(super) fn upgrade(site: &mut Site) {
     change_settings(site);
 }
 
-/// Keeps both programs running side by side, and writes to every service after each step.
+/// Keeps both programs running side by side, and writes to every service and reads it back after each step.
 pub(super) fn upgrade_slowly(site: &mut Site) {
     // Every third node, so that the nodes of a role are upgraded in different steps.
     for step in 0..3 {
         let nodes = Vec::from_iter(NODES.split(' ').skip(step).step_by(3));
         site.run(&format!("cluster restart {}", nodes.join(" ")));
         site.clients.write();
+        site.clients.read_back();
     }
-    // Not earlier: a new intake waits until the whole graph is upgraded.
-    site.clients.read_back();
     assert_eq!(site.run("cluster logs --grep system.exit"), "", "an actor halted or panicked");
     // The migrated folders are protected like new ones.
     super::repairs::missing_volumes(site);

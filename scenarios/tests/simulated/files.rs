@@ -3,11 +3,11 @@
 
 use archive::testing::crash_points::segments::SegmentFiles;
 use archive::testing::crash_points::tombstones::TombstoneFiles;
-use consensus::files::WalFiles;
+use consensus::testing::crash_points::WalFiles;
 use contract::disk::{Stat, Storage};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
-use dss::files::StoreFiles;
+use dss::testing::crash_points::StoreFiles;
 use edge::testing::crash_points::{BacklogFiles, BufferFiles, LedgerFiles};
 use journal::crash_points::LogFiles;
 use kernel::Profile;

@@ -32,7 +32,6 @@ pub mod defects;
 pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;
-mod forward;
 pub mod history;
 #[doc(hidden)]
 pub mod internal;

@@ -36,7 +36,7 @@ const ROLES: &[&str] = &[
     "appraiser", "archive", "audit", "author", "bookie", "boundary", "candidate", "comparison", "consumer",
     "directory", "dss_client", "dss_controller", "dss_host", "dss_store", "edge", "edge_check", "edge_empty",
     "edge_put", "edge_reader", "edge_writer", "editor", "egress", "hub_reader", "ingest", "intake", "log_admin",
-    "log_copies", "manager", "mesh", "mishaps", "observer", "old_intake", "paging_reader", "pds", "primary", "proxy",
+    "log_copies", "manager", "mesh", "mishaps", "observer", "paging_reader", "pds", "primary", "proxy",
     "purse", "rcs", "rcs_admin", "rcs_bulk", "rcs_client", "rcs_exam", "rcs_reader", "rcs_resource", "rcs_writer",
     "reader", "recrawl", "relay", "rls", "rls_client", "sender", "shadow", "snapshot_verify", "spool", "spool_client",
     "stream", "team", "team_client", "territory", "territory_check", "territory_client", "watcher", "workspace",

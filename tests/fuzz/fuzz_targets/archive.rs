@@ -10,8 +10,8 @@ use libfuzzer_sys::fuzz_target;
 fuzz_target!(|bytes: &[u8]| {
     let _ = (Manifest::read(bytes), MessagePlaces::read(bytes), Dictionary::new(bytes.to_vec()));
     let _ = Unpacker::new(None).unpack(bytes);
-    let _ = archive::internal::count_rows(bytes);
-    assert_eq!(archive::internal::is_spooled(bytes.chunks(7)), archive::internal::is_spooled([bytes].into_iter()));
+    let _ = archive::store::count_rows(bytes);
+    assert_eq!(archive::is_spooled(bytes.chunks(7)), archive::is_spooled([bytes].into_iter()));
     // A zstd frame with one raw block, so that the input reaches the decoders behind zstd.
     let len = bytes.len() as u32;
     let frame = [b"\x28\xb5\x2f\xfd\xa0", &len.to_le_bytes()[..], &(len << 3 | 1).to_le_bytes()[..3], bytes].concat();

@@ -16,7 +16,7 @@ fuzz_target!(|bytes: &[u8]| {
     }
     let _ = Commit::read(bytes);
     let _ = atproto::repair::Export::read(bytes, "did:web:example.com");
-    let mut search = atproto::repair::internal::BlockSearch::new(None);
+    let mut search = atproto::repair::BlockSearch::new(None);
     if let Some(Ok((cid, block))) = bytes.chunks(7).find_map(|chunk| search.feed(chunk).transpose()) {
         assert!(cid.matches(&block));
     }

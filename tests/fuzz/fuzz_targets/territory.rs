@@ -10,7 +10,6 @@ use territory::entry::Entry;
 use territory::state::State;
 
 /// Starts an intake on a log with intact checksums and any entries. It may halt.
-#[expect(deprecated, reason = "the only public type that reads this log")]
 fn boot_intake(entries: &[[u64; 8]]) {
     let mut storage = kit::FakeDisk::default();
     let disk = &mut Disk::new(&mut storage);
@@ -27,6 +26,7 @@ fn boot_intake(entries: &[[u64; 8]]) {
         look_every: second,
         vertices: 0,
         subgraphs: 4,
+        planted: Default::default(),
     };
     let _ = component::alone::Alone::<intake::Intake>::boot(config, disk);
 }

@@ -1,7 +1,6 @@
 //! The settings of repairs.
 
-use crate::planted;
-use crate::planted::repairs::Planted;
+use crate::planted::Planted;
 use atproto::message::{Repos, Resolve, Subscribe};
 use atproto::repair::REPOSITORY_BYTES;
 use component::To;
@@ -10,7 +9,7 @@ use contract::knobs::Knob;
 use contract::plan::PlanError;
 
 component::config! {
-    pub(crate) struct Config {
+    pub struct Config {
         servers: Optional<Vec<To<Subscribe>>> = at("pds", "server"),
         directory: Optional<To<Resolve>> = at("directory", "directory"),
         relay: Optional<To<Repos>> = at("relay", "relay"),
@@ -18,13 +17,12 @@ component::config! {
         backfill: Steady = flag(true, "fetch the records that accounts wrote before the archive first saw them"),
         repository_bytes: usize = bytes(REPOSITORY_BYTES, 1 << 20..=8 << 30, "largest repository that is fetched"),
         planted: Planted = planted(),
-        planted_backfill: planted::backfill::Planted = planted(),
     }
 }
 
 /// A switch that seeds leave alone, because it changes what the archive promises.
 #[derive(Clone, Debug)]
-pub(crate) struct Steady(pub bool);
+pub struct Steady(pub bool);
 
 impl Given for Steady {
     fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError> {
@@ -38,7 +36,7 @@ impl Given for Steady {
 
 /// A peer that the cluster may lack.
 #[derive(Clone, Debug)]
-pub(crate) struct Optional<T>(pub Option<T>);
+pub struct Optional<T>(pub Option<T>);
 
 impl<T: Given> Given for Optional<T> {
     fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError> {

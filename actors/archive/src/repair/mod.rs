@@ -23,8 +23,7 @@ pub(crate) use config::Config;
 use crate::budget::{Budget, STEP_WORK};
 use crate::keeper::Keeper;
 use crate::node::Node;
-use crate::planted;
-use crate::planted::repairs::Defect;
+use crate::planted::Defect;
 use crate::store::{Mark, Store};
 use atproto::identity::syntax::{Datetime, Tid};
 use atproto::message::{Repos, Resolve, Subscribe};
@@ -401,8 +400,7 @@ impl Repairs {
     ) -> Result<(), Halt> {
         if let Some(mark) = store.marks.accounts.get(did).cloned() {
             let is_urgent = mark.is_urgent;
-            let stays_urgent =
-                is_urgent && !self.config.planted_backfill.has(planted::backfill::Defect::EvictsUrgentMarks);
+            let stays_urgent = is_urgent && !self.config.planted.has(Defect::EvictsUrgentMarks);
             if let Some(pause) = pause {
                 self.lane(is_urgent).schedule.add(did.to_owned(), ctx.now() + pause);
             } else if !store.marks.has_room(stays_urgent) || ctx.choose("archive.evict_mark") {

@@ -62,8 +62,6 @@ mod sealing;
 mod shard;
 mod vocabulary;
 
-#[doc(hidden)]
-pub use crate::compat::segment_files as files;
 pub use builder::{AddError, Builder, Sealed};
 pub use cluster::Unpacker;
 pub(crate) use compact::Compacting;

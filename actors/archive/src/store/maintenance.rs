@@ -52,11 +52,12 @@ impl Store {
     }
 
     /// Does a bounded part of [`Store::tend`]. Repeat it while the store [needs it](Store::needs_tending).
-    pub(crate) fn tend_briefly(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
+    pub fn tend_briefly(&mut self, disk: &mut Disk<'_>) -> Result<Vec<News>, StoreError> {
         self.tend_within(&mut Budget(self.limits.step_work.max(PACE * self.maintenance.new_work)), disk)
     }
 
-    pub(crate) fn needs_tending(&self) -> bool {
+    /// Whether a node would do another step of maintenance without waiting for a batch.
+    pub fn needs_tending(&self) -> bool {
         !self.admits_repairs()
             || self.maintenance.is_unfinished
             || self.maintenance.compaction.is_some()

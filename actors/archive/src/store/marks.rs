@@ -47,6 +47,19 @@ pub(crate) struct Backfill {
     pub is_due: bool,
 }
 
+/// The progress of the backfill, as commands show it.
+#[derive(Clone, Debug)]
+pub struct BackfillProgress {
+    /// The last account that the current pass has checked; `None` between passes.
+    pub cursor: Option<String>,
+    /// The accounts that the current or last pass has checked.
+    pub checked: u64,
+    /// The accounts that wait for their fetch.
+    pub waiting: usize,
+    /// Whether accounts were left to a pass that has yet to start.
+    pub is_due: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Marks {
     /// Only a node that repairs accounts checks their chains.
@@ -150,6 +163,23 @@ impl Marks {
 }
 
 impl Store {
+    /// The progress of the backfill.
+    pub fn backfill(&self) -> BackfillProgress {
+        let Backfill { cursor, checked, is_due } = self.marks.backfill.clone();
+        let waiting = self.marks.accounts.values().filter(|mark| !mark.is_urgent).count();
+        BackfillProgress { cursor, checked, waiting, is_due }
+    }
+
+    /// Whether an account is marked, in memory or on disk.
+    pub fn awaits_repair(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
+        Ok(self.mark_of(did, disk)?.is_some())
+    }
+
+    /// Checks each account's chain of commits from now on, as a node's store does.
+    pub fn check_chains(&mut self) {
+        self.marks.is_checking = true;
+    }
+
     /// The accounts whose records may differ from their repositories, because their repair is pending.
     pub fn out_of_step(&self) -> impl Iterator<Item = &str> {
         self.marks.accounts.keys().map(String::as_str)

@@ -3,7 +3,7 @@
 use super::window::visible;
 use super::{Cache, PAGE, Recompressed, Store, StoreError};
 use crate::message::{Packed, Proven, Read, Shown, What};
-use crate::planted::{Defect, Planted, leaks};
+use crate::planted::{Defect, Planted};
 use crate::rules;
 use crate::segment::{AddError, Message, Place, Segment, SegmentError, Subject, Unsealed};
 use crate::tombstones::{PlainEpochs, Tombstones};
@@ -289,7 +289,7 @@ impl Store {
         let Some(proven) = proven else { return Ok((None, excluded)) };
         let subject = Subject::of(&proven.proof.message).map_err(AddError::Frame)?;
         let is_active = !self.is_inactive(subject.did, disk)?;
-        if self.leaks.has(leaks::Defect::ProofOfDeleted) {
+        if self.planted.has(Defect::ProofOfDeleted) {
             return Ok((is_active.then(|| Box::new(proven)), Vec::new()));
         }
         let is_visible = is_active && !self.tombstones.any(first..first + subject.paths.len() as u64);

@@ -26,8 +26,6 @@
 
 mod bits;
 
-#[doc(hidden)]
-pub use crate::compat::tombstone_files as files;
 pub use bits::{EPOCH_WORDS, Epochs, PlainEpochs};
 
 use crate::planted::Planted;

@@ -3,11 +3,11 @@
 //! An inquiry has up to four steps, and each may end it: ask the relay for its reason, read its stream up to that reply, look up
 //! the account's history, and ask the relay whether it refused the event. After a timeout, it starts again with a poll.
 
-use super::internal::{Event, Kind, Name, WasRefused};
+use super::events::{Event, Kind, Name, WasRefused};
 use super::recent::Unmatched;
 use super::report::Verdict;
 use super::state::{Change, Evidence, Open, State};
-use super::{Auditor, Question};
+use super::{Audit, Question};
 use crate::identity::document::address;
 use crate::message::{Ask, Operations, Resolve, Standing};
 use crate::stream::FUTURE_MICROSECONDS;
@@ -44,7 +44,7 @@ fn select(state: &State, ready: &BTreeSet<u64>, is_by_account: bool) -> Vec<u64>
     candidates.filter(|id| account(id) == first).copied().collect()
 }
 
-impl Auditor {
+impl Audit {
     pub(super) fn start_inquiries(&mut self, ctx: &mut Ctx<'_, Self>) {
         let asked = self
             .asked
@@ -100,7 +100,7 @@ impl Auditor {
             let mut ids = std::mem::take(&mut inquiry.ids);
             ids.retain(|id| !self.explain(*id, &inquiry, ctx));
             let Some(did) = ids.first().map(|id| self.state.open[id].event.did.clone()) else { continue };
-            let request = if self.hears_all && did.starts_with("did:web:") {
+            let request = if did.starts_with("did:web:") {
                 ctx.request(Directory::known(self.config.directory.process()), Resolve { did }, self.retry(ctx))
             } else {
                 ctx.request(self.config.directory, Operations { did }, self.retry(ctx))
@@ -164,7 +164,7 @@ impl Auditor {
         let Some(operations) = reply else { return self.repeat(inquiry, ctx) };
         let account = Resolve { did };
         let homes: Vec<_> = operations.iter().map(|operation| account.home(operation)).collect();
-        let may_ask = self.hears_all && !inquiry.is_by_account;
+        let may_ask = !inquiry.is_by_account;
         for id in inquiry.ids {
             let Some(Open { event, .. }) = self.state.open.get(&id) else { continue };
             // Our own relay's reason covers only commits. Its record of refusals covers the other events too.

@@ -1,7 +1,6 @@
 //! Tells the audit which relay it reads. Its cursors and findings mean nothing for another one.
 //!
-//! The name is the first reply on each of the audit's connections, so no event of a new relay can precede it. Nodes of earlier
-//! releases send no name.
+//! The name is the first reply on each of the audit's connections, so no event of a new relay can precede it.
 
 use crate::identity::document::{address, without_default_port};
 use crate::message::{Batch, Subscribe};

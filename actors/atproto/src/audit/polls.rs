@@ -1,12 +1,12 @@
 //! Asks the relay how far it has got with each server. One reply serves as a base, and answers for all overdue events.
 
 use super::agenda::Overdue;
-use super::internal::Kind;
+use super::events::Kind;
 use super::report::Verdict;
 use super::state::{Base, Change};
-use super::{Auditor, BEHIND_WINDOWS, Question, UNREAD_WINDOWS};
+use super::{Audit, BEHIND_WINDOWS, Question, UNREAD_WINDOWS};
 use crate::message::{Host, Hosts, Standing};
-use crate::planted::joining;
+use crate::planted::Defect;
 use crate::stream::standing::CommitRequest;
 use component::Ctx;
 use contract::plan::Directory;
@@ -20,10 +20,10 @@ const HOSTS_PAGE: u32 = 1_000;
 const POLLS_PER_WINDOW: u32 = 5;
 
 /// Bases.
-impl Auditor {
+impl Audit {
     /// Schedules a poll if the server needs a base. That must not wait for a missing event, or the base would cover it.
     pub(super) fn check_base(&mut self, server: &str, ctx: &mut Ctx<'_, Self>) {
-        if !self.config.planted.joining.has(joining::Defect::LateBase) && !self.state.is_unfollowed(server) {
+        if !self.config.planted.has(Defect::LateBase) && !self.state.is_unfollowed(server) {
             self.want_base(server, ctx);
         }
     }
@@ -46,7 +46,7 @@ impl Auditor {
     /// Lists the mesh's servers regularly, so that even the first event of a quiet one finds a base.
     pub(super) fn list_servers(&mut self, ctx: &mut Ctx<'_, Self>) {
         let is_due = self.state.cursors.horizon > 0 && self.next_listing <= ctx.now();
-        if self.hears_all && is_due && ctx.open::<Hosts>() == 0 {
+        if is_due && ctx.open::<Hosts>() == 0 {
             self.next_listing = ctx.now() + self.config.window.max(Duration::from_secs(1));
             self.list_from(String::new(), ctx);
         }
@@ -80,7 +80,7 @@ impl Auditor {
 }
 
 /// Progress.
-impl Auditor {
+impl Audit {
     pub(super) fn find_overdue(&mut self, ctx: &mut Ctx<'_, Self>) {
         let limit = self.stream.alive.saturating_sub(self.config.window);
         while let Some(first) = self.agenda.fresh.first_entry().filter(|first| *first.get() < limit) {

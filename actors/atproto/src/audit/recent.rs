@@ -2,7 +2,7 @@
 //!
 //! A *position* counts the events and gaps that the audit has met. Unlike the relay's numbers, it never goes back.
 
-use super::internal::Name;
+use super::events::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,6 +1,6 @@
 //! The audit's verdicts: their counts, and the latest missing events.
 
-use super::internal::{AccountFinding, Event, Kind};
+use super::events::{AccountFinding, Event, Kind};
 use crate::message::{Finding, Findings, Found};
 use crate::stream::parts::fitting;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 //! The *horizon* is the position up to which the relay's stream is unknown, because of a gap or because the audit has forgotten
 //! it. A missing event counts against the relay only if a [`Base`] or a [`Span`] shows that it cannot have passed before that.
 
-use super::internal::{Event, FollowEvents, Name};
+use super::events::{Event, FollowEvents, Name};
 use super::introduction::RelayName;
 use super::recent::{Recent, Span, UNMATCHED_MAX, Unmatched};
 use super::report::{Judged, Report, Verdict};

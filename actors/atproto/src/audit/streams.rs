@@ -1,17 +1,16 @@
 //! Reads the mesh's sightings and the relay's stream.
 
-use super::internal::{Event, FollowEvents, Followed, Name};
+use super::events::{Event, FollowEvents, Followed, Name};
 use super::introduction::{self, RelayName};
 use super::report::Verdict;
 use super::state::Change;
-use super::{Auditor, Question, planted, wall_us};
+use super::{Audit, Question, planted, wall_us};
 use crate::fact::Fact;
-use crate::message::{Ask, Batch, Follow, Sighting, Standing, Subscribe};
+use crate::message::{Ask, Batch, Standing, Subscribe};
 use crate::planted::Defect;
 use crate::stream::parts::Joiner;
 use crate::wire::Frame;
 use component::{Ctx, Reply, once};
-use contract::plan::Directory;
 use contract::{Blob, Duration, Halt, Time, mark};
 
 /// With more open events, the server that has the most loses its oldest ones.
@@ -20,8 +19,6 @@ const OPEN_MAX: usize = 200_000;
 const BACKLOG_MAX: u64 = 50_000;
 /// The progress that another relay reports can be this old. The reference relay stores it every 4 s.
 const PROGRESS_AGE: Duration = Duration::from_secs(5);
-/// A mesh counts as one of an earlier release once it has ignored [`FollowEvents`] this often, but answered [`Follow`].
-const OLD_MESH_REPLIES: u32 = 3;
 
 /// The connection to the relay.
 #[derive(Clone, Debug, Default)]
@@ -42,53 +39,22 @@ pub(super) struct RelayStream {
     pub stale_until: Time,
 }
 
-/// Which requests the mesh answers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum MeshVersion {
-    Unknown { old_replies: u32 },
-    Old,
-    Current,
-}
-
 /// The mesh.
-impl Auditor {
+impl Audit {
     pub(super) fn follow(&self, ctx: &mut Ctx<'_, Self>) {
-        if self.hears_all && ctx.open::<FollowEvents>() == 0 {
-            ctx.request(Directory::known(self.config.mesh.process()), self.state.cursors.mesh, self.retry(ctx));
-        }
-        if self.mesh == MeshVersion::Old {
-            self.follow_commits(ctx);
-        }
-    }
-
-    fn follow_commits(&self, ctx: &mut Ctx<'_, Self>) {
-        if ctx.open::<Follow>() == 0 {
-            ctx.request(self.config.mesh, Follow { after: self.state.cursors.mesh.after }, self.retry(ctx));
+        if ctx.open::<FollowEvents>() == 0 {
+            ctx.request(self.config.mesh, self.state.cursors.mesh, self.retry(ctx));
         }
     }
 
     pub(super) fn on_events(&mut self, reply: Option<Followed>, ctx: &mut Ctx<'_, Self>) {
         match reply {
-            None if self.mesh == MeshVersion::Current => return,
-            None => return self.follow_commits(ctx),
+            None => {}
             Some(Followed::Events(events)) => self.add_sightings(events, ctx),
             Some(Followed::Diverged { last }) => {
                 // The mesh will see events again whose arrival the audit has already matched and forgotten.
                 self.note_gap(self.state.cursors.relay, ctx);
                 self.apply(Change::MeshRewound { after: last });
-            }
-        }
-        self.mesh = MeshVersion::Current;
-    }
-
-    pub(super) fn on_commits(&mut self, sightings: Vec<Sighting>, ctx: &mut Ctx<'_, Self>) {
-        match &mut self.mesh {
-            _ if sightings.is_empty() => {}
-            MeshVersion::Current => {}
-            MeshVersion::Unknown { old_replies } if *old_replies + 1 < OLD_MESH_REPLIES => *old_replies += 1,
-            MeshVersion::Unknown { .. } | MeshVersion::Old => {
-                self.mesh = MeshVersion::Old;
-                self.add_sightings(sightings.into_iter().map(Event::from).collect(), ctx);
             }
         }
     }
@@ -119,7 +85,7 @@ impl Auditor {
 }
 
 /// The relay.
-impl Auditor {
+impl Audit {
     fn reconnect(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.stream.connection = ctx.random();
         self.stream.is_due = true;

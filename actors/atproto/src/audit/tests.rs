@@ -1,17 +1,17 @@
 //! The audit beside somebody else's old relay, which scenarios do not simulate.
 
-use super::internal::{AccountFindings, Event, FollowEvents, Followed, Introduction, Kind, microseconds};
+use super::events::{AccountFindings, Event, FollowEvents, Followed, Kind, microseconds};
 use super::recent::{SPANS_MAX, UNMATCHED_MAX};
 use super::report::Verdict;
 use super::state::{Base, Change, State};
-use super::{Audit, Auditor, Config};
+use super::{Audit, Config, Introduction};
 use crate::identity::syntax::Tid;
-use crate::message::{Ask, Batch, Findings, Follow, Host, Hosts, Operations, Resolve, Standing, Subscribe};
+use crate::message::{Ask, Batch, Findings, Host, Hosts, Operations, Resolve, Standing, Subscribe};
 use crate::stream::outlet::outdated;
 use crate::wire::frame::{AccountEvent, CommitEvent, NoBlobs};
 use crate::wire::{Cid, Frame};
 use component::config::defaults;
-use component::{Question, ReplyMessage, RequestMessage, Service, Serving};
+use component::{Question, ReplyMessage, RequestMessage, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
 use contract::{Blob, Duration, ProcessId, codec};
@@ -37,7 +37,6 @@ struct World {
     host: FakeHost,
     audit: Option<Box<dyn Cell>>,
     sightings: Vec<Event>,
-    is_mesh_old: bool,
     /// The relay's window, the last number that has left it, and the last one that was used.
     window: Vec<(u64, Blob)>,
     expired: u64,
@@ -55,12 +54,12 @@ struct World {
 impl World {
     fn new() -> World {
         let mut world = World { head: 5_000, sent: 700, homes: vec![SERVER], ..World::default() };
-        world.restart::<Auditor>();
+        world.restart();
         world.run(2);
         world
     }
 
-    fn restart<S: Service<Config = Config>>(&mut self) {
+    fn restart(&mut self) {
         let config = Config {
             mesh: Directory::known(PEER),
             relay: Directory::known(PEER),
@@ -75,7 +74,7 @@ impl World {
         self.host.disk.power_loss();
         self.host.alarms.clear();
         self.host.sent.clear();
-        self.audit = Some(blueprint::<Serving<S>>(Arc::new(config)).boot(&mut self.host).unwrap());
+        self.audit = Some(blueprint::<Serving<Audit>>(Arc::new(config)).boot(&mut self.host).unwrap());
     }
 
     fn sight(&mut self, did: &str, kind: Kind) {
@@ -144,12 +143,8 @@ impl World {
 
     fn answer(&mut self, message: &dyn Any) {
         self.serve(message, |world, FollowEvents { after, .. }| match world.sightings.get(*after as usize..) {
-            _ if world.is_mesh_old => None,
             Some(events) => Some(Followed::Events(events.to_vec())),
             None => Some(Followed::Diverged { last: world.sightings.len() as u64 }),
-        });
-        self.serve(message, |world, Follow { after }| {
-            Some(world.sightings[*after as usize..].iter().filter_map(Event::sighting).collect())
         });
         self.serve(message, |_, Hosts { from, .. }| {
             let host = Host {
@@ -254,7 +249,7 @@ fn findings_cursors_and_bases_survive_a_power_loss() {
     let before = world.ask(Findings { after: 0 });
     world.expire();
     world.drop_commit(WEB);
-    world.restart::<Auditor>();
+    world.restart();
     assert_eq!(world.ask(Findings { after: 0 }), before);
     assert_eq!(world.missing(), "2 hidden");
 }
@@ -289,7 +284,7 @@ fn many_missing_commits_cost_few_questions() {
 #[test]
 fn a_relay_that_starts_later_is_read_without_waiting_for_a_timeout() {
     let mut world = World { head: 7, ..World::default() };
-    world.restart::<Auditor>();
+    world.restart();
     world.host.sent.clear();
     world.run(1);
     assert_eq!(world.ask(Findings { after: 0 }).relayed, 7);
@@ -302,7 +297,7 @@ fn a_long_backlog_is_skipped() {
         world.head += 9_999;
         world.relay_status(WEB, None, TIME);
     }
-    world.restart::<Auditor>();
+    world.restart();
     world.run(2);
     world.drop_commit(ANNA);
     assert_eq!(world.missing(), "1 hidden");
@@ -336,16 +331,6 @@ fn a_restored_mesh_causes_no_accusation() {
     world.sightings = lost;
     world.drop_commit(ANNA);
     assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
-}
-
-#[test]
-fn the_released_messages_suffice_for_commits() {
-    for restart in [World::restart::<Auditor>, World::restart::<Audit>] {
-        let mut world = World { is_mesh_old: true, ..World::new() };
-        restart(&mut world);
-        world.drop_commit(ANNA);
-        assert_eq!(world.missing(), "1 hidden");
-    }
 }
 
 fn change((choice, account, number): (u8, u8, u64)) -> Change {
@@ -410,21 +395,21 @@ fn a_full_disk_only_delays_the_audit() {
         let mut world = World::new();
         world.drop_commit(ANNA);
         assert_eq!(world.missing(), "1 hidden");
-        world.restart::<Auditor>();
+        world.restart();
         world.host.disk.set_capacity(world.host.disk.used() + free);
         for _ in 0..100 {
             world.pass_commit(ANNA);
         }
         world.drop_commit(ANNA);
         if restarts {
-            world.restart::<Auditor>();
+            world.restart();
         }
         assert_eq!(world.missing(), "1 hidden");
         assert_eq!(world.host.count("audit.disk_full"), 1);
         world.host.disk.set_capacity(1 << 30);
         assert_eq!(world.missing(), "2 hidden");
         let before = world.ask(Findings { after: 0 });
-        world.restart::<Auditor>();
+        world.restart();
         assert_eq!(world.ask(Findings { after: 0 }), before);
     }
 }
@@ -437,7 +422,7 @@ fn the_log_of_another_relay_is_refused() {
         [("https://typo.test", 0), ("https://a.test", 1), ("https://A.test:443/", 2), ("https://b.test", 3)]
     {
         (world.introduction, world.head) = (Introduction::of(url), head);
-        world.restart::<Auditor>();
+        world.restart();
         world.run(1);
     }
 }

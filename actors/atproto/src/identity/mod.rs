@@ -9,5 +9,4 @@ pub mod directory;
 pub mod document;
 pub mod key;
 pub mod syntax;
-#[doc(hidden)]
 pub mod table;

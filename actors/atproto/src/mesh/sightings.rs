@@ -1,6 +1,6 @@
 //! The mesh's latest sightings, and the readers that wait for more.
 
-use crate::audit::internal::{Event, FollowEvents, Followed};
+use crate::audit::events::{Event, FollowEvents, Followed};
 use crate::message::Follow;
 use crate::stream::parts::fitting;
 use component::{Call, Ctx, Request, Service};
@@ -112,7 +112,7 @@ impl Sightings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::internal::Kind;
+    use crate::audit::events::Kind;
     use crate::identity::syntax::Tid;
     use crate::message::Sighting;
     use crate::wire::Cid;

@@ -53,7 +53,7 @@ impl Service for Owner {
                 assert!(statuses.is_empty(), "this owner logs no status with its events");
             }
         };
-        Window::open(config, ctx, check).map(Owner)
+        Window::open(config, Duration::from_millis(super::window::ARCHIVE_OUTAGE_MS), ctx, check).map(Owner)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
@@ -288,7 +288,9 @@ impl Rig {
             planted: Planted::default(),
         });
         let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
-        let mut config = Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0 };
+        let archive_outage = Duration::from_millis(super::window::ARCHIVE_OUTAGE_MS);
+        let mut config =
+            Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0, archive_outage };
         change(&mut config);
         self.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut self.host).unwrap();
     }

@@ -38,7 +38,7 @@ pub(super) struct Window {
     planned: Option<Erasure>,
     archive: Option<Archive>,
     /// After so long without progress, no more events are kept for the archive.
-    pub(super) archive_outage: Duration,
+    archive_outage: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +76,7 @@ pub(super) enum Recovered {
 impl Window {
     pub(super) fn open<S: Service>(
         config: &Arc<outlet::Config>,
+        archive_outage: Duration,
         ctx: &mut Ctx<'_, S>,
         mut each: impl FnMut(Recovered),
     ) -> Result<Window, Halt> {
@@ -133,7 +134,7 @@ impl Window {
             cut: None,
             planned: None,
             archive,
-            archive_outage: Duration::from_millis(ARCHIVE_OUTAGE_MS),
+            archive_outage,
         };
         if !statuses.is_empty() {
             // A crash has cut off their event, and they must not join another one.

@@ -32,9 +32,6 @@ impl<'a> Export<'a> {
     }
 
     /// Reads only the commit, for callers that do not need the tree.
-    ///
-    /// Internal.
-    #[doc(hidden)]
     pub fn read_commit(car: &'a [u8], did: &str) -> Result<Export<'a>, FetchError> {
         let blocks = Blocks::read(car).map_err(invalid)?;
         let root = block(&blocks, &blocks.root())?;

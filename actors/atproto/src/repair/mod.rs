@@ -5,15 +5,11 @@ mod export;
 mod schedule;
 mod search;
 
-/// Decoders that only the fuzz targets need from outside this crate.
-pub mod internal {
-    pub use super::search::BlockSearch;
-}
-
 pub use download::{Chunk, ChunkRequest, Download, FetchError};
 pub use export::Export;
 pub(crate) use export::invalid;
 pub use schedule::Schedule;
+pub use search::BlockSearch;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 

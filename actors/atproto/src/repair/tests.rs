@@ -56,7 +56,7 @@ proptest! {
     #[test]
     fn a_block_is_found_in_chunks_of_any_size_and_never_damaged(size in 1..200_usize, at: usize, bits: u8) {
         let search = |car: &[u8], wanted| {
-            let mut search = internal::BlockSearch::new(wanted);
+            let mut search = BlockSearch::new(wanted);
             car.chunks(size).find_map(|chunk| search.feed(chunk).transpose())?.ok()
         };
         let blocks: Vec<_> = (0..9).map(|nth| vec![nth; 150]).map(|block| (Cid::of_cbor(&block), block)).collect();

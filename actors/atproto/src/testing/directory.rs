@@ -41,8 +41,7 @@ component::config! {
 
 component::hears! {
     /// Messages that a directory receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// A new operation.
         Submit(Request<Submit>),
         /// From those who need an account's key or server.
@@ -67,7 +66,7 @@ struct Accepted {
 
 /// A directory.
 #[derive(Clone, Debug)]
-pub struct DirectoryV2 {
+pub struct Directory {
     config: Arc<Config>,
     log: Log<Accepted>,
     accounts: BTreeMap<Did, Account>,
@@ -137,16 +136,16 @@ impl Account {
     }
 }
 
-impl Service for DirectoryV2 {
+impl Service for Directory {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     /// Time for the late replies.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("directory.log", ctx, |entry| entries.push(entry))?;
-        let mut directory = DirectoryV2 {
+        let mut directory = Directory {
             config: Arc::clone(config),
             log,
             accounts: BTreeMap::new(),
@@ -171,21 +170,21 @@ impl Service for DirectoryV2 {
         Ok(directory)
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Submit(Request { call, question }) => {
+            Heard::Submit(Request { call, question }) => {
                 let submitted = self.submit(&question, ctx)?;
                 if let Err(error) = submitted {
                     ctx.mark(mark!("directory.refused", did = question.did, why = error.to_string()));
                 }
                 call.reply(submitted.map_err(|error| error.to_string()), ctx);
             }
-            Input::Resolve(Request { call, question }) => self.resolve(call, &question.did, ctx),
-            Input::Operations(Request { call, question }) => {
+            Heard::Resolve(Request { call, question }) => self.resolve(call, &question.did, ctx),
+            Heard::Operations(Request { call, question }) => {
                 let log = self.accounts.get(&*question.did).map(Account::log).unwrap_or_default();
                 call.reply(question.reply(log, ctx.message_bytes_max()), ctx);
             }
-            Input::Mishap(Request { call, question }) => {
+            Heard::Mishap(Request { call, question }) => {
                 match question {
                     Mishap::Slow(lasts) if self.faults.late.is_empty() => {
                         self.faults.slow_until = ctx.now() + lasts;
@@ -197,7 +196,7 @@ impl Service for DirectoryV2 {
                 }
                 call.reply(None, ctx);
             }
-            Input::Export(Request { call, question }) => {
+            Heard::Export(Request { call, question }) => {
                 let exported = if self.allows(call.from, ctx.now()) && ctx.now() >= self.faults.refusing_until {
                     Exported::Lines(fitting(self.export(question), ctx.message_bytes_max()))
                 } else {
@@ -218,7 +217,7 @@ impl Service for DirectoryV2 {
     }
 }
 
-impl DirectoryV2 {
+impl Directory {
     fn resolve(&mut self, call: Call<Resolve>, did: &str, ctx: &mut Ctx<'_, Self>) {
         let is_refused = ctx.now() < self.faults.refusing_until && did.bytes().last().is_some_and(|it| it % 2 == 0);
         let operation = self.accounts.get(did).map(|account| account.last().clone());

@@ -25,6 +25,5 @@ pub use carried::without_carried_records;
 pub use cid::{Cid, CidError};
 pub use commit::Commit;
 pub use frame::Frame;
-#[doc(hidden)]
 pub use retry_after::retry_after;
 pub use verify::{verify_commit, verify_sync};

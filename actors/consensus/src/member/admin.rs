@@ -7,7 +7,7 @@
 //! covers restarts and requests that are overtaken.
 
 use super::serving::Serving;
-use super::{MemberV2, Phase};
+use super::{Member, Phase};
 use crate::raft::{Change, Configuration, MemberId, NotTaken};
 use crate::rcs::limits::ITEM_BYTES;
 use component::{Call, Ctx};
@@ -138,7 +138,7 @@ pub(super) struct Received {
     ask: Ask,
 }
 
-impl MemberV2 {
+impl Member {
     pub(super) fn on_admin(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let request = Received { from: call.from, call: call.id, ask };
         if self.received.contains(&request) {
@@ -168,7 +168,7 @@ impl Serving {
         Status { me: raft.me(), term: raft.term(), leader: raft.leader(), configuration, commit: raft.commit() }
     }
 
-    pub(super) fn administer(&mut self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) -> Result<Answer, Halt> {
+    pub(super) fn administer(&mut self, ask: Ask, ctx: &mut Ctx<'_, Member>) -> Result<Answer, Halt> {
         let change = match ask {
             Ask::Status => return Ok(Answer::Status(self.status())),
             Ask::Leases | Ask::Lease(_) if !self.raft.leads() => {

@@ -1,6 +1,6 @@
 //! Applies committed entries to the store, and passes the results to waiting clients, watchers and oracles.
 
-use super::MemberV2;
+use super::Member;
 use super::backlog::{Loading, Unfinished, full_slice, slice};
 use super::logged::{Logged, Reader};
 use super::marks::{entry_digest, linearization_point, text};
@@ -20,14 +20,14 @@ const PAUSE: Duration = Duration::from_micros(200);
 
 impl Serving {
     /// Queues committed entries. Behind a backlog they wait for the next slice, which is already scheduled.
-    pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn apply(&mut self, entries: Vec<Entry>, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let was_behind = self.backlog.is_behind();
         self.backlog.entries.extend(entries);
         if was_behind { Ok(()) } else { self.catch_up(ctx) }
     }
 
     /// Starts to replace the store with the snapshot's state.
-    pub(super) fn install(&mut self, snapshot: Snapshot, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn install(&mut self, snapshot: Snapshot, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let loader = Loader::new(self.config.planted, &snapshot.pages).map_err(unreadable)?;
         self.backlog.loading = Some(Loading { snapshot, loader });
         self.backlog.unfinished = None;
@@ -38,7 +38,7 @@ impl Serving {
     }
 
     /// Does the next slice if it is due.
-    pub(super) fn resume(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn resume(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         if self.backlog.resume_at.take_if(|at| *at <= ctx.now()).is_none() {
             return Ok(());
         }
@@ -48,7 +48,7 @@ impl Serving {
         self.catch_up(ctx)
     }
 
-    pub(super) fn schedule_slice(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn schedule_slice(&mut self, ctx: &mut Ctx<'_, Member>) {
         let has_work = self.backlog.is_behind() || self.backlog.replaced.is_some() || self.store.needs_sweep();
         if has_work && self.backlog.resume_at.is_none() {
             self.backlog.resume_at = Some(ctx.now() + PAUSE);
@@ -57,7 +57,7 @@ impl Serving {
     }
 
     /// Does one slice of the backlog, in the order of the log: a snapshot, a partly applied command, further entries.
-    fn catch_up(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    fn catch_up(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         if let Some(mut loading) = self.backlog.loading.take() {
             if !loading.loader.load(slice(ctx)).map_err(unreadable)? {
                 self.backlog.loading = Some(loading);
@@ -80,7 +80,7 @@ impl Serving {
         Ok(())
     }
 
-    fn on_loaded(&mut self, Loading { snapshot, loader }: Loading, ctx: &mut Ctx<'_, MemberV2>) {
+    fn on_loaded(&mut self, Loading { snapshot, loader }: Loading, ctx: &mut Ctx<'_, Member>) {
         assert!(loader.store.revision() >= self.store.revision(), "a snapshot does not lead back");
         let mut replaced = std::mem::replace(&mut self.store, loader.store);
         self.backlog.replaced = (!replaced.discard(full_slice(ctx))).then_some(replaced);
@@ -94,7 +94,7 @@ impl Serving {
     }
 
     /// Applies an entry or its first slice, and returns how many keys that changed.
-    fn apply_entry(&mut self, entry: &Entry, ctx: &mut Ctx<'_, MemberV2>) -> Result<usize, Halt> {
+    fn apply_entry(&mut self, entry: &Entry, ctx: &mut Ctx<'_, Member>) -> Result<usize, Halt> {
         let at = entry.at;
         let logged = self.reader.read(&entry.payload);
         let logged = logged
@@ -111,7 +111,6 @@ impl Serving {
             self.proposals.remove(&at.index);
             return Ok(0);
         };
-        self.versions.are_new |= is_wide || limits.is_some();
         match limits {
             Some(limits) => self.set_limits(limits, ctx),
             // A log of 0.1.0 does not record its limits. A snapshot does, so the settings can be changed once there is one.
@@ -126,7 +125,7 @@ impl Serving {
     }
 
     /// Handles the result of one slice of a command.
-    fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, MemberV2>) {
+    fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, Member>) {
         self.mark_applied(&command, &applied, ctx);
         if self.store.is_unfinished() {
             self.backlog.unfinished = Some(Unfinished { at, command });
@@ -148,7 +147,7 @@ impl Serving {
     }
 
     /// Handles the first entry after a restore.
-    fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, MemberV2>) {
+    fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, Member>) {
         self.store.jump_to(term);
         // 0.1.0 would replay the log without the jump, but refuses the snapshot.
         self.snapshots.is_due = true;
@@ -162,7 +161,7 @@ impl Serving {
 
     /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
     /// the replay before it, which may include entries that the lost history dropped.
-    fn mark_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, MemberV2>) {
+    fn mark_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, Member>) {
         if self.awaits_jump() {
             return;
         }
@@ -179,7 +178,7 @@ impl Serving {
         ctx.mark(mark!("log.committed", log = log, index = entry.at.index, digest = entry_digest(entry), entry = name));
     }
 
-    fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, MemberV2>) {
+    fn set_limits(&mut self, limits: Limits, ctx: &mut Ctx<'_, Member>) {
         if self.store.applied() > 0 && limits != *self.store.limits() {
             let Limits { answer_bytes, history, sessions, .. } = limits;
             ctx.mark(mark!("rcs.reconfigured", answer_bytes = answer_bytes, history = history, sessions = sessions));
@@ -188,7 +187,7 @@ impl Serving {
     }
 
     /// Reports to the oracles what the command did.
-    fn mark_applied(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
+    fn mark_applied(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
         if applied.repeated {
             ctx.mark(mark!("rcs.repeated"));
         }

@@ -2,7 +2,7 @@
 //!
 //! That covers large deletes, long runs of committed entries, compactions, and loading a snapshot.
 
-use super::MemberV2;
+use super::Member;
 use crate::raft::{Entry, Position, Snapshot};
 use crate::rcs::store::{Loader, SLICE};
 use crate::rcs::{Command, Store};
@@ -50,11 +50,11 @@ impl Backlog {
 }
 
 /// The number of keys in the next slice of work that may be long.
-pub(super) fn slice(ctx: &mut Ctx<'_, MemberV2>) -> usize {
+pub(super) fn slice(ctx: &mut Ctx<'_, Member>) -> usize {
     if ctx.choose("member.small_slice") { SMALL_SLICE } else { full_slice(ctx) }
 }
 
 /// The number of keys that one turn may work on.
-pub(super) fn full_slice(ctx: &mut Ctx<'_, MemberV2>) -> usize {
+pub(super) fn full_slice(ctx: &mut Ctx<'_, Member>) -> usize {
     limit!(ctx, SLICE, 4)
 }

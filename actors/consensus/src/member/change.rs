@@ -6,16 +6,16 @@
 
 use super::admin::{Answer, Ask, Status};
 use super::serving::{Serving, Ticket};
-use super::{MemberV2, Phase};
+use super::{Member, Phase};
 use crate::fact::Fact;
-use crate::planted::storage::Defect;
+use crate::planted::Defect;
 use component::{Call, Ctx};
 use contract::{Duration, Halt, mark};
 use serde::{Deserialize, Serialize};
 
 const VALID_FOR: Duration = Duration::from_secs(60);
 
-/// Requests. Members before 0.1.1 ignore them.
+/// Requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Request {
@@ -48,7 +48,7 @@ pub enum Reply {
     Outdated,
 }
 
-impl MemberV2 {
+impl Member {
     pub(super) fn on_change(
         &mut self,
         call: Call<Request>,
@@ -66,7 +66,7 @@ impl MemberV2 {
 }
 
 impl Serving {
-    fn prepare(&mut self, call: u64, ctx: &mut Ctx<'_, MemberV2>) -> Reply {
+    fn prepare(&mut self, call: u64, ctx: &mut Ctx<'_, Member>) -> Reply {
         if self.ticket.is_none_or(|ticket| ticket.call != call) {
             let until = ctx.now() + VALID_FOR;
             self.ticket = self.raft.is_settled().then(|| Ticket { number: ctx.random(), call, until });
@@ -74,9 +74,9 @@ impl Serving {
         Reply::Prepared { status: self.status(), ticket: self.ticket.map(|ticket| ticket.number) }
     }
 
-    fn redeem(&mut self, ticket: u64, change: Ask, ctx: &mut Ctx<'_, MemberV2>) -> Result<Reply, Halt> {
+    fn redeem(&mut self, ticket: u64, change: Ask, ctx: &mut Ctx<'_, Member>) -> Result<Reply, Halt> {
         let is_valid = self.ticket.take_if(|valid| valid.number == ticket && ctx.now() < valid.until).is_some();
-        if !is_valid && !self.extras.planted.has(Defect::LateChange) {
+        if !is_valid && !self.config.planted.has(Defect::LateChange) {
             ctx.mark(mark!("member.outdated_change"));
             return Ok(Reply::Outdated);
         }

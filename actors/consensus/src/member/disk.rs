@@ -1,7 +1,7 @@
 //! The member's side of the append process: its session, loading the disk, and numbered writes.
 
 use super::snapshots::Page;
-use super::{Config, MemberV2};
+use super::{Config, Member};
 use crate::raft::{Entry, Recovered, Snapshot, SnapshotMeta};
 use crate::wal::message::{AHEAD, Answer, Ask, Founding, Held, Request, Task, Write};
 use component::{Ctx, To};
@@ -46,18 +46,18 @@ pub(super) enum Event {
 
 impl Disk {
     /// Requests a session.
-    pub(super) fn open(config: &Config, ctx: &mut Ctx<'_, MemberV2>) -> Self {
+    pub(super) fn open(config: &Config, ctx: &mut Ctx<'_, Member>) -> Self {
         let retry = Retry { first: config.log_retry, longest: config.log_retry, deadline: None };
         let disk = Disk { log: config.log, retry, session: 0, loading: None };
         disk.ask(Ask::Open, ctx);
         disk
     }
 
-    fn ask(&self, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
+    fn ask(&self, ask: Ask, ctx: &mut Ctx<'_, Member>) {
         ctx.request(self.log, Request { session: self.session, ask }, self.retry);
     }
 
-    pub(super) fn hear(&mut self, heard: component::Reply<Request>, ctx: &mut Ctx<'_, MemberV2>) -> Event {
+    pub(super) fn hear(&mut self, heard: component::Reply<Request>, ctx: &mut Ctx<'_, Member>) -> Event {
         let Request { session, ask } = heard.question;
         // Replies to requests of earlier sessions are ignored.
         let Some(answer) = heard.answer.filter(|_| session == self.session) else { return Event::None };
@@ -78,7 +78,7 @@ impl Disk {
     }
 
     /// Requests the next missing part.
-    fn load_next(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Event {
+    fn load_next(&mut self, ctx: &mut Ctx<'_, Member>) -> Event {
         let Some(loading) = self.loading.take() else { return Event::None };
         if let Some(ask) = loading.next() {
             self.ask(ask, ctx);
@@ -91,18 +91,18 @@ impl Disk {
     }
 
     /// Makes the founding durable. It is the session's only task: the member then opens the disk again.
-    pub(super) fn found(&self, founding: Founding, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn found(&self, founding: Founding, ctx: &mut Ctx<'_, Member>) {
         assert!(self.session != 0 && self.loading.is_none(), "a disk is read before it is written");
         self.ask(Ask::Save { seq: 1, task: Task::Found(founding) }, ctx);
     }
 
     /// Sends the next page of a snapshot that no write names yet.
-    pub(super) fn stage(&self, Page { index, number, data }: Page, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn stage(&self, Page { index, number, data }: Page, ctx: &mut Ctx<'_, Member>) {
         self.ask(Ask::Stage { seq: AHEAD + index, page: number, data }, ctx);
     }
 
     /// Sends the core's next write.
-    pub(super) fn write(&self, seq: u64, write: Write, snapshot: Option<&Snapshot>, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn write(&self, seq: u64, write: Write, snapshot: Option<&Snapshot>, ctx: &mut Ctx<'_, Member>) {
         assert!(self.session != 0 && self.loading.is_none(), "a disk is read before it is written");
         if let Some(snapshot) = snapshot {
             for (page, data) in (0..).zip(snapshot.pages.iter().cloned()) {

@@ -2,7 +2,7 @@
 //!
 //! The client is also told who leads. An operation is done once, since both requests carry the same session and number.
 
-use super::MemberV2;
+use super::Member;
 use super::relay::WaitingStep;
 use super::serving::Serving;
 use crate::rcs::bulk::{Progress, Step};
@@ -10,9 +10,6 @@ use crate::rcs::message::{Answer, Ask};
 use component::{Call, Ctx, ReplyMessage, RequestMessage, once};
 use contract::plan::Directory;
 use contract::{ProcessId, mark};
-
-/// Set in the id of a forwarded step. The probes of versions use the same protocol, with slots as their ids.
-const STEP_BIT: u64 = 1 << 63;
 
 impl Serving {
     /// The leader, if a request of `sender` may be forwarded to it.
@@ -24,7 +21,7 @@ impl Serving {
         (is_from_client && has_room).then(|| leader.process())
     }
 
-    pub(super) fn forward_request(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn forward_request(&mut self, call: Call<Ask>, ask: Ask, ctx: &mut Ctx<'_, Member>) {
         let Some(leader) = self.relay_target(call.from) else { return };
         // The client retries if it is still waiting.
         let id = ctx.request(Directory::known(leader), ask, once(self.config.tuning.longest_election()));
@@ -32,9 +29,9 @@ impl Serving {
     }
 
     /// Returns whether the step was forwarded.
-    pub(super) fn forward_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+    pub(super) fn forward_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, Member>) -> bool {
         let Some(leader) = self.relay_target(call.from) else { return false };
-        let id = ctx.random() | STEP_BIT;
+        let id = ctx.random();
         let reply_to = Directory::known(self.config.peers[self.config.me as usize].process());
         ctx.send(Directory::known(leader), RequestMessage { id, reply_to, question: step });
         self.relay.steps.insert(id, WaitingStep { call, until: ctx.now() + self.config.tuning.longest_election() });
@@ -42,7 +39,7 @@ impl Serving {
     }
 
     /// Passes the leader's reply on to the client.
-    pub(super) fn on_relayed(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn on_relayed(&mut self, heard: component::Reply<Ask>, ctx: &mut Ctx<'_, Member>) {
         let Some(call) = self.relay.requests.remove(&heard.id) else { return };
         // The client already knows which member to ask instead.
         if let Some(answer) = heard.answer.filter(|answer| !matches!(answer, Answer::Retry { .. })) {
@@ -51,11 +48,9 @@ impl Serving {
         }
     }
 
-    /// Takes another member's reply to a forwarded step or to a probe.
-    pub(super) fn on_progress(&mut self, heard: ReplyMessage<Step>, ctx: &mut Ctx<'_, MemberV2>) {
-        if heard.id & STEP_BIT == 0 {
-            self.on_probed(heard.id, ctx);
-        } else if let Some(step) = self.relay.steps.remove(&heard.id)
+    /// Takes the leader's reply to a forwarded step.
+    pub(super) fn on_progress(&mut self, heard: ReplyMessage<Step>, ctx: &mut Ctx<'_, Member>) {
+        if let Some(step) = self.relay.steps.remove(&heard.id)
             && !matches!(heard.answer, Progress::Retry { .. })
         {
             ctx.mark(mark!("member.step_relayed"));

@@ -13,7 +13,7 @@
 
 use super::disk::Disk;
 use super::serving::Serving;
-use super::{MemberV2, Phase, Timer};
+use super::{Member, Phase, Timer};
 use crate::raft::{Change, Configuration, MemberId};
 use crate::wal::message::Founding;
 use component::Ctx;
@@ -116,7 +116,7 @@ impl Bootstrap {
     }
 }
 
-impl MemberV2 {
+impl Member {
     /// No peer can refill an only member, so it would replace a damaged store with an empty one.
     pub(super) fn check_not_damaged(&self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.config.peers.len() > 1 {
@@ -133,7 +133,6 @@ impl MemberV2 {
     /// Sends hellos to all others until this member is in the configuration and hears a leader.
     pub(super) fn broadcast_hello(&mut self, ctx: &mut Ctx<'_, Self>) {
         if let Phase::Serving(serving) = &mut self.phase {
-            serving.check_versions(ctx);
             // A follower that hears its leader never ticks, so this is its only periodic timer.
             serving.forget_abandoned(ctx.now());
         }
@@ -235,7 +234,7 @@ impl Serving {
     }
 
     /// A leader adds the new disks of known machines, and promotes learners that have caught up.
-    pub(super) fn repair_configuration(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn repair_configuration(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         if !self.raft.leads() {
             self.newcomers.clear();
             return Ok(());

@@ -1,7 +1,7 @@
 //! The leader times the clients' leases. A lease ends only through the log, so no other member needs a clock for it.
 
 use super::serving::{Serving, Width};
-use super::{MemberV2, Timer};
+use super::{Member, Timer};
 use crate::rcs::Command;
 use crate::rcs::store::{Applied, LeaseEvent};
 use component::Ctx;
@@ -9,7 +9,7 @@ use contract::Halt;
 
 impl Serving {
     /// Gives every lease its full time, since a new leader does not know when it was last renewed.
-    pub(super) fn begin_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn begin_leases(&mut self, ctx: &mut Ctx<'_, Member>) {
         let now = ctx.now();
         let config = &self.config;
         self.leases =
@@ -17,7 +17,7 @@ impl Serving {
         self.schedule_leases(ctx);
     }
 
-    pub(super) fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn note_lease(&mut self, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
         match applied.lease {
             Some(LeaseEvent::Runs { lease, ttl_ms, .. }) if self.raft.leads() => {
                 self.leases.insert(lease, ctx.now() + self.config.lease_timeout(ttl_ms));
@@ -30,12 +30,12 @@ impl Serving {
         }
     }
 
-    fn schedule_leases(&self, ctx: &mut Ctx<'_, MemberV2>) {
+    fn schedule_leases(&self, ctx: &mut Ctx<'_, Member>) {
         ctx.wake_at(Timer::Lease, self.leases.values().min().copied());
     }
 
     /// Proposes to end the leases whose time has passed. They end when that entry is applied.
-    pub(super) fn expire_leases(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn expire_leases(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.leases.iter().filter(|(_, at)| **at <= now).map(|(lease, _)| *lease).collect();
         for lease in over {

@@ -7,7 +7,7 @@
 //! A wide transaction takes one or more consecutive entries, and is applied with the last. If a new leader replaces that,
 //! the first ones have no effect.
 //!
-//! All other entries are plain commands, as in 0.1.0. Only those are written during [an upgrade](super::versions).
+//! All other entries are plain commands. Logs that 0.1.0 wrote have only those.
 
 use crate::raft::Payload;
 use crate::rcs::bulk::Part;
@@ -123,7 +123,7 @@ mod tests {
     const COMMAND: Command = Command::Expire { lease: 7, renewals: 1 };
 
     #[test]
-    fn older_members_read_plain_entries_and_reject_those_with_limits() {
+    fn only_an_entry_without_limits_is_a_plain_command() {
         for limits in [None, Some(Limits::default())] {
             let bytes = encode(limits, &COMMAND).unwrap();
             assert_eq!(decode(&bytes), Ok(Logged { limits, command: COMMAND, is_wide: false }));

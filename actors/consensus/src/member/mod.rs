@@ -19,7 +19,6 @@ pub mod founding;
 
 mod applying;
 mod backlog;
-mod deployed;
 mod disk;
 mod forwarding;
 mod leases;
@@ -35,27 +34,25 @@ mod serving;
 mod snapshots;
 mod space;
 mod transfers;
-mod versions;
 mod waiting;
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::member::{Heard, Member};
 use crate::planted::Planted;
 use crate::raft::{Envelope, Tuning};
 use crate::rcs::limits::ITEM_BYTES;
 use crate::rcs::message::{Answer, Ask};
 use crate::rcs::{Limits, bulk};
 use crate::wal::message::Request;
-use component::{Ctx, Service, To};
+use component::config::Place;
+use component::{Ctx, Service, Settings, To};
+use contract::knobs::Knob;
+use contract::plan::PlanError;
 use contract::{Addr, Duration, Halt, mark};
-pub(crate) use deployed::Deployed;
 use disk::{Disk, Event};
 use founding::{Bootstrap, Hello};
 pub use outlines::Restored;
 use serving::Serving;
 pub use space::{Full, SpaceLacking};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use transfers::Caller;
 
@@ -76,7 +73,25 @@ component::config! {
         history: u64 = count(10_000, 20..=1_000_000, "revisions that the store keeps"),
         sessions: usize = count(1_024, 16..=65_536, "sessions that the store keeps"),
         answer_bytes: usize = bytes(262_144, 16_384..=393_216, "the most bytes of data in a reply; a value may have half"),
+        /// The node's etcd server reads it too.
+        etcd_guard: bool = flag(true, "whether etcd clients and `rcs::Client` protect the keys of components"),
+        roles: RoleNames = part(),
         planted: Planted = planted(),
+    }
+}
+
+/// The names of the cluster's roles, in order.
+#[derive(Clone, Debug, Default)]
+pub struct RoleNames(Vec<String>);
+
+impl Settings for RoleNames {
+    fn knobs() -> Vec<Knob> {
+        Vec::new()
+    }
+
+    fn read(place: &Place<'_>) -> Result<Self, PlanError> {
+        let roles: BTreeSet<&str> = place.site.directory.entries().iter().map(|entry| entry.role).collect();
+        Ok(RoleNames(roles.into_iter().map(str::to_owned).collect()))
     }
 }
 
@@ -106,15 +121,14 @@ impl Config {
 }
 
 /// The most data that a member puts into a message. Half is left for the encoding.
-fn payload_max(ctx: &Ctx<'_, MemberV2>) -> usize {
+fn payload_max(ctx: &Ctx<'_, Member>) -> usize {
     // A row with the longest key must fit.
     (ctx.message_bytes_max() / 2).max(1_280)
 }
 
 component::hears! {
     /// Messages that a member receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// From other members.
         Peer(Envelope),
         /// From replicas that look for their cluster.
@@ -131,8 +145,8 @@ component::hears! {
         Bulk(component::Request<bulk::Step>),
         /// From operators, with tickets.
         Change(component::Request<change::Request>),
-        /// Another member's reply to a probe of its version, or to a forwarded step.
-        Probed(component::ReplyMessage<bulk::Step>),
+        /// The leader's reply to a forwarded step.
+        Progress(component::ReplyMessage<bulk::Step>),
         /// From a member whose disk is full.
         Full(Full),
         /// From another member, after a restore.
@@ -157,12 +171,10 @@ pub enum Timer {
 
 /// One replica.
 #[derive(Clone, Debug)]
-pub struct MemberV2 {
+pub struct Member {
     config: Arc<Config>,
     disk: Disk,
     phase: Phase,
-    /// Only a [`Deployed`] member has them.
-    extras: Option<deployed::Extras>,
     received: VecDeque<admin::Received>,
 }
 
@@ -174,47 +186,46 @@ enum Phase {
     Serving(Box<Serving>),
 }
 
-impl Service for MemberV2 {
+impl Service for Member {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         assert!((config.me as usize) < config.peers.len(), "a member has a place among its peers");
-        Ok(MemberV2 {
+        Ok(Member {
             config: Arc::clone(config),
             disk: Disk::open(config, ctx),
             phase: Phase::Opening,
-            extras: None,
             received: VecDeque::new(),
         })
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (heard, &mut self.phase) {
-            (Input::Log(answer), _) => self.on_disk(answer, ctx)?,
-            (Input::Hello(hello), _) => self.on_hello(hello, ctx),
-            (Input::Admin(component::Request { call, question }), _) => self.on_admin(call, question, ctx)?,
-            (Input::Client(component::Request { call, question }), Phase::Serving(serving)) => {
+            (Heard::Log(answer), _) => self.on_disk(answer, ctx)?,
+            (Heard::Hello(hello), _) => self.on_hello(hello, ctx),
+            (Heard::Admin(component::Request { call, question }), _) => self.on_admin(call, question, ctx)?,
+            (Heard::Client(component::Request { call, question }), Phase::Serving(serving)) => {
                 serving.on_client(Caller::Plain(call), bulk::Request::Plain(question), ctx)?;
             }
-            (Input::Client(asked), _) => asked.call.reply(Answer::Retry { leader: None }, ctx),
-            (Input::Bulk(asked), Phase::Serving(serving)) => serving.on_bulk_step(asked.call, asked.question, ctx)?,
-            (Input::Bulk(asked), _) => asked.call.reply(bulk::Progress::Retry { leader: None }, ctx),
-            (Input::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
-            (Input::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
-            (Input::Change(asked), _) => self.on_change(asked.call, asked.question, ctx)?,
-            (Input::Probed(answer), Phase::Serving(serving)) => serving.on_progress(answer, ctx),
-            (Input::Full(full), Phase::Serving(serving)) => serving.on_full(&full, ctx.now()),
-            (Input::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
-            (Input::Space(asked), Phase::Serving(serving)) => asked.call.reply(serving.lacking_bytes(ctx), ctx),
+            (Heard::Client(asked), _) => asked.call.reply(Answer::Retry { leader: None }, ctx),
+            (Heard::Bulk(asked), Phase::Serving(serving)) => serving.on_bulk_step(asked.call, asked.question, ctx)?,
+            (Heard::Bulk(asked), _) => asked.call.reply(bulk::Progress::Retry { leader: None }, ctx),
+            (Heard::Peer(envelope), Phase::Serving(serving)) => serving.on_peer(envelope, ctx)?,
+            (Heard::Relayed(answer), Phase::Serving(serving)) => serving.on_relayed(answer, ctx),
+            (Heard::Change(asked), _) => self.on_change(asked.call, asked.question, ctx)?,
+            (Heard::Progress(answer), Phase::Serving(serving)) => serving.on_progress(answer, ctx),
+            (Heard::Full(full), Phase::Serving(serving)) => serving.on_full(&full, ctx.now()),
+            (Heard::Restored(restored), Phase::Serving(serving)) => serving.on_restored(restored),
+            (Heard::Space(asked), Phase::Serving(serving)) => asked.call.reply(serving.lacking_bytes(ctx), ctx),
             (
-                Input::Space(_)
-                | Input::Peer(_)
-                | Input::Relayed(_)
-                | Input::Probed(_)
-                | Input::Full(_)
-                | Input::Restored(_),
+                Heard::Space(_)
+                | Heard::Peer(_)
+                | Heard::Relayed(_)
+                | Heard::Progress(_)
+                | Heard::Full(_)
+                | Heard::Restored(_),
                 _,
             ) => {}
         }
@@ -236,13 +247,13 @@ impl Service for MemberV2 {
     }
 }
 
-impl MemberV2 {
+impl Member {
     fn on_disk(&mut self, answer: component::Reply<Request>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match (self.disk.hear(answer, ctx), &mut self.phase) {
             (Event::Loaded { disk, founding, recovered }, _) => {
                 self.phase = match founding {
                     Some(founding) => {
-                        let serving = Serving::new(&self.config, self.extras.clone(), disk, founding, *recovered, ctx)?;
+                        let serving = Serving::new(&self.config, disk, founding, *recovered, ctx)?;
                         Phase::Serving(Box::new(serving))
                     }
                     None => {

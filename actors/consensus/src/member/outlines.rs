@@ -1,6 +1,6 @@
 //! Carries the [outlines](Outline) of restored logs between members. Older releases ignore the message.
 
-use super::MemberV2;
+use super::Member;
 use super::serving::Serving;
 use crate::raft::{MemberId, Outline};
 use component::Ctx;
@@ -19,7 +19,7 @@ pub struct Restored {
 message!(Restored = "consensus.restored/1");
 
 impl Serving {
-    pub(super) fn send_outline(&self, to: ProcessId, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn send_outline(&self, to: ProcessId, ctx: &mut Ctx<'_, Member>) {
         if let Some(outline) = self.raft.outline() {
             ctx.send(Directory::known(to), Restored { cluster: self.founding.cluster, from: self.raft.me(), outline });
         }

@@ -11,6 +11,7 @@ use crate::rcs::message::{Answer, Operation, Refusal};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     NoSpace = 0,
+    /// Only stored sessions, and leaders of 0.1.2, have it.
     NotUpgraded = 1,
 }
 

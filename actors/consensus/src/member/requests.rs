@@ -5,7 +5,7 @@ use super::refusals::Reason;
 use super::serving::{Proposal, Serving, Width};
 use super::space::growth;
 use super::transfers::Caller;
-use super::{MemberV2, logged};
+use super::{Member, logged};
 use crate::raft::Position;
 use crate::rcs::bulk::{Part, Progress, Reply, Request, Step};
 use crate::rcs::limits::WIDE_REQUEST_BYTES;
@@ -19,7 +19,7 @@ impl Serving {
         &mut self,
         caller: Caller,
         request: Request,
-        ctx: &mut Ctx<'_, MemberV2>,
+        ctx: &mut Ctx<'_, Member>,
     ) -> Result<(), Halt> {
         match request {
             Request::Plain(Ask::Do { id, operation }) => {
@@ -28,9 +28,9 @@ impl Serving {
             Request::Wide { id, transaction } => {
                 return self.on_write(caller, id, Operation::Transact(transaction), Width::Wide, ctx);
             }
-            Request::Roles => self.transfers.reply(caller, Reply::Roles(self.extras.roles.to_vec()), ctx),
+            Request::Roles => self.transfers.reply(caller, Reply::Roles(self.config.roles.0.clone()), ctx),
             Request::GuardedRoles => {
-                let roles = if self.extras.is_guarded { self.extras.roles.to_vec() } else { Vec::new() };
+                let roles = if self.config.etcd_guard { self.config.roles.0.clone() } else { Vec::new() };
                 self.transfers.reply(caller, Reply::Roles(roles), ctx);
             }
             _ if !self.is_readable() => self.transfers.retry(caller, self.other_leader(), ctx),
@@ -40,12 +40,7 @@ impl Serving {
         Ok(())
     }
 
-    pub(super) fn on_bulk_step(
-        &mut self,
-        call: Call<Step>,
-        step: Step,
-        ctx: &mut Ctx<'_, MemberV2>,
-    ) -> Result<(), Halt> {
+    pub(super) fn on_bulk_step(&mut self, call: Call<Step>, step: Step, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let (request, part) = match step {
             Step::Send { request, part } => (request, part),
             Step::Fetch { reply, offset } => {
@@ -85,7 +80,7 @@ impl Serving {
         id: OperationId,
         operation: Operation,
         width: Width,
-        ctx: &mut Ctx<'_, MemberV2>,
+        ctx: &mut Ctx<'_, Member>,
     ) -> Result<(), Halt> {
         let limits = if width == Width::Wide { self.limits.wide() } else { self.limits };
         // This may be a retry of a write that succeeded under a higher `answer_bytes`. Only the store knows, so only what
@@ -120,18 +115,15 @@ impl Serving {
         id: OperationId,
         operation: Operation,
         width: Width,
-        ctx: &mut Ctx<'_, MemberV2>,
+        ctx: &mut Ctx<'_, Member>,
     ) -> Result<(), Halt> {
-        let is_unreadable = width == Width::Wide && !self.versions.are_new;
         let room = self.room_for(&operation, ctx);
         let lacks_room = room == Room::Lacking;
-        if (is_unreadable && self.versions.are_awaited()) || room == Room::Soon || (lacks_room && self.can_compact()) {
+        if room == Room::Soon || (lacks_room && self.can_compact()) {
             self.transfers.retry(caller, None, ctx);
             return Ok(());
         }
-        let (operation, width) = if is_unreadable {
-            (Reason::NotUpgraded.substitute(), Width::Plain)
-        } else if lacks_room {
+        let (operation, width) = if lacks_room {
             ctx.mark(mark!("rcs.full"));
             (Reason::NoSpace.substitute(), Width::Plain)
         } else {
@@ -152,16 +144,14 @@ impl Serving {
         &mut self,
         command: &Command,
         width: Width,
-        ctx: &mut Ctx<'_, MemberV2>,
+        ctx: &mut Ctx<'_, Member>,
     ) -> Result<Option<Position>, Halt> {
         let limits = self.limits;
         let is_first = self.store.applied() == 0 && !self.raft.has_commands();
-        // A new cluster must start with common limits, so only a member that is running can hold those back.
-        let may_attach = if is_first { !self.hears_old_member(ctx) } else { self.versions.are_new };
-        if self.backlog.is_loading() || (is_first && !may_attach && self.versions.are_awaited()) {
+        if self.backlog.is_loading() {
             return Ok(None);
         }
-        let attached = (may_attach && (is_first || limits != *self.store.limits())).then_some(limits);
+        let attached = (is_first || limits != *self.store.limits()).then_some(limits);
         let entries = match width {
             Width::Plain => logged::encode(attached, command).map(|entry| vec![entry]),
             Width::Wide => logged::encode_wide(attached, command, limits.request_bytes),

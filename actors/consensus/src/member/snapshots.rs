@@ -5,7 +5,7 @@
 //! the log has grown as large, so the cost of a write does not depend on the size of the store.
 
 use super::serving::Serving;
-use super::{MemberV2, payload_max};
+use super::{Member, payload_max};
 use crate::rcs::store::Encoder;
 use crate::wal::small_snapshot_bytes;
 use component::Ctx;
@@ -84,19 +84,19 @@ impl Snapshots {
     }
 }
 
-fn excess(pages: &[Blob], ctx: &mut Ctx<'_, MemberV2>) -> usize {
+fn excess(pages: &[Blob], ctx: &mut Ctx<'_, Member>) -> usize {
     pages.iter().map(|page| page.len()).sum::<usize>().saturating_sub(small_snapshot_bytes(ctx))
 }
 
 impl Serving {
-    pub(super) fn note_installed(&mut self, pages: &[Blob], ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn note_installed(&mut self, pages: &[Blob], ctx: &mut Ctx<'_, Member>) {
         let stored = self.store.bytes() + self.raft.covered_bytes();
         self.snapshots =
             Snapshots { is_due: self.snapshots.is_due, excess: excess(pages, ctx), stored, ..Snapshots::default() };
     }
 
     /// Takes or starts a snapshot, if it is time.
-    pub(super) fn take_snapshot(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn take_snapshot(&mut self, ctx: &mut Ctx<'_, Member>) {
         // A snapshot has no place for the first parts or slices of a command.
         if self.reader.is_within_command() || self.store.is_unfinished() || self.backlog.is_loading() {
             return;
@@ -138,7 +138,7 @@ impl Serving {
     }
 
     /// Encodes the next page if it is its turn. After the last one, the snapshot replaces the log before it.
-    pub(super) fn next_page(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Option<Page> {
+    pub(super) fn next_page(&mut self, ctx: &mut Ctx<'_, Member>) -> Option<Page> {
         let mut taking = self.snapshots.taking.take_if(|taking| !taking.awaits_disk)?;
         let Some(data) = taking.encoder.page(&self.store, taking.page_bytes) else {
             ctx.mark(mark!("member.large_snapshot", pages = taking.pages.len(), entries = self.applied - taking.index));
@@ -152,7 +152,7 @@ impl Serving {
         Some(page)
     }
 
-    fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>, ctx: &mut Ctx<'_, MemberV2>) {
+    fn finish_snapshot(&mut self, index: u64, pages: Vec<Blob>, ctx: &mut Ctx<'_, Member>) {
         self.store.unpin();
         self.snapshots.excess = excess(&pages, ctx);
         let keep = self.config.tuning.keep_entries;

@@ -7,10 +7,10 @@
 //! | full: less than a snapshot and the reserve | the leader refuses writes that add data, unless [a majority has room](super::minority) |
 //! | none | the member counts as failed, and the others go on without it |
 
-use super::MemberV2;
+use super::Member;
 use super::minority::{Minority, Room};
 use super::serving::{Serving, Width};
-use crate::planted::storage::Defect;
+use crate::planted::Defect;
 use crate::raft::{MemberId, Position};
 use crate::rcs::Command;
 use crate::rcs::limits::{ITEM_BYTES, WIDE_REQUEST_BYTES};
@@ -43,7 +43,7 @@ pub struct Full {
 }
 message!(Full = "consensus.full/1");
 
-/// Asks a member how many more free bytes its disk needs to take new data. Members up to 0.1.1 do not reply.
+/// Asks a member how many more free bytes its disk needs to take new data.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SpaceLacking;
@@ -124,8 +124,8 @@ pub(super) fn growth(operation: &Operation) -> u64 {
 }
 
 impl Serving {
-    fn free_bytes(&self, ctx: &mut Ctx<'_, MemberV2>) -> u64 {
-        if self.extras.planted.has(Defect::IgnoresFreeSpace) {
+    fn free_bytes(&self, ctx: &mut Ctx<'_, Member>) -> u64 {
+        if self.config.planted.has(Defect::IgnoresFreeSpace) {
             return u64::MAX;
         }
         ctx.disk().space().map_or(u64::MAX, |space| space.free)
@@ -137,13 +137,13 @@ impl Serving {
     }
 
     /// Answers [`SpaceLacking`] by the threshold at which the member reports a full disk.
-    pub(super) fn lacking_bytes(&self, ctx: &mut Ctx<'_, MemberV2>) -> u64 {
+    pub(super) fn lacking_bytes(&self, ctx: &mut Ctx<'_, Member>) -> u64 {
         let needed = self.snapshot_bytes().max(1) + Reserve::size(&mut ctx.disk());
         needed.saturating_sub(self.free_bytes(ctx))
     }
 
     /// A snapshot that does not fit would block the deletes behind it.
-    pub(super) fn has_room_for_snapshot(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+    pub(super) fn has_room_for_snapshot(&mut self, ctx: &mut Ctx<'_, Member>) -> bool {
         let left = self.free_bytes(ctx).checked_sub(self.snapshot_bytes());
         self.space.beside_snapshot = left.unwrap_or(0);
         left.is_some()
@@ -158,7 +158,7 @@ impl Serving {
     }
 
     /// Whether this leader may log an operation.
-    pub(super) fn room_for(&mut self, operation: &Operation, ctx: &mut Ctx<'_, MemberV2>) -> Room {
+    pub(super) fn room_for(&mut self, operation: &Operation, ctx: &mut Ctx<'_, Member>) -> Room {
         let bytes = growth(operation);
         let is_peer_full = ctx.now() < self.space.peer_full_until;
         if bytes == 0 || (self.space.free > self.snapshot_bytes() + AMPLE && !is_peer_full) {
@@ -241,7 +241,7 @@ impl Serving {
     }
 
     /// Checks the disk if that is due, and frees space if it is short.
-    pub(super) fn check_space(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn check_space(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let now = ctx.now();
         let needed = self.snapshot_bytes();
         if now < self.space.check_at {
@@ -275,7 +275,7 @@ impl Serving {
     }
 
     /// Deleted and overwritten values take space until they are compacted.
-    fn compact_history(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    fn compact_history(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let revision = self.store.revision();
         let is_pending = self.space.proposed.is_some_and(|at| at.term == self.raft.term());
         if is_pending || !self.can_compact() {

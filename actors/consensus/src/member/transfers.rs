@@ -1,7 +1,7 @@
 //! The member's side of [`crate::rcs::bulk`], and how a reply reaches a caller of either protocol.
 
 use super::outgoing::Outgoing;
-use super::{MemberV2, payload_max};
+use super::{Member, payload_max};
 use crate::rcs::Store;
 use crate::rcs::bulk::{Part, Progress, Reply, Step, TOO_LARGE};
 use crate::rcs::members::HEADER_BYTES;
@@ -54,7 +54,7 @@ struct Kept<T> {
     until: Time,
 }
 
-fn is_full<T>(transfers: &BTreeMap<u64, Kept<T>>, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+fn is_full<T>(transfers: &BTreeMap<u64, Kept<T>>, ctx: &mut Ctx<'_, Member>) -> bool {
     transfers.values().map(|kept| kept.total).sum::<usize>() >= limit!(ctx, BYTES_MAX, 4 << 10)
 }
 
@@ -65,15 +65,15 @@ impl Transfers {
     }
 
     /// Tells the client to repeat its request, at the member in slot `leader` if that is given.
-    pub(super) fn retry(&mut self, caller: Caller, leader: Option<u32>, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn retry(&mut self, caller: Caller, leader: Option<u32>, ctx: &mut Ctx<'_, Member>) {
         self.answer(caller, Answer::Retry { leader }, ctx);
     }
 
-    pub(super) fn answer(&mut self, caller: Caller, answer: Answer, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn answer(&mut self, caller: Caller, answer: Answer, ctx: &mut Ctx<'_, Member>) {
         self.reply(caller, Reply::Plain(answer), ctx);
     }
 
-    pub(super) fn reply(&mut self, caller: Caller, reply: Reply, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn reply(&mut self, caller: Caller, reply: Reply, ctx: &mut Ctx<'_, Member>) {
         match (caller, reply) {
             (Caller::Plain(call), Reply::Plain(answer)) => call.reply(fitted(answer, ctx), ctx),
             (Caller::Plain(_), _) => unreachable!("an ordinary request has an ordinary answer"),
@@ -88,13 +88,7 @@ impl Transfers {
     }
 
     /// Answers a watch whose first changes are in a `revision` that fits into no message.
-    pub(super) fn answer_in_slices(
-        &mut self,
-        caller: Caller,
-        watch: Watch,
-        revision: u64,
-        ctx: &mut Ctx<'_, MemberV2>,
-    ) {
+    pub(super) fn answer_in_slices(&mut self, caller: Caller, watch: Watch, revision: u64, ctx: &mut Ctx<'_, Member>) {
         match caller {
             Caller::Plain(call) => {
                 ctx.mark(mark!("member.answer_too_large"));
@@ -108,7 +102,7 @@ impl Transfers {
         }
     }
 
-    fn begin_reply(&mut self, bytes: Outgoing, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+    fn begin_reply(&mut self, bytes: Outgoing, ctx: &mut Ctx<'_, Member>) -> Progress {
         let reply = ctx.random();
         let part = bytes.part(0, payload_max(ctx));
         if !part.is_last() {
@@ -126,7 +120,7 @@ impl Transfers {
         self.replies.contains_key(&reply)
     }
 
-    pub(super) fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, MemberV2>) -> Progress {
+    pub(super) fn fetch(&mut self, reply: u64, offset: u64, store: &Store, ctx: &mut Ctx<'_, Member>) -> Progress {
         // Replies grow after they were admitted. Only the largest may go beyond the limit; the others start over.
         if is_full(&self.replies, ctx) {
             let largest = self.replies.iter().max_by_key(|(_, kept)| kept.total).map(|(number, _)| *number);
@@ -148,12 +142,7 @@ impl Transfers {
 
     /// Returns the request once it is whole, and otherwise the reply to this part. A whole request is kept until it is
     /// answered, so that a client whose write is slow repeats only the last part.
-    pub(super) fn receive(
-        &mut self,
-        request: u64,
-        part: &Part,
-        ctx: &mut Ctx<'_, MemberV2>,
-    ) -> Result<&[u8], Progress> {
+    pub(super) fn receive(&mut self, request: u64, part: &Part, ctx: &mut Ctx<'_, Member>) -> Result<&[u8], Progress> {
         if !self.requests.contains_key(&request) && is_full(&self.requests, ctx) {
             ctx.mark(mark!("member.transfers_full"));
             return Err(Progress::Retry { leader: None });
@@ -168,7 +157,7 @@ impl Transfers {
 }
 
 /// Cuts a reply down to one message. It can be too large only after a wide transaction.
-fn fitted(mut answer: Answer, ctx: &mut Ctx<'_, MemberV2>) -> Answer {
+fn fitted(mut answer: Answer, ctx: &mut Ctx<'_, Member>) -> Answer {
     let fits = |bytes: Vec<u8>| bytes.len() + HEADER_BYTES <= ctx.message_bytes_max();
     if answer.bytes() <= payload_max(ctx) || codec::encode(&answer).is_ok_and(fits) {
         return answer;

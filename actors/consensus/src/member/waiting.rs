@@ -6,7 +6,7 @@
 use super::marks::linearization_point;
 use super::serving::Serving;
 use super::transfers::{Caller, Transfers};
-use super::{MemberV2, Timer};
+use super::{Member, Timer};
 use crate::rcs::Store;
 use crate::rcs::bulk::{Reply, Request};
 use crate::rcs::message::{Answer, Ask, Keys, Read, Watch};
@@ -53,7 +53,7 @@ fn reply(request: &Request, store: &Store) -> Reply {
 
 impl Wait {
     /// Replies from the store. Returns `false` for a watch that goes on waiting for changes.
-    fn serve(&self, store: &Store, transfers: &mut Transfers, ctx: &mut Ctx<'_, MemberV2>) -> bool {
+    fn serve(&self, store: &Store, transfers: &mut Transfers, ctx: &mut Ctx<'_, Member>) -> bool {
         if let Request::Plain(Ask::Watch(watch)) = &self.request {
             match store.changes_within(watch, ctx.message_bytes_max()) {
                 Ok(answer) if self.stage == Stage::Watching && !is_news(&answer) => return false,
@@ -74,12 +74,7 @@ impl Wait {
 }
 
 impl Serving {
-    pub(super) fn on_read(
-        &mut self,
-        caller: Caller,
-        request: Request,
-        ctx: &mut Ctx<'_, MemberV2>,
-    ) -> Result<(), Halt> {
+    pub(super) fn on_read(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         match &request {
             Request::Plain(Ask::Read(read)) | Request::Keys(read) | Request::Count(read) if !read.linearizable => {
                 self.transfers.reply(caller, reply(&request, &self.store), ctx);
@@ -89,7 +84,7 @@ impl Serving {
         }
     }
 
-    pub(super) fn on_watch(&mut self, caller: Caller, watch: Watch, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn on_watch(&mut self, caller: Caller, watch: Watch, ctx: &mut Ctx<'_, Member>) {
         let answer = match self.store.changes_within(&watch, ctx.message_bytes_max()) {
             Ok(answer) => answer,
             Err(revision) => return self.transfers.answer_in_slices(caller, watch, revision, ctx),
@@ -115,7 +110,7 @@ impl Serving {
     }
 
     /// Answers once the store has everything that is committed by now.
-    fn begin_read_index(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    fn begin_read_index(&mut self, caller: Caller, request: Request, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         if self.waits.values().filter(|wait| wait.stage != Stage::Watching).count() >= self.config.reads {
             ctx.mark(mark!("member.reads_full"));
             self.transfers.retry(caller, None, ctx);
@@ -129,21 +124,21 @@ impl Serving {
         self.step(ctx, |raft, io| raft.read(context, io))
     }
 
-    pub(super) fn read_at(&mut self, context: u64, index: u64, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn read_at(&mut self, context: u64, index: u64, ctx: &mut Ctx<'_, Member>) {
         if let Some(wait) = self.waits.get_mut(&context) {
             wait.stage = Stage::Applying(index);
         }
         self.serve_waits(ctx);
     }
 
-    pub(super) fn read_lost(&mut self, context: u64, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn read_lost(&mut self, context: u64, ctx: &mut Ctx<'_, Member>) {
         if let Some(wait) = self.waits.remove(&context) {
             self.transfers.retry(wait.caller, self.other_leader(), ctx);
         }
     }
 
     /// Answers the reads whose index has been applied, and the watches that have changes to report.
-    pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn serve_waits(&mut self, ctx: &mut Ctx<'_, Member>) {
         self.waits.retain(|_, wait| {
             let is_ready = match wait.stage {
                 Stage::Watching => true,
@@ -156,7 +151,7 @@ impl Serving {
     }
 
     /// Rejects reads that have waited too long, and starts to confirm that quiet watches have missed nothing.
-    pub(super) fn expire_waits(&mut self, ctx: &mut Ctx<'_, MemberV2>) -> Result<(), Halt> {
+    pub(super) fn expire_waits(&mut self, ctx: &mut Ctx<'_, Member>) -> Result<(), Halt> {
         let now = ctx.now();
         let over: Vec<u64> = self.waits.iter().filter(|(_, wait)| wait.until <= now).map(|(id, _)| *id).collect();
         for context in over {
@@ -172,7 +167,7 @@ impl Serving {
         Ok(())
     }
 
-    pub(super) fn schedule_waits(&self, ctx: &mut Ctx<'_, MemberV2>) {
+    pub(super) fn schedule_waits(&self, ctx: &mut Ctx<'_, Member>) {
         ctx.wake_at(Timer::Wait, self.waits.values().map(|wait| wait.until).chain(self.backlog.resume_at).min());
     }
 }

@@ -3,11 +3,11 @@
 use component::config::Place;
 use component::operator::{RESTORED, restore_record};
 use component::{Call, Ctx, Request, Service, Serving, Settings};
-use consensus::member::{Config, Input, MemberV2, Timer};
+use consensus::member::{Config, Heard, Member, Timer};
 use consensus::rcs::bulk::Step;
 use consensus::wal;
-use contract::cell::{Blueprint, blueprint};
-use contract::plan::{PlanError, Site};
+use contract::cell::blueprint;
+use contract::plan::Site;
 use contract::{Duration, Halt, NodeId, Open, Time, Wall, mark};
 use kit::Rig;
 use std::collections::BTreeSet;
@@ -74,38 +74,13 @@ fn members_with_different_limits_stay_consistent() {
     rig.storms(30, &["rcs.reconfigured", "raft.snapshot_installed"], &[]);
 }
 
-/// Ignores requests in parts, as members of 0.1.0 do.
-#[derive(Clone, Debug)]
-struct OldMember(MemberV2);
-
-impl Service for OldMember {
-    type Config = Config;
-    type Heard = Input;
-    type Timer = Timer;
-
-    fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        MemberV2::boot(config, &mut ctx.lend()).map(OldMember)
-    }
-
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if matches!(heard, Input::Bulk(_)) { Ok(()) } else { self.0.hear(heard, &mut ctx.lend()) }
-    }
-
-    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake(timer, &mut ctx.lend())
-    }
-}
-
 #[test]
-fn large_writes_wait_until_no_member_is_old() {
-    let mut rig = Rig { counts: vec![("rcs", 3), ("rcs_bulk", 1)], choices: Vec::new(), ..rig(3) };
-    for (kind, other) in [("value.written", "value.refused"), ("value.refused", "value.written")] {
-        let mut run = rig.quiet(1);
-        assert!(run.run(120, true).unwrap(), "{}", run.explain());
-        let has = |kind| run.marks.iter().any(|seen| seen.mark.kind == kind);
-        assert!(has(kind) && !has(other), "{kind}");
-        rig.roles[0].build = with_old_member;
-    }
+fn a_quiet_cluster_refuses_no_large_write() {
+    let rig = Rig { counts: vec![("rcs", 3), ("rcs_bulk", 1)], choices: Vec::new(), ..rig(3) };
+    let mut run = rig.quiet(1);
+    assert!(run.run(120, true).unwrap(), "{}", run.explain());
+    let has = |kind| run.marks.iter().any(|seen| seen.mark.kind == kind);
+    assert!(has("value.written") && !has("value.refused"));
 }
 
 #[test]
@@ -120,34 +95,24 @@ fn a_watcher_of_all_keys_goes_on_after_a_reply_that_is_too_large() {
     assert!((0..8).any(meets_one));
 }
 
-fn with_old_member(site: &Site<'_>) -> Result<Arc<dyn Blueprint>, PlanError> {
-    if site.index != 2 || site.process != "member" {
-        return (consensus::roles()[0].build)(site);
-    }
-    // Its election timeout is too long for it to lead.
-    let mut config = Config::read(&Place { site, role: "rcs", number: 0, each: 1 })?;
-    config.tuning.election_spread = Duration::from_secs(3_600);
-    Ok(blueprint::<Serving<OldMember>>(Arc::new(config)))
-}
-
 /// A member that loses all requests for the rest of a reply, and is asked for that reply again ten seconds later.
 #[derive(Clone, Debug)]
 struct LateFetch {
-    member: MemberV2,
+    member: Member,
     delayed: Option<(Time, Call<Step>, Step)>,
 }
 
 impl Service for LateFetch {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(LateFetch { member: MemberV2::boot(config, &mut ctx.lend())?, delayed: None })
+        Ok(LateFetch { member: Member::boot(config, &mut ctx.lend())?, delayed: None })
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if let Input::Bulk(Request { call, question: Step::Fetch { reply, offset: 1.. } }) = heard {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if let Heard::Bulk(Request { call, question: Step::Fetch { reply, offset: 1.. } }) = heard {
             self.delayed.get_or_insert((ctx.now() + Duration::from_secs(10), call, Step::Fetch { reply, offset: 0 }));
             return Ok(());
         }
@@ -157,7 +122,7 @@ impl Service for LateFetch {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some((_, call, question)) = self.delayed.take_if(|(due, ..)| *due <= ctx.now()) {
             ctx.mark(mark!("test.late_fetch"));
-            self.member.hear(Input::Bulk(Request { call, question }), &mut ctx.lend())?;
+            self.member.hear(Heard::Bulk(Request { call, question }), &mut ctx.lend())?;
         }
         self.member.wake(timer, &mut ctx.lend())
     }
@@ -217,7 +182,7 @@ fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
     let mut rig = Rig { counts: vec![("rcs", members)], choices: Vec::new(), judges: Vec::new(), ..rig(members) };
     rig.roles[0].build = |site| {
         if site.process != "log" {
-            return with_old_member(site);
+            return (consensus::roles()[0].build)(site);
         }
         Ok(blueprint::<Serving<ChangedDisk<IS_RESTORED>>>(Arc::default()))
     };
@@ -232,8 +197,8 @@ fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
 }
 
 #[test]
-fn an_old_member_gets_no_restored_log() {
-    assert_eq!(marks_after_restart::<true>(3).iter().filter(|kind| *kind == "rcs.restored").count(), 2);
+fn every_member_jumps_after_a_restore() {
+    assert_eq!(marks_after_restart::<true>(3).iter().filter(|kind| *kind == "rcs.restored").count(), 3);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The planted defects of edge custody and, from P71 on, of the outbound gateway.
+//! The planted defects of edge custody, of the intake, and (P71 to P75) of the outbound gateway.
 
 component::defects! {
     P01 LostOnCommit = "commit unlinks staging while failed records live in memory only",
@@ -13,14 +13,11 @@ component::defects! {
     P73 HashesUnreduced = "the evidence is made from the payload before its reduction",
     P74 StaleBudget = "a boundary spends what was left of the budget when it last asked",
     P75 AssumesUnsent = "what was on its way when the boundary crashed is taken for never sent",
-}
-
-/// Defects in the handling of full, new and restored disks, and of the intake.
-pub mod storage {
-    component::defects! {
-        P160 NeedsSpaceToDeliver = "an edge fills its disk, and needs space to deliver",
-        P161 IgnoresCordon = "a cordoned edge confirms records that only its own disk has",
-        P162 TrustsCursor = "the ledger serves a cursor of another ledger",
-        P163 IntakeGivesUp = "an intake drops a record whose outcome the hosts have forgotten",
-    }
+    P160 NeedsSpaceToDeliver = "an edge fills its disk, and needs space to deliver",
+    P161 IgnoresCordon = "a cordoned edge confirms records that only its own disk has",
+    P162 TrustsCursor = "the ledger serves a cursor of another ledger",
+    P163 IntakeGivesUp = "an intake drops a record whose outcome the hosts have forgotten",
+    P166 TrimForgetsIds = "a trim also forgets the ids of the deleted records",
+    P167 TrimIgnoresIntake = "a trim deletes records that the intake has not read",
+    P168 MergeNotSynced = "a merged file of the ledger's index replaces its sources without a sync",
 }

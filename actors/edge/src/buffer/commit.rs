@@ -27,7 +27,7 @@ impl Buffer {
         };
         self.settle_stranded(&commit.delivered, ctx);
         self.backlog.settle(&commit.delivered, &self.config.places, ctx);
-        if self.is_cordoned {
+        if self.is_cordoned() {
             self.confirm_waiting(&commit.delivered, ctx);
         }
         let mut undelivered = left_over(&held, commit, ctx);

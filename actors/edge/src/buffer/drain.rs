@@ -5,7 +5,7 @@ use super::{Buffer, Volatile, planted};
 use crate::gate::Entry;
 use crate::message::{Drain, Page, Record};
 use crate::places::Places;
-use crate::planted::{Defect, storage};
+use crate::planted::Defect;
 use crate::storage::{DIRECTORY, Store, fitting};
 use component::{Call, Ctx};
 use contract::{DiskError, Halt, mark};
@@ -80,7 +80,7 @@ impl Buffer {
     fn collect(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<Vec<Record>, Failure> {
         self.remove_leftovers(ctx);
         self.spill_oversized(ctx);
-        let may_strand = !self.defects.has(storage::Defect::NeedsSpaceToDeliver);
+        let may_strand = !self.config.planted.has(Defect::NeedsSpaceToDeliver);
         let mut records = match self.prepare(ctx) {
             Err(Failure::Refused(DiskError::NoSpace | DiskError::ReadOnly)) if may_strand => {
                 self.strand(ctx)?;
@@ -92,7 +92,7 @@ impl Buffer {
         records.extend(self.stranded.records.values().take(STRANDED_PER_PASS).cloned());
         self.advance_backlog(ctx)?;
         records.extend(self.backlog.next_records(&self.config.places, ctx)?);
-        if self.is_cordoned {
+        if self.is_cordoned() {
             let room = self.config.records_max.saturating_sub(records.len());
             for record in self.waiting.records().take(room) {
                 records.push(Record { taken_at: ctx.wall(), ..record.clone() });

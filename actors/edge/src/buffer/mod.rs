@@ -13,14 +13,13 @@ mod recovery;
 mod stranded;
 mod waiting;
 
-pub(crate) use cordon::EdgeBuffer;
-
 use crate::gate::Gate;
 use crate::message::{
-    Commit, Drain, ENVELOPE_BYTES, Ended, Ingest, Ingested, Locate, Located, Nudge, Place, ROW_BYTES, Record,
+    Commit, Cordon, CordonControl, Drain, ENVELOPE_BYTES, Ended, Ingest, Ingested, Locate, Located, Nudge, Place,
+    ROW_BYTES, Record,
 };
 use crate::places::Places;
-use crate::planted::{Planted, storage};
+use crate::planted::{Defect, Planted};
 use crate::storage::{Store, weight};
 use backlog::Backlog;
 use component::{Call, Ctx, Service};
@@ -51,6 +50,7 @@ component::config! {
         batch_records: usize = count(32, 1..=64, "records in a page of a pass"),
         batch_bytes: usize = bytes(65_536, 1_024..=262_144, "payload in a page of a pass; one record is always given"),
         gate_timeout: Duration = millis(10_000, 500..=60_000, "timeout after which another worker takes over a pass"),
+        cordon_for: Duration = millis(900_000, 5_000..=86_400_000, "how long an edge confirms only delivered records after `cluster check`"),
         planted: Planted = planted(),
     }
 }
@@ -66,6 +66,10 @@ component::hears! {
         Commit(component::Request<Commit>),
         /// A program asks where records are.
         Locate(component::Request<Locate>),
+        /// An operator wants to take the disk away.
+        Cordon(component::Request<Cordon>),
+        /// An operator inspects, shortens or lifts the cordon.
+        Control(component::Request<CordonControl>),
     }
 }
 
@@ -80,9 +84,7 @@ pub struct Buffer {
     backlog: Backlog,
     stranded: Stranded,
     reserve: Reserve,
-    /// Whether it confirms only records that the primary has.
-    is_cordoned: bool,
-    defects: storage::Planted,
+    cordon: cordon::State,
     /// Records that no file took, by id.
     volatile: BTreeMap<u64, Volatile>,
     waiting: Waiting,
@@ -106,13 +108,26 @@ impl Service for Buffer {
     type Timer = Infallible;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        recovery::recover(config, storage::Planted::default(), ctx)
+        let mut buffer = recovery::recover(config, ctx)?;
+        buffer.resume_cordon(ctx)?;
+        Ok(buffer)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.expire_cordon(ctx);
         self.check();
-        self.waiting.expire(ctx.now());
+        if !matches!(heard, Heard::Cordon(_) | Heard::Control(_)) {
+            self.waiting.expire(ctx.now());
+        }
         match heard {
+            Heard::Cordon(component::Request { call, question }) => {
+                call.reply(self.on_cordon(question, ctx), ctx);
+                return Ok(());
+            }
+            Heard::Control(component::Request { call, question }) => {
+                call.reply(self.on_control(question, ctx), ctx);
+                return Ok(());
+            }
             Heard::Ingest(component::Request { call, question: Ingest(record) }) => {
                 // Before it turns a record away, the buffer must be sure that it has not accepted that record earlier.
                 let is_unwelcome = self.is_too_long(&record, ctx) || self.held() >= self.config.records_max;
@@ -153,7 +168,7 @@ impl Buffer {
             ctx.mark(mark!("edge.record_too_long", id = id, bytes = record.payload.len()));
             return call.reply(Ingested::TooLong, ctx);
         }
-        if self.is_cordoned {
+        if self.is_cordoned() {
             return self.wait(call, record, ctx);
         }
         if self.is_durable(id) {
@@ -188,7 +203,7 @@ impl Buffer {
     }
 
     fn admit_waiting(&mut self, ctx: &mut Ctx<'_, Self>) {
-        while !self.is_cordoned
+        while !self.is_cordoned()
             && let Some(bytes) = self.waiting.first().map(weight)
             && self.limit_for(bytes, ctx).is_none()
             && let Some(Request { call, record, .. }) = self.waiting.pop()
@@ -215,7 +230,7 @@ impl Buffer {
         }
         // A pass, a spill or a boot may write the records outside the backlog once more.
         let copy = self.active.bytes() + self.quarantine.bytes() + self.staging.bytes();
-        if !self.defects.has(storage::Defect::NeedsSpaceToDeliver) && !self.reserve.admits(copy + bytes as u64, ctx) {
+        if !self.config.planted.has(Defect::NeedsSpaceToDeliver) && !self.reserve.admits(copy + bytes as u64, ctx) {
             return Some("disk");
         }
         if self.is_segment_full() {
@@ -240,7 +255,7 @@ impl Buffer {
         // Clients take records in memory as a sign of a failing disk, so other waiting records do not count.
         let cannot_spill = self.is_segment_full() && self.held() < self.config.records_max;
         let is_disk_failing = self.reserve.is_full() || cannot_spill;
-        let without_space = if is_disk_failing && !self.is_cordoned { self.waiting.records().len() } else { 0 };
+        let without_space = if is_disk_failing && !self.is_cordoned() { self.waiting.records().len() } else { 0 };
         let places = [
             (Place::Staged, self.staging.ids().len() + self.stranded.records.len()),
             (Place::Buffered, self.active.ids().len() + self.backlog.len()),
@@ -252,7 +267,7 @@ impl Buffer {
 
     fn place_of(&self, id: u64) -> Option<Place> {
         // A client that waits takes any other place as a confirmation.
-        if self.is_cordoned && self.waiting.holds(id) {
+        if self.is_cordoned() && self.waiting.holds(id) {
             return Some(Place::Memory);
         }
         let stores =

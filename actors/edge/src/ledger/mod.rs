@@ -11,8 +11,7 @@
 //! with an index on the disk, so neither a start nor the memory grows with their number.
 
 mod index;
-pub mod planted;
-mod primary;
+mod readers;
 mod reading;
 mod recovery;
 mod sealed;
@@ -21,18 +20,21 @@ mod tests;
 mod timelines;
 mod upkeep;
 
-pub(crate) use primary::Primary;
+pub use readers::Readers;
 
+use crate::cursor::Follow;
 use crate::message::{Fetch, Locate, Record, Scan, Submit, Submitted};
 use crate::places::Places;
 use crate::planted::Planted;
 use crate::storage::{BATCH_BYTES, weight};
+use crate::trim::Trim;
 use component::{Call, Ctx, Request, Service};
 use contract::{Duration, Halt, Time, limit, mark};
 use index::Index;
 use journal::{Failure, Log, Reserve};
 use sealed::Sealed;
 use std::sync::Arc;
+use timelines::Timelines;
 use upkeep::Unserved;
 
 /// The name of the ledger's log.
@@ -54,6 +56,8 @@ component::config! {
         scan_records: usize = count(256, 1..=4_096, "rows in the reply to a scan, at most"),
         scan_bytes: usize = bytes(262_144, 1_024..=524_288, "payload in the reply to a scan"),
         file_bytes: u64 = bytes(16 << 20, 4_096..=1 << 30, "size at which the ledger starts a new file"),
+        skip_damage_at: u64 = count(0, 0..=1 << 40, "gives up the unreadable records of a ledger that is damaged at this LSN; 0 for never"),
+        readers: Readers = part(),
         planted: Planted = planted(),
     }
 }
@@ -69,6 +73,10 @@ component::hears! {
         Fetch(Request<Fetch>),
         /// A program asks which records are here.
         Locate(Request<Locate>),
+        /// A reader asks for the records behind its cursor.
+        Follow(Request<Follow>),
+        /// An operator deletes old records.
+        Trim(Request<Trim>),
     }
 }
 
@@ -87,6 +95,11 @@ pub struct Ledger {
     /// New records since the last pause.
     burst: usize,
     submitted_at: Time,
+    /// The intake has brought all records up to this one into the graph.
+    intake_lsn: u64,
+    timelines: Timelines,
+    /// Whether this start must still begin its timeline.
+    needs_timeline: bool,
 }
 
 impl Service for Ledger {
@@ -96,27 +109,26 @@ impl Service for Ledger {
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        recovery::recover(config, 0, planted::Planted::default(), ctx)
+        let mut ledger = recovery::recover(config, ctx)?;
+        if ledger.needs_timeline {
+            ledger.timelines = Timelines::read(&mut ctx.disk())?;
+        }
+        Ok(ledger)
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let served = self.serve(heard, ctx);
-        conclude(served, ctx)
+        match self.serve(heard, ctx) {
+            Ok(()) => {}
+            // The sender gets no reply, and retries.
+            Err(Unserved::Refused(_)) => ctx.mark(mark!("edge.ledger_read_failed")),
+            Err(Unserved::Halt(halt)) => return Err(halt),
+        }
+        Ok(())
     }
 
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.flush(ctx)
     }
-}
-
-/// Ends a request. If the disk has refused a read, the sender gets no reply and retries.
-fn conclude(served: Result<(), Unserved>, ctx: &mut Ctx<'_, Ledger>) -> Result<(), Halt> {
-    match served {
-        Ok(()) => {}
-        Err(Unserved::Refused(_)) => ctx.mark(mark!("edge.ledger_read_failed")),
-        Err(Unserved::Halt(halt)) => return Err(halt),
-    }
-    Ok(())
 }
 
 impl Ledger {
@@ -126,11 +138,20 @@ impl Ledger {
             Heard::Scan(Request { call, question }) => call.reply(self.scan(question, ctx)?, ctx),
             Heard::Fetch(Request { call, question: Fetch(id) }) => call.reply(self.fetch(id, ctx)?, ctx),
             Heard::Locate(Request { call, question: Locate(ids) }) => call.reply(self.locate(&ids, ctx)?, ctx),
+            Heard::Follow(Request { call, question }) => self.on_follow(call, question, ctx)?,
+            Heard::Trim(Request { call, question }) => {
+                if let Some(trimmed) = self.on_trim(question, ctx)? {
+                    call.reply(trimmed, ctx);
+                }
+            }
         }
         Ok(())
     }
 
     fn on_submit(&mut self, call: Call<Submit>, record: Record, ctx: &mut Ctx<'_, Self>) -> Result<(), Unserved> {
+        if !self.begin_timeline(record.id, ctx)? {
+            return Ok(());
+        }
         let lsn = self.lsn_of(record.id, ctx)?;
         if record.payload.len() > self.config.record_bytes_max {
             ctx.mark(mark!("edge.ledger_record_too_long", id = record.id, bytes = record.payload.len()));

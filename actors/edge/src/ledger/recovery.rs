@@ -3,8 +3,8 @@
 //! A ledger of release 0.1.1 or earlier is just a long log, which its first boot seals file by file.
 
 use super::index::{Index, filler};
-use super::planted::Planted;
 use super::sealed::Sealed;
+use super::timelines::Timelines;
 use super::upkeep::{SEAL_RECORDS, Unserved};
 use super::{Config, LOG, Ledger, PLACE};
 use crate::message::Record;
@@ -17,18 +17,13 @@ use journal::{Failure, Log, Reserve};
 use std::sync::Arc;
 
 /// Gives up the unreadable records if the first of them has the number `skip_damage_at`.
-pub(super) fn recover(
-    config: &Arc<Config>,
-    skip_damage_at: u64,
-    planted: Planted,
-    ctx: &mut Ctx<'_, Ledger>,
-) -> Result<Ledger, Halt> {
+pub(super) fn recover(config: &Arc<Config>, ctx: &mut Ctx<'_, Ledger>) -> Result<Ledger, Halt> {
     assert!(config.group_records > 0 && config.scan_records > 0, "knobs have their least values");
     let random = ctx.random();
     let listing = list_and_sync_seals(config, ctx);
-    let mut sealed = Sealed::open(listing.as_deref().unwrap_or_default(), planted, &mut ctx.disk())?;
+    let mut sealed = Sealed::open(listing.as_deref().unwrap_or_default(), config.planted, &mut ctx.disk())?;
     let mut opened = open_log(config, &sealed, random, ctx);
-    if matches!(opened, Err(Failure::Damaged { entry, .. }) if entry == skip_damage_at) {
+    if matches!(opened, Err(Failure::Damaged { entry, .. }) if entry == config.skip_damage_at) {
         journal::patch(LOG, &filler(), &mut ctx.disk())?;
         opened = open_log(config, &sealed, ctx.random(), ctx);
     }
@@ -47,7 +42,7 @@ pub(super) fn recover(
     }
     assert!(index.next() == log.next(), "sequence numbers are dense");
     sealed.remove_unused(&mut ctx.disk());
-    sealed.skip_damage_at(skip_damage_at, &mut ctx.disk())?;
+    sealed.skip_damage_at(config.skip_damage_at, &mut ctx.disk())?;
     let mut ledger = Ledger {
         config: Arc::clone(config),
         log,
@@ -58,6 +53,9 @@ pub(super) fn recover(
         group: Vec::new(),
         burst: 0,
         submitted_at: Time::ZERO,
+        intake_lsn: 0,
+        timelines: Timelines::default(),
+        needs_timeline: config.readers.has_intake,
     };
     report(&mut ledger, ctx)?;
     while ledger.is_seal_due(ctx) && ledger.upkeep(ctx)? {}

@@ -1,11 +1,10 @@
 //! Tests of the sealed part of the ledger, on a disk that fails on demand.
 
-use super::primary::{NodeConfig, Primary, Readers};
 use super::upkeep::{FORGET_IDS, SEAL_RECORDS};
-use super::{LOG, planted};
+use super::{Config, LOG, Ledger, Readers};
 use crate::cursor::{Cursor, Follow, Followed};
 use crate::message::{Fetch, Record, Scan, Submit, Submitted};
-use crate::planted::storage;
+use crate::testing::crash_points::ledger::config;
 use crate::trim::{Trim, Trimmed};
 use component::Question;
 use component::alone::Alone;
@@ -13,17 +12,6 @@ use contract::{Disk, DiskError, Open, ProcessId, Wall};
 use journal::Log;
 use kit::FakeDisk;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
-
-pub(super) fn config() -> NodeConfig {
-    NodeConfig {
-        ledger: Arc::new(crate::testing::crash_points::ledger::config()),
-        skip_damage_at: 0,
-        defects: storage::Planted::default(),
-        trim_defects: planted::Planted::default(),
-        readers: Readers::default(),
-    }
-}
 
 /// The record that the tests submit as number `lsn`. The ids are scattered, so that runs overlap.
 fn record(lsn: u64) -> Record {
@@ -36,14 +24,14 @@ fn cursor(lsn: u64) -> Cursor {
 
 #[derive(Clone)]
 struct Rig {
-    primary: Alone<Primary>,
+    ledger: Alone<Ledger>,
     disk: FakeDisk,
 }
 
 impl Rig {
-    fn boot(config: NodeConfig, mut disk: FakeDisk) -> Result<Rig, String> {
+    fn boot(config: Config, mut disk: FakeDisk) -> Result<Rig, String> {
         disk.process_crash();
-        Ok(Rig { primary: Alone::boot(config, &mut Disk::new(&mut disk))?, disk })
+        Ok(Rig { ledger: Alone::boot(config, &mut Disk::new(&mut disk))?, disk })
     }
 
     /// Records 1 to 4 are sealed and 5 to 8 are in the log. Those before `first` are trimmed.
@@ -56,11 +44,11 @@ impl Rig {
     }
 
     fn restart(&self, skip_damage_at: u64) -> Result<Rig, String> {
-        Rig::boot(NodeConfig { skip_damage_at, ..config() }, self.disk.clone())
+        Rig::boot(Config { skip_damage_at, ..config() }, self.disk.clone())
     }
 
     fn ask<Q: Question>(&mut self, question: Q) -> Option<Q::Answer> {
-        self.primary.ask(question, &mut Disk::new(&mut self.disk)).ok().flatten()
+        self.ledger.ask(question, &mut Disk::new(&mut self.disk)).ok().flatten()
     }
 
     #[track_caller]
@@ -121,7 +109,7 @@ fn a_trim_deletes_records_but_keeps_their_ids_and_cursors() {
 #[test]
 fn only_a_forced_trim_deletes_what_an_intake_or_a_gateway_needs() {
     let readers = Readers { has_intake: true, intake: Some(ProcessId(0)), has_gateway: true };
-    let mut rig = Rig::boot(NodeConfig { readers, ..config() }, Rig::sealed(1).disk).unwrap();
+    let mut rig = Rig::boot(Config { readers, ..config() }, Rig::sealed(1).disk).unwrap();
     rig.ask(Follow::new(cursor(3), 9));
     assert_eq!([rig.trim(4), rig.trim(3)], [Trimmed::IntakeIsAt(3), Trimmed::HoldsEvidence].map(Some));
     assert_eq!(rig.ask(Trim { is_forced: true, ..Trim::new(cursor(4)) }), Some(Trimmed::BeginsAt(4)));
@@ -163,7 +151,7 @@ fn a_long_log_of_a_release_is_sealed_across_power_losses_and_then_not_read_at_a_
     }
     for fuel in [18, 24, 30] {
         disk.fuel = Some(fuel);
-        let _ = Alone::<Primary>::boot(config(), &mut Disk::new(&mut disk));
+        let _ = Alone::<Ledger>::boot(config(), &mut Disk::new(&mut disk));
         disk.power_loss();
     }
     let mut rig = Rig::boot(config(), disk).unwrap();

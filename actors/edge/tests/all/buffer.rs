@@ -29,6 +29,7 @@ pub fn config(defects: &[&str]) -> Config {
         batch_records: 2,
         batch_bytes: 1_000,
         gate_timeout: Duration::from_secs(1),
+        cordon_for: Duration::from_secs(60),
         planted: Planted::among(&defects).unwrap(),
     }
 }

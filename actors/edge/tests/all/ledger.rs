@@ -5,7 +5,7 @@ use crate::support;
 use component::{ReplyMessage, Serving};
 use contract::cell::{Blueprint, blueprint};
 use contract::{DiskError, Duration};
-use edge::ledger::{Config, Ledger};
+use edge::ledger::{Config, Ledger, Readers};
 use edge::message::{Record, Rows, Scan, Submit, Submitted};
 use edge::places::Places;
 use std::collections::BTreeSet;
@@ -22,6 +22,8 @@ fn config() -> Config {
         group_records: 3,
         scan_records: 4,
         scan_bytes: 100,
+        skip_damage_at: 0,
+        readers: Readers::default(),
         planted: edge::planted::Planted::default(),
         file_bytes: 150,
     }

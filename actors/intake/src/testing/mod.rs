@@ -1,4 +1,3 @@
-//! Test equipment: the [`oracles`], and an intake that is upgraded during a run. The workload is that of the crate `edge`.
+//! Test equipment: the [`oracles`]. The workload is that of the crate `edge`.
 
 pub mod oracles;
-pub(crate) mod upgrade;

@@ -28,10 +28,6 @@ use journal::{Failure, Log};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "released programs use these paths")]
-pub use crate::compat::boundary::{Boundary, Heard};
-
 /// Retries a request until it gets a reply.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
 /// The longest wait for room in a budget. The gateway gives up sooner.
@@ -57,8 +53,7 @@ component::config! {
 
 component::hears! {
     /// Messages that a boundary receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// From senders.
         Release(Request<Release>),
         /// From reports.
@@ -140,7 +135,7 @@ struct Queued<T> {
 
 /// A boundary.
 #[derive(Clone, Debug)]
-pub struct BoundaryV2 {
+pub struct Boundary {
     config: Arc<Config>,
     log: Log<Piece>,
     /// Names this incarnation at the purse.
@@ -164,15 +159,15 @@ pub struct BoundaryV2 {
     left: Amount,
 }
 
-impl Service for BoundaryV2 {
+impl Service for Boundary {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     /// Time to write.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let mut boundary = BoundaryV2 {
+        let mut boundary = Boundary {
             config: Arc::clone(config),
             log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
             holder: ctx.random(),
@@ -201,39 +196,39 @@ impl Service for BoundaryV2 {
         Ok(boundary)
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Release(Request { call, question }) => {
+            Heard::Release(Request { call, question }) => {
                 self.on_release(Caller::Release(call), Declare { release: question, details: Details::default() }, ctx);
             }
-            Input::Declare(Request { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
-            Input::Backlog(Request { call, .. }) => call.reply(self.backlog() as u64, ctx),
-            Input::Reserved(Reply { question, answer: Some(Grant::Refused(Refusal::Budget(account))), .. }) => {
+            Heard::Declare(Request { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
+            Heard::Backlog(Request { call, .. }) => call.reply(self.backlog() as u64, ctx),
+            Heard::Reserved(Reply { question, answer: Some(Grant::Refused(Refusal::Budget(account))), .. }) => {
                 self.wait_for_room(question, account, ctx);
             }
-            Input::Reserved(Reply { question, answer, .. }) => self.on_reserved(question.transmission, answer, ctx),
-            Input::ReservedInTurn(Reply { question, answer, .. }) => {
+            Heard::Reserved(Reply { question, answer, .. }) => self.on_reserved(question.transmission, answer, ctx),
+            Heard::ReservedInTurn(Reply { question, answer, .. }) => {
                 self.end_wait(question.0.transmission, answer, ctx);
             }
-            Input::GaveUp(Reply { question: Delayed { transmission, account }, .. }) => {
+            Heard::GaveUp(Reply { question: Delayed { transmission, account }, .. }) => {
                 self.end_wait(transmission, Some(Grant::Refused(Refusal::Budget(account))), ctx);
             }
-            Input::Cancelled(Reply { question, answer, .. }) => {
+            Heard::Cancelled(Reply { question, answer, .. }) => {
                 self.on_cancelled(question.transmission, answer == Some(true), ctx);
             }
-            Input::Returned(Reply { question, answer, .. }) => {
+            Heard::Returned(Reply { question, answer, .. }) => {
                 self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown).into());
             }
-            Input::Carried(Reply { question: Carry(question), answer, .. }) => {
+            Heard::Carried(Reply { question: Carry(question), answer, .. }) => {
                 self.on_returned(question.transmission, answer.unwrap_or(Outcome::Unknown.into()));
             }
-            Input::SettledJobs(Reply { question: SettleJobs(all), .. }) => _ = self.unsettled.drain(..all.len()),
-            Input::Settled(Reply { question: Settle(costs), .. }) => _ = self.unsettled.drain(..costs.len()),
-            Input::Kept(Reply { id, answer: Some(Ingested::Accepted), .. }) => {
+            Heard::SettledJobs(Reply { question: SettleJobs(all), .. }) => _ = self.unsettled.drain(..all.len()),
+            Heard::Settled(Reply { question: Settle(costs), .. }) => _ = self.unsettled.drain(..costs.len()),
+            Heard::Kept(Reply { id, answer: Some(Ingested::Accepted), .. }) => {
                 self.offered.remove(&id);
                 self.shorten(ctx)?;
             }
-            Input::Kept(Reply { question: Ingest(record), .. }) => {
+            Heard::Kept(Reply { question: Ingest(record), .. }) => {
                 let remedy = format!("raise its `record_bytes_max` to {} or more", record.payload.len());
                 return Err(Halt::new(format!("evidence is too long for the edge: {remedy}")));
             }
@@ -268,7 +263,7 @@ impl Service for BoundaryV2 {
     }
 }
 
-impl BoundaryV2 {
+impl Boundary {
     fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
         let transmission = call.transmission();
         let Release { declaration, accounts, payload, via } = release;
@@ -440,7 +435,6 @@ impl BoundaryV2 {
         }
         if !self.unsettled.is_empty() && ctx.open::<Settle>() + ctx.open::<SettleJobs>() == 0 {
             let costs = self.unsettled.iter().take(batch_max(ctx)).map(|queued| queued.item);
-            // A purse of 0.1.0 understands only `Settle`.
             if costs.clone().any(|it| it.job.is_some()) {
                 ctx.request(readdress(self.config.settle), SettleJobs(costs.collect()), FOREVER);
             } else {
@@ -475,7 +469,7 @@ impl BoundaryV2 {
     }
 }
 
-fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, BoundaryV2>) {
+fn tell(call: Caller, outcome: Outcome, ctx: &mut Ctx<'_, Boundary>) {
     ctx.emit(Fact::Told { transmission: call.transmission(), end: outcome.word().to_owned() });
     match call {
         Caller::Release(call) => call.reply(outcome, ctx),

@@ -6,7 +6,7 @@
 //! Later calls may overtake a call while earlier ones keep it waiting anyway. Once only later calls are in its way, its
 //! amount is *earmarked*, and no later call gets that room. So small calls neither starve a large one nor wait in vain.
 
-use super::{Held, PurseV2, State};
+use super::{Held, Purse, State};
 use crate::cost::{Account, Amount};
 use crate::message::{Grant, Refusal, Reserve, ReserveInTurn};
 use crate::{QUEUE_HEARTBEAT, batch_max};
@@ -127,7 +127,7 @@ impl Queue {
     }
 }
 
-impl PurseV2 {
+impl Purse {
     /// Answers a request at once, from the room that the queue leaves.
     pub(super) fn reserve_behind_queue(&mut self, reserve: Reserve, ctx: &mut Ctx<'_, Self>) -> Grant {
         self.queue.note_holder(reserve.holder, ctx.now());

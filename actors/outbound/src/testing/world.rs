@@ -18,13 +18,13 @@ component::config! {
     pub struct Config {
         unanswered: u64 = count(0, 0..=1_000, "transmissions out of a thousand that get no answer"),
         unreached: u64 = count(0, 0..=1_000, "transmissions out of a thousand for which there is no connection"),
+        planted: Planted = planted(),
     }
 }
 
 component::hears! {
     /// Messages that the world receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// A payload of a `Release`.
         Transmit(Request<Transmit>),
         /// A payload of a `Declare`.
@@ -36,52 +36,50 @@ component::hears! {
 
 /// The world.
 #[derive(Clone, Debug)]
-pub struct WorldV2 {
+pub struct World {
     config: Arc<Config>,
     /// Messages that have arrived. Connections deliver each once, whatever the network does.
     arrived: BTreeSet<u64>,
     /// The cost of the latest job. Replies repeat it until the next job starts.
     report: Option<Job>,
     policy: Arc<Policy>,
-    planted: Planted,
 }
 
-impl Service for WorldV2 {
+impl Service for World {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(WorldV2 {
+        Ok(World {
             config: Arc::clone(config),
             arrived: BTreeSet::new(),
             report: None,
             policy: Arc::new(exchange::policy("")),
-            planted: Planted::default(),
         })
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Transmit(Request { call, question }) => {
+            Heard::Transmit(Request { call, question }) => {
                 if let Some(receipt) = self.serve(call.id, question, ctx) {
                     call.reply(receipt.outcome, ctx);
                 }
             }
-            Input::Carry(Request { call, question: Carry(question) }) => {
+            Heard::Carry(Request { call, question: Carry(question) }) => {
                 if let Some(receipt) = self.serve(call.id, question, ctx) {
                     call.reply(receipt, ctx);
                 }
             }
             // Some senders give up at once, which races with the grant.
-            Input::Delayed(Request { call, .. }) if ctx.random_below(4) == 0 => call.reply((), ctx),
-            Input::Delayed(_) => {}
+            Heard::Delayed(Request { call, .. }) if ctx.random_below(4) == 0 => call.reply((), ctx),
+            Heard::Delayed(_) => {}
         }
         Ok(())
     }
 }
 
-impl WorldV2 {
+impl World {
     fn serve(
         &mut self,
         id: u64,
@@ -97,7 +95,7 @@ impl WorldV2 {
         let bytes = payload.len() as u64;
         let hash = short(blake3::hash(&payload).as_bytes());
         let exchange =
-            Exchange::run(transmission, &payload, &self.policy, self.planted, &mut |it| ctx.random_below(it));
+            Exchange::run(transmission, &payload, &self.policy, self.config.planted, &mut |it| ctx.random_below(it));
         if let Some(Exchange { bill, receipt, facts }) = exchange {
             ctx.emit(Fact::Arrived { transmission, hash, bytes, tokens: bill.tokens, money: bill.money });
             for fact in facts {
@@ -124,31 +122,5 @@ impl WorldV2 {
             receipt.details.job = Some(Job::Started { key: transmission });
         }
         Some(receipt)
-    }
-}
-
-/// A world whose carrier can have planted defects. [`Config`] is released, and cannot get a field for them.
-#[derive(Clone, Debug)]
-pub(crate) struct PlantedWorld(WorldV2);
-
-component::config! {
-    /// Configuration of a world with planted defects.
-    pub(crate) struct PlantedConfig {
-        world: Arc<Config> = part(),
-        planted: Planted = planted(),
-    }
-}
-
-impl Service for PlantedWorld {
-    type Config = PlantedConfig;
-    type Heard = Input;
-    type Timer = ();
-
-    fn boot(config: &Arc<PlantedConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        Ok(PlantedWorld(WorldV2 { planted: config.planted, ..WorldV2::boot(&config.world, &mut ctx.lend())? }))
-    }
-
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.hear(heard, &mut ctx.lend())
     }
 }

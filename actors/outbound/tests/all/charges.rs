@@ -8,7 +8,7 @@ use outbound::message::{Balances, Grant, Outcome, Receipt, Reserve, SettleJobs, 
 use outbound::message::{Cancel, Refusal, ReserveInTurn, Settle};
 use outbound::placeholder::Naming;
 use outbound::policy::Policy;
-use outbound::purse::PurseV2;
+use outbound::purse::Purse;
 use outbound::reply::Reply;
 use outbound::request::{Examined, Request, examine};
 use proptest::prelude::{any, proptest};
@@ -318,7 +318,7 @@ fn the_purse_charges_a_job_once_in_any_order_and_admits_free_calls_when_overdraw
         let mut disk = kit::FakeDisk::default();
         let disk = &mut contract::Disk::new(&mut disk);
         for transmission in 0..4 {
-            let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+            let mut purse = Alone::<Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
             let (cost, job) = match transmission == start {
                 true => (tokens(100), Job::Started { key: 1 }),
                 false => (tokens(0), Job::Reported { key: 1, cost: tokens(used), is_rough: false }),
@@ -342,7 +342,7 @@ fn a_reservation_waits_in_turn_only_while_open_calls_can_make_room() {
     let refused = Some(Grant::Refused(Refusal::Budget("all".to_owned())));
     let mut disk = kit::FakeDisk::default();
     let disk = &mut contract::Disk::new(&mut disk);
-    let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+    let mut purse = Alone::<Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
     purse.ask(reserve(0, 1, 60), disk).unwrap();
     for transmission in 1..=3 {
         assert_eq!(purse.ask(ReserveInTurn::from(reserve(transmission, 1, 60)), disk), Ok(None));
@@ -354,7 +354,7 @@ fn a_reservation_waits_in_turn_only_while_open_calls_can_make_room() {
     assert_eq!(purse.ask(ReserveInTurn::from(reserve(2, 1, 60)), disk), Ok(Some(Grant::Given(tokens(30)))));
     assert_eq!(purse.ask(ReserveInTurn::from(reserve(5, 1, 91)), disk).unwrap(), refused);
 
-    let mut purse = Alone::<PurseV2>::boot(component::config::defaults().unwrap(), disk).unwrap();
+    let mut purse = Alone::<Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
     let after_crash = purse.ask(ReserveInTurn::from(reserve(6, 2, 60)), disk).unwrap();
     assert_eq!(after_crash, refused, "nobody will settle the reservation of a dead boundary");
 }

@@ -8,7 +8,7 @@ use kit::FakeHost;
 use outbound::cost::{Account, Amount};
 use outbound::evidence::Job;
 use outbound::message::{Balances, Reserve, SettleJobs, Settlement};
-use outbound::purse::{Config, PurseV2};
+use outbound::purse::{Config, Purse};
 use std::sync::Arc;
 
 const RESERVED: u64 = 100;
@@ -19,16 +19,16 @@ fn tokens(tokens: u64) -> Amount {
 
 /// A purse that remembers two jobs of each kind, and restarts before each request.
 #[derive(Default)]
-struct Purse {
+struct Rig {
     host: FakeHost,
     transmission: u64,
 }
 
-impl Purse {
+impl Rig {
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
         let host = &mut self.host;
         host.disk.power_loss();
-        let mut cell = blueprint::<Serving<PurseV2>>(Arc::new(Config { remembered: 2 })).boot(host).unwrap();
+        let mut cell = blueprint::<Serving<Purse>>(Arc::new(Config { remembered: 2 })).boot(host).unwrap();
         let asked = RequestMessage { id: 1, reply_to: Directory::known(ProcessId(1)), question };
         cell.deliver(ProcessId(1), Box::new(asked), host).unwrap();
         while let Some(alarm) = host.next_alarm(host.now) {
@@ -60,7 +60,7 @@ impl Purse {
 
 #[test]
 fn finished_jobs_do_not_displace_a_running_one() {
-    let mut purse = Purse::default();
+    let mut purse = Rig::default();
     purse.start(0);
     for key in 1..=20 {
         purse.start(key);
@@ -74,7 +74,7 @@ fn finished_jobs_do_not_displace_a_running_one() {
 
 #[test]
 fn a_session_in_use_is_still_charged() {
-    let mut purse = Purse::default();
+    let mut purse = Rig::default();
     purse.start(0);
     for key in 1..=5 {
         purse.start(key);
@@ -86,7 +86,7 @@ fn a_session_in_use_is_still_charged() {
 
 #[test]
 fn usage_of_a_forgotten_job_is_reported() {
-    let mut purse = Purse::default();
+    let mut purse = Rig::default();
     for key in 0..3 {
         purse.start(key);
     }

@@ -339,7 +339,6 @@ fn a_conversation_that_is_sent_again_and_again_is_new_once() {
 fn a_late_cancellation_does_not_refund_what_has_left() {
     let mut disk = kit::FakeDisk::default();
     let disk = &mut contract::Disk::new(&mut disk);
-    #[expect(deprecated, reason = "this also tests the forwarder")]
     let mut purse =
         component::alone::Alone::<outbound::purse::Purse>::boot(component::config::defaults().unwrap(), disk).unwrap();
     let amount = Amount { bytes: 10, ..Amount::default() };

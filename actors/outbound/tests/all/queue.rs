@@ -7,20 +7,20 @@ use contract::{Duration, ProcessId};
 use kit::FakeHost;
 use outbound::cost::{Account, Amount};
 use outbound::message::{Cancel, Grant, Reserve, ReserveInTurn, Settle};
-use outbound::purse::{Config, PurseV2};
+use outbound::purse::{Config, Purse};
 use std::sync::Arc;
 
-struct Purse {
+struct Rig {
     host: FakeHost,
     cell: Box<dyn Cell>,
 }
 
-impl Purse {
+impl Rig {
     /// Returns a purse in which call 2 waits for 80 tokens, and only call 3, which came later, is in its way.
-    fn with_overtaken_call() -> Purse {
+    fn with_overtaken_call() -> Rig {
         let mut host = FakeHost::default();
-        let cell = blueprint::<Serving<PurseV2>>(Arc::new(Config { remembered: 100 })).boot(&mut host).unwrap();
-        let mut purse = Purse { host, cell };
+        let cell = blueprint::<Serving<Purse>>(Arc::new(Config { remembered: 100 })).boot(&mut host).unwrap();
+        let mut purse = Rig { host, cell };
         assert!(purse.admits(1, 30));
         assert!(!purse.admits(2, 80));
         assert!(purse.admits(3, 30), "call 2 has to wait for call 1 anyway");
@@ -29,7 +29,7 @@ impl Purse {
     }
 
     fn ask<Q: Question>(&mut self, id: u64, question: Q) -> Option<Q::Answer> {
-        let Purse { host, cell } = self;
+        let Rig { host, cell } = self;
         let asked = RequestMessage { id, reply_to: Directory::known(ProcessId(1)), question };
         cell.deliver(ProcessId(1), Box::new(asked), host).unwrap();
         while let Some(alarm) = host.next_alarm(host.now) {
@@ -69,7 +69,7 @@ impl Purse {
 
 #[test]
 fn small_calls_cannot_starve_a_large_one() {
-    let mut purse = Purse::with_overtaken_call();
+    let mut purse = Rig::with_overtaken_call();
     assert!(!purse.admits(4, 30));
     assert!(purse.admits(5, 0), "a free call takes nobody's room");
     purse.end(3);
@@ -80,7 +80,7 @@ fn small_calls_cannot_starve_a_large_one() {
 
 #[test]
 fn a_retry_takes_the_place_of_a_call_that_timed_out() {
-    let mut purse = Purse::with_overtaken_call();
+    let mut purse = Rig::with_overtaken_call();
     purse.give_up_call_2_after(15);
     purse.end(3);
     purse.pass(5);
@@ -91,7 +91,7 @@ fn a_retry_takes_the_place_of_a_call_that_timed_out() {
 #[test]
 fn an_abandoned_call_loses_its_place() {
     for (waited, absent) in [(1, 0), (15, 8)] {
-        let mut purse = Purse::with_overtaken_call();
+        let mut purse = Rig::with_overtaken_call();
         purse.give_up_call_2_after(waited);
         purse.pass(absent);
         assert!(purse.admits(4, 30));

@@ -10,7 +10,7 @@
 //! Records are refused before they use the disk's [`Reserve`]. A full bookie says so, and still reads, seals and trims.
 
 mod notes;
-pub(crate) mod refill;
+mod refill;
 pub mod store;
 
 use crate::chain::{Stretch, are_related};
@@ -18,10 +18,12 @@ use crate::fact::Fact;
 use crate::limits::{fitting, record_bytes_max};
 use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};
-use component::{Call, Ctx, Request, Service};
+use component::{Call, Ctx, Reply, Request, Service};
+use consensus::rcs::message as rcs;
 use contract::mark::Meaning;
 use contract::{DiskError, Duration, Halt, Time, mark};
 use journal::{Failure, Reserve};
+use refill::{Members, Refill};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use store::{Item, Limits, Store};
@@ -35,11 +37,24 @@ const ABSTAINS_FOR: Duration = Duration::from_secs(10);
 component::config! {
     /// Configuration of a bookie.
     pub struct Config {
+        slot: u32 = index(),
+        bookies: usize = nodes_of("bookie"),
+        members: Members = at("rcs", "member"),
         group_wait: Duration = millis(0, 0..=50, "how long a record waits for others to share its sync; 0 for those that are already here"),
         seal_after: Duration = millis(10, 1..=10_000, "idle time after which the bookie records that its last write was complete"),
         page_bytes: usize = bytes(262_144, 1_024..=262_144, "most payload in a reply to a read; a single record may exceed it"),
         file_bytes: u64 = bytes(16 << 20, 4_096..=1 << 30, "size from which the journal begins another file"),
         planted: Planted = planted(),
+    }
+}
+
+component::hears! {
+    /// Messages that a bookie receives.
+    pub enum Heard {
+        /// From logs.
+        Request(Request<BookieRequest>),
+        /// From the routing service.
+        Lists(Reply<rcs::Ask>),
     }
 }
 
@@ -61,8 +76,7 @@ pub struct Bookie {
     space: Space,
     /// The error with which the disk refused the last write.
     refused: Option<DiskError>,
-    /// This start has drawn the disk's id.
-    is_new: bool,
+    refill: Refill,
     /// When it was first asked to seal each ledger that may have lost a record with a doubtful append.
     abstains_since: BTreeMap<LedgerId, Time>,
 }
@@ -90,7 +104,7 @@ struct Space {
 
 impl Service for Bookie {
     type Config = Config;
-    type Heard = Request<BookieRequest>;
+    type Heard = Heard;
     type Timer = Timer;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -106,20 +120,43 @@ impl Service for Bookie {
             ctx.mark(mark!("rls.journal_damaged").with_meaning(Meaning::Damage));
         }
         ctx.emit(Fact::Found { disk: store.disk(), has: store.stretches() });
-        Ok(Bookie {
+        let bookie = Bookie {
             config: Arc::clone(config),
-            is_new: store.disk() == random,
+            refill: Refill::default(),
             store,
             group: Group::default(),
             space: Space::default(),
             refused: None,
             abstains_since: BTreeMap::new(),
-        })
+        };
+        bookie.begin_refill(bookie.store.disk() == random, ctx)?;
+        Ok(bookie)
     }
 
-    fn hear(
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match heard {
+            Heard::Request(Request { call, question }) => self.on_request(call, question, ctx)?,
+            Heard::Lists(reply) => self.on_lists(reply, ctx),
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        match timer {
+            Timer::Group => self.flush(ctx),
+            Timer::Rest => {
+                self.write(&[Item::Rest], ctx)?;
+                self.compact(ctx)
+            }
+        }
+    }
+}
+
+impl Bookie {
+    fn on_request(
         &mut self,
-        Request { call, question }: Request<BookieRequest>,
+        call: Call<BookieRequest>,
+        question: BookieRequest,
         ctx: &mut Ctx<'_, Self>,
     ) -> Result<(), Halt> {
         match question {
@@ -174,18 +211,6 @@ impl Service for Bookie {
         Ok(())
     }
 
-    fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        match timer {
-            Timer::Group => self.flush(ctx),
-            Timer::Rest => {
-                self.write(&[Item::Rest], ctx)?;
-                self.compact(ctx)
-            }
-        }
-    }
-}
-
-impl Bookie {
     /// Whether a later owner has sealed this ledger. Any record of a log supersedes its [`LedgerId::origin`].
     fn is_superseded(&self, ledger: LedgerId) -> bool {
         self.store.is_sealed(ledger) || (ledger == LedgerId::origin(ledger.log) && self.store.has_log(ledger.log))

@@ -34,8 +34,6 @@ pub(super) struct Metadata {
     current: BTreeSet<u64>,
     /// The list was too long for one value.
     is_paged: bool,
-    /// No node is known or suspected to be too old to read pages.
-    pub(super) may_page: bool,
     /// Identifies the open request of `job`.
     ticket: u64,
     job: Option<Job>,
@@ -105,15 +103,9 @@ impl Metadata {
             pages: Pages::default(),
             current: BTreeSet::new(),
             is_paged: false,
-            may_page: true,
             ticket: 0,
             job: None,
         }
-    }
-
-    /// Whether the list should be split for the first time, but may not be yet.
-    pub(super) fn is_held_back(&self) -> bool {
-        self.is_paged && self.current.is_empty() && !self.may_page
     }
 
     /// Ignores the outcome of the current operation.
@@ -137,7 +129,7 @@ impl Metadata {
         let page_bytes = limit!(ctx, PAGE_BYTES, 256).min(room / 4).max(1);
         let list = codec::encode_large(chain)?;
         self.is_paged = list.len() > room || (self.is_paged && list.len() > page_bytes);
-        let value = match self.is_paged && !self.is_held_back() {
+        let value = match self.is_paged {
             // The transaction is bound to fail, and only fetches the current list.
             _ if revision == NO_REVISION => Vec::new().into(),
             true => self.pages.split(&list, page_bytes),

@@ -145,12 +145,12 @@ impl Folder {
     /// Whether an account is out of step. Unlike [`Folder::out_of_step`], this includes marks that wait on disk.
     #[cfg(feature = "cli")]
     pub(crate) fn awaits_repair(&mut self, did: &str) -> Result<bool, Error> {
-        self.query(|store, disk| archive::internal::awaits_repair(store, did, disk))
+        self.query(|store, disk| store.awaits_repair(did, disk))
     }
 
     #[cfg(feature = "cli")]
-    pub(crate) fn backfill(&self) -> archive::internal::BackfillProgress {
-        archive::internal::backfill(&self.store)
+    pub(crate) fn backfill(&self) -> archive::store::BackfillProgress {
+        self.store.backfill()
     }
 
     /// See [`Store::is_surveyed`].

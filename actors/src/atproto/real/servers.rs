@@ -9,7 +9,7 @@ use super::dial::{Dialer, Reach};
 use super::downloads::Downloads;
 use super::http::{Http, HttpError};
 use super::upstream::{Backoff, DIALS, Server, Upstream, connect};
-use atproto::audit::internal::Introduction;
+use atproto::audit::Introduction;
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;

@@ -5,7 +5,7 @@ use contract::calls::Retry;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use territory::internal::{Relayable, Relayed};
+use territory::detour::{Relayable, Relayed};
 
 /// The way to one host. Clones share what they learn about it.
 #[derive(Clone, Debug)]

@@ -235,20 +235,14 @@ impl Seat {
             return;
         };
         self.migrations.pulls.insert(id, Pull::Appending);
-        // Older nodes would drop a later slice in version 1. A source sends one only after all were upgraded.
+        // An entry of version 1 cannot hold a later slice of a head.
         let is_slice = part.number > 0 && part.head.is_some();
         let entry = Event::Arrived { subgraph, epoch, part }.encode();
-        if is_slice || self.splits(&entry, ctx) {
+        if is_slice || entry.len() > RECORD_BYTES_MIN {
             self.append_fragments(subgraph, epoch, &entry, ctx);
         } else {
             self.log.append(entry, ctx);
         }
-    }
-
-    /// Whether to append an entry in fragments, which is not allowed during an upgrade. Simulated clusters are never in an
-    /// upgrade, so `choose` lets them take that path too.
-    fn splits(&self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> bool {
-        entry.len() > RECORD_BYTES_MIN && self.mode.is_current() && !ctx.choose("territory.unsplit")
     }
 
     fn append_fragments(&mut self, subgraph: u32, epoch: u64, entry: &[u8], ctx: &mut Ctx<'_, Host>) {
@@ -296,7 +290,7 @@ impl Seat {
             // One entry for each of the source's keeps its version and about its size. The log's client batches them.
             let event = Event::Followed { subgraph, epoch, until: lsn, news: vec![news] };
             let bytes = Entry { event, ..entry }.encode();
-            if self.splits(&bytes, ctx) {
+            if bytes.len() > RECORD_BYTES_MIN {
                 self.append_fragments(subgraph, epoch, &bytes, ctx);
                 continue;
             }
@@ -322,15 +316,6 @@ impl Seat {
             _ => false,
         };
         waits.then_some(id)
-    }
-
-    /// The log has refused a copied entry, which is not split during an upgrade. The manager's next order retries it.
-    pub(super) fn postpone(&mut self, event: &Event, ctx: &mut Ctx<'_, Host>) {
-        if let Some(id) = self.waiting_for(event) {
-            self.migrations.pulls.remove(&id);
-            let remedy = "finish the upgrade, or raise `record_bytes` of the role `rls`";
-            ctx.mark(mark!("territory.move_postponed", subgraph = id.subgraph, remedy = remedy));
-        }
     }
 
     /// The stages of the migrations, for the manager.

@@ -18,18 +18,22 @@ mod reading;
 mod recovery;
 mod refilling;
 mod requests;
-mod role;
 mod sagas;
 mod snapshots;
 mod spare;
 
+use crate::decay::Rounding;
+use crate::entry::Entry;
 use crate::event::Event;
 use crate::hubs::message::Barrier;
 use crate::limits::Limits;
-use crate::message::{self, Duty, Fetch, Inspect, Mandate, Mandated, Order, Read, Reply, Report, Request, Status};
+use crate::message::{
+    self, Duty, FORMAT, Feed, Fetch, Format, FullOrder, Inspect, Mandate, Mandated, Order, Read, Reply, Report,
+    Request, Status,
+};
 pub use crate::naming::name;
 use crate::observer::message::Survey;
-use crate::planted::{Defect, Planted, storage};
+use crate::planted::{Defect, Planted};
 use crate::policy::Rules;
 use crate::shadow::message::Reflect;
 use crate::state::{State, Subgraph};
@@ -38,8 +42,7 @@ use contract::{Duration, Halt, Time, mark};
 use dss::access::{self, Access, Transfer};
 use recovery::{Phase, Recovery, Retained};
 use rls::client::{self, Client};
-pub(crate) use role::HostRole;
-use role::Mode;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 component::config! {
@@ -73,7 +76,13 @@ component::hears! {
         /// The host of a saga's destination replies.
         Replied(component::Reply<Request>),
         /// From the manager.
-        Order(component::Request<Order>),
+        Order(component::Request<FullOrder>),
+        /// From a manager of 0.1.2 that still waits for replies to [`Format`].
+        BareOrder(component::Request<Order>),
+        /// From such a manager.
+        Format(component::Request<Format>),
+        /// From intakes.
+        Feed(component::Request<Feed>),
         /// From clients.
         Request(component::Request<Request>),
         /// From readers.
@@ -112,7 +121,6 @@ pub struct Host {
     access: Option<Access>,
     retained: Option<Retained>,
     refiller: refilling::Refiller,
-    planted: storage::Planted,
 }
 
 /// Identifies a manager's order. Later orders are greater.
@@ -127,12 +135,11 @@ struct OrderId {
 #[derive(Clone, Debug)]
 struct Seat {
     config: Arc<Config>,
-    planted: storage::Planted,
 
-    /// The manager's newest order, which also set `duty` and `mode`.
+    /// The manager's newest order, which also set `duty` and `decay_ms`.
     order: OrderId,
     duty: Duty,
-    mode: Mode,
+    decay_ms: NonZeroU64,
     /// The epoch of the last policy that was appended to the log. Its entry may not be committed yet.
     appended_policy: u64,
 
@@ -166,15 +173,21 @@ impl Service for Host {
             access,
             retained: None,
             refiller: refilling::Refiller::new(Access::new(&config.access, ctx)),
-            planted: storage::Planted::default(),
         })
     }
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Order(component::Request { call, question }) => {
-                call.reply(self.on_order(question, Mode::Released, ctx), ctx);
+            Heard::Order(component::Request { call, question }) => call.reply(self.on_order(question, ctx), ctx),
+            Heard::BareOrder(component::Request { call, question: order }) => {
+                // Its outage has no length, so the time of decay has no effect.
+                call.reply(self.on_order(FullOrder { order, decay_ms: NonZeroU64::MAX }, ctx), ctx);
             }
+            Heard::Format(ask) => ask.call.reply(FORMAT, ctx),
+            Heard::Feed(ask) => match &mut self.seat {
+                Some(seat) => seat.on_feed(ask, ctx),
+                None => ask.call.reply(Reply::Elsewhere, ctx),
+            },
             Heard::Inspect(component::Request { call, .. }) => call.reply(self.status(ctx.now()), ctx),
             Heard::Service(answer) if self.refiller.access.awaits(answer.id) => {
                 let reply = self.refiller.access.hear_service(answer, ctx);
@@ -203,7 +216,9 @@ impl Host {
     fn hear_seated(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(seat) = &mut self.seat else { return Ok(()) };
         match heard {
-            Heard::Order(_) | Heard::Inspect(_) => unreachable!("`hear` takes orders"),
+            Heard::Order(_) | Heard::BareOrder(_) | Heard::Format(_) | Heard::Feed(_) | Heard::Inspect(_) => {
+                unreachable!("`hear` takes these")
+            }
             Heard::Request(ask) => seat.on_request(ask, ctx),
             Heard::Mandate(ask) => seat.on_mandate(ask, ctx),
             Heard::Replied(answer) => seat.on_replied(answer, ctx),
@@ -263,7 +278,9 @@ impl Host {
     /// Handles a message while the host has no territory: sends clients elsewhere, and drops late replies.
     fn hear_idle(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) {
         match heard {
-            Heard::Order(_) | Heard::Inspect(_) => unreachable!("`hear` takes orders"),
+            Heard::Order(_) | Heard::BareOrder(_) | Heard::Format(_) | Heard::Feed(_) | Heard::Inspect(_) => {
+                unreachable!("`hear` takes these")
+            }
             Heard::Request(component::Request { call, .. }) => call.reply(Reply::Elsewhere, ctx),
             Heard::Mandate(component::Request { call, .. }) => call.reply(Mandated::Elsewhere, ctx),
             Heard::Read(component::Request { call, .. }) => call.reply(None, ctx),
@@ -280,15 +297,15 @@ impl Host {
         }
     }
 
-    fn on_order(&mut self, order: Order, mode: Mode, ctx: &mut Ctx<'_, Self>) -> Report {
-        self.obey(order, mode, ctx);
+    fn on_order(&mut self, FullOrder { order, decay_ms }: FullOrder, ctx: &mut Ctx<'_, Self>) -> Report {
+        self.obey(order, decay_ms, ctx);
         // Orders arrive regularly, also at idle hosts, so the refiller needs no timer.
         let served = self.seat.as_ref().filter(|seat| seat.is_up()).map(|seat| seat.duty.territory);
         self.refiller.poll(served, ctx);
         self.report(ctx.now())
     }
 
-    fn obey(&mut self, Order { token, number, duty }: Order, mode: Mode, ctx: &mut Ctx<'_, Self>) {
+    fn obey(&mut self, Order { token, number, duty }: Order, decay_ms: NonZeroU64, ctx: &mut Ctx<'_, Self>) {
         let order = OrderId { token, number };
         if order < self.newest_order {
             if self.config.planted.has(Defect::AdoptsOlderPolicy) {
@@ -302,7 +319,7 @@ impl Host {
             (Some(seat), Some(duty)) if seat.duty.territory == duty.territory && seat.duty.epoch == duty.epoch => {
                 seat.order = order;
                 seat.duty = duty;
-                seat.mode = mode;
+                seat.decay_ms = decay_ms;
                 seat.obey(ctx);
             }
             // A new epoch of the same territory needs a recovery too: another host may have written in between.
@@ -311,7 +328,7 @@ impl Host {
                 if let Some(duty) = duty
                     && let Some(access) = self.access.take()
                 {
-                    self.seat = Some(Seat::take(self, duty, mode, access, ctx));
+                    self.seat = Some(Seat::take(self, duty, decay_ms, access, ctx));
                 }
             }
         }
@@ -371,7 +388,7 @@ impl Host {
 
 impl Seat {
     /// Starts the recovery of a territory by fencing its log.
-    fn take(host: &Host, duty: Duty, mode: Mode, access: Access, ctx: &mut Ctx<'_, Host>) -> Self {
+    fn take(host: &Host, duty: Duty, decay_ms: NonZeroU64, access: Access, ctx: &mut Ctx<'_, Host>) -> Self {
         let config = &host.config;
         Seat {
             log: Client::take_over(Arc::clone(&config.log), duty.territory, ctx),
@@ -379,8 +396,7 @@ impl Seat {
             config: Arc::clone(config),
             duty,
             order: host.newest_order,
-            mode,
-            planted: host.planted,
+            decay_ms,
             state: State::default(),
             appended_policy: 0,
             auditor: auditing::Auditor::new(Access::new(&config.access, ctx)),
@@ -399,7 +415,8 @@ impl Seat {
             return;
         }
         if let Some(outage) = self.duty.outage.filter(|outage| outage.epoch > self.state.outage) {
-            self.log.append(self.mode.entry(outage).encode(), ctx);
+            let rounding = Rounding::Timed { decay_ms: self.decay_ms };
+            self.log.append(Entry { rounding, ..Entry::recovered(outage) }.encode(), ctx);
         }
         for &subgraph in &self.duty.founds {
             if !self.state.knows(subgraph) {

@@ -98,15 +98,10 @@ impl Seat {
         }
     }
 
-    /// Handles an entry that the log has refused. A client's change fails, a migration waits, and any other entry halts the
-    /// host.
+    /// Handles an entry that the log has refused. A client's change fails, and any other entry halts the host.
     pub(super) fn on_entry_too_long(&mut self, entry: &[u8], ctx: &mut Ctx<'_, Host>) -> Result<(), Halt> {
         let call = match Entry::decode(0, entry).map(|entry| entry.event) {
             Ok(Event::Changed(_, change)) => self.clients.changes.remove(&change.id),
-            Ok(event @ (Event::Arrived { .. } | Event::Followed { .. })) => {
-                self.postpone(&event, ctx);
-                return Ok(());
-            }
             _ => None,
         };
         call.ok_or_else(|| too_long(entry.len()))?.reply(Reply::TooLong, ctx);
@@ -119,8 +114,7 @@ impl Seat {
         ctx: &mut Ctx<'_, Host>,
     ) {
         let Feed { subgraph, source, sequence, change } = question;
-        // Older nodes cannot read a feed's entry, so feeds also wait for the end of an upgrade.
-        if !self.is_up() || !self.mode.is_current() || self.awaits(subgraph) {
+        if !self.is_up() || self.awaits(subgraph) {
             return;
         }
         if !self.state.subgraphs.contains_key(&subgraph) {

@@ -7,9 +7,9 @@
 //! 4. [Audit](super::auditing) the store, and only then release the log: until then the log is the fallback (R4).
 
 use super::spare::{SYNC_BYTES, SpareWriter};
-use super::{Host, Mode, Phase, Retained, Seat, name, planted};
+use super::{Host, Phase, Retained, Seat, name, planted};
 use crate::limits::Limits;
-use crate::planted::{Defect, storage};
+use crate::planted::Defect;
 use crate::state::{Location, State};
 use component::Ctx;
 use contract::{Duration, Halt, Time, mark};
@@ -164,10 +164,10 @@ impl Seat {
 
     /// The size to which heads are split.
     pub(super) fn slice_bytes(&self, ctx: &Ctx<'_, Host>) -> usize {
-        if self.planted.has(storage::Defect::UnsplitHead) {
+        if self.config.planted.has(Defect::UnsplitHead) {
             return usize::MAX;
         }
-        if self.mode.is_current() { Limits::of(ctx).slice_bytes() } else { usize::MAX }
+        Limits::of(ctx).slice_bytes()
     }
 
     /// Frees the log up to the snapshot before the last one, which a recovery uses if the last one is damaged, and up to what
@@ -209,13 +209,9 @@ impl Seat {
         }
         let locations: Arc<[Location]> = state.locations(self.slice_bytes(ctx)).into();
         let fitting = Limits::of(ctx).payload_bytes() / Location::bytes_max(&locations);
-        if fitting == 0 && self.mode == Mode::Upgrading {
-            // The log keeps everything until the head may be split.
-            return self.snapshots.back_off();
-        }
         let part_pieces = fitting.clamp(1, self.config.part_pieces);
         let capture = Capture { name: name(self.duty.territory), state: Arc::new(state), locations, part_pieces };
-        if !self.planted.has(storage::Defect::NoSpare) {
+        if !self.config.planted.has(Defect::NoSpare) {
             let writer = SpareWriter::default();
             self.snapshots.spare = Some(SpareCopy { capture: capture.clone(), writer, failure: None });
         }

@@ -21,6 +21,7 @@ use crate::hubs::message::{Barrier, Consume, Publish, Pulse, Record, What};
 use crate::limits::Limits;
 use crate::loading::Loaded;
 use crate::locator::HOST_TIMEOUT_MAX;
+use crate::message::{FORMAT, Format};
 use crate::planted::{Defect, Planted};
 use crate::state::{State, Subgraph};
 use backlog::Backlog;
@@ -67,6 +68,8 @@ component::hears! {
         Passed(Reply<Barrier>),
         /// From logs.
         Log(Reply<rls::message::Request>),
+        /// From a manager of 0.1.2.
+        Format(Request<Format>),
         /// From the routing service.
         Service(Reply<consensus::rcs::message::Ask>),
         /// From the object store.
@@ -167,6 +170,7 @@ impl Service for Egress {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
+            Heard::Format(ask) => ask.call.reply(FORMAT, ctx),
             Heard::End(Reply { answer, .. }) => {
                 let end = answer.unwrap_or_default();
                 self.next = end.next();

@@ -16,37 +16,43 @@ mod downtime;
 mod outages;
 mod planted;
 mod relay;
-mod role;
 mod standby;
 pub mod view;
 
+use crate::detour::Relayed;
 use crate::fact::Fact;
 use crate::hubs::message::Barrier;
-use crate::message::{Duty, Fetch, Ordain, Order, Relocate, Relocated, Report, Request};
+use crate::message::{
+    Duty, Feed, Fetch, FullOrder, Mandate, Ordain, Order, Read, Relocate, Relocated, Report, Request,
+};
+use crate::observer::message::Survey;
 use crate::planted::{Defect, Planted};
-use component::{Call, Ctx, Reply, Service, To};
+use component::{Call, Ctx, Reply, Service, To, once};
 use consensus::rcs::client::{self, Client, Ended, Outcome};
 use consensus::rcs::message::{self, Done, Operation};
 use consensus::rcs::schema::migration::State;
 use consensus::rcs::schema::{Found, Guard, Invalid, Migration, Policy, election};
 use contract::{Duration, Halt, ProcessId, Time, mark};
 use dss::records::Listing;
-pub(crate) use role::ManagerRole;
+use standby::{Route, Standby};
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use view::{Known, Now, Record, View};
 
 /// The election's name.
 const ELECTION: &str = "manager";
+const DAY_MS: u64 = 86_400_000;
 
 component::config! {
     /// Configuration of a manager.
     pub struct Config {
         me: String = node(),
-        hosts: Vec<To<Order>> = at("territory", "host"),
+        hosts: Vec<To<FullOrder>> = at("territory", "host"),
         sources: Vec<To<Fetch>> = at("territory", "host"),
         peers: Vec<To<Request>> = at("territory", "host"),
         writers: Vec<To<Barrier>> = at("territory", "host"),
+        managers: Vec<To<Relocate>> = at("manager", "manager"),
         service: Arc<client::Config> = part(),
         territories: u32 = count(2, 1..=64, "territories; each needs a log (`logs` of the role `rls`)"),
         subgraphs: u32 = count(4, 1..=10_000, "subgraphs of a new graph; an existing graph keeps its number"),
@@ -58,6 +64,8 @@ component::config! {
         resign_after: Duration =
             millis(5_000, 1_000..=600_000, "time after which a leader resigns if it cannot reach most hosts"),
         steady_after: Duration = millis(500, 0..=600_000, "how long a host must have answered before it gets a territory"),
+        decay_time: Duration =
+            millis(30 * DAY_MS, 1_000..=3_650 * DAY_MS, "length of an outage that halves the weights of a territory"),
         planted: Planted = planted(),
     }
 }
@@ -67,13 +75,18 @@ impl Config {
     fn host_timeout(&self) -> Duration {
         self.lost_after.max(4 * self.tell_every)
     }
+
+    fn route(&self) -> Route {
+        let managers = self.managers.iter().map(|manager| manager.process()).collect();
+        Route { managers, patience: 2 * self.ttl, timeout: self.host_timeout() }
+    }
 }
 
 component::hears! {
     /// Messages that a manager receives.
     pub enum Heard {
         /// From hosts.
-        Reported(Reply<Order>),
+        Reported(Reply<FullOrder>),
         /// From operators.
         Relocate(component::Request<Relocate>),
         /// From operators.
@@ -90,6 +103,28 @@ component::hears! {
         Barrier(component::Request<Barrier>),
         /// From hosts.
         Passed(Reply<Barrier>),
+        /// From an intake that cannot reach a subgraph's host.
+        Feed(component::Request<Feed>),
+        /// That host's reply.
+        Fed(Reply<Feed>),
+        /// From another manager, for an operator.
+        Relocated(Reply<Relocate>),
+        /// From another manager, for an operator.
+        Ordained(Reply<Ordain>),
+        /// From a client on a [detour](crate::detour).
+        RelayedRequest(component::Request<Relayed<Request>>),
+        /// From a reader on a detour.
+        RelayedRead(component::Request<Relayed<Read>>),
+        /// From a client on a detour, to start a saga.
+        RelayedMandate(component::Request<Relayed<Mandate>>),
+        /// From an observer on a detour.
+        RelayedSurvey(component::Request<Relayed<Survey>>),
+        /// From a host, for a reader.
+        Page(Reply<Read>),
+        /// From a host, for a client.
+        Mandated(Reply<Mandate>),
+        /// From a host, for an observer.
+        Seen(Reply<Survey>),
         /// From the routing service.
         Service(Reply<message::Ask>),
     }
@@ -108,8 +143,6 @@ pub enum Timer {
 #[derive(Clone, Debug)]
 pub struct Manager {
     config: Arc<Config>,
-    /// `None` in programs that put this type into a role of their own. They keep the formats of 6e590f6.
-    settings: Option<Arc<role::Settings>>,
     watch: outages::Watch,
     /// The client of the routing service.
     service: Client,
@@ -126,6 +159,8 @@ pub struct Manager {
     /// The operators who wait for a policy to be in force, by policy id.
     policy_calls: BTreeMap<u64, Call<Ordain>>,
     relays: relay::Relays,
+    relocations: Standby<Relocate>,
+    policies: Standby<Ordain>,
 }
 
 /// A `ticket` identifies the open request to the routing service. A `token` is the fencing token of the election.
@@ -155,7 +190,6 @@ impl Service for Manager {
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut manager = Manager {
             config: Arc::clone(config),
-            settings: None,
             watch: outages::Watch::default(),
             service: Client::with_backoff(Arc::clone(&config.service), ctx),
             lease: None,
@@ -166,6 +200,8 @@ impl Service for Manager {
             relocate_calls: BTreeMap::new(),
             policy_calls: BTreeMap::new(),
             relays: relay::Relays::default(),
+            relocations: Standby::new(),
+            policies: Standby::new(),
         };
         manager.campaign(ctx);
         Ok(manager)
@@ -174,17 +210,34 @@ impl Service for Manager {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Reported(answer) => self.on_report(answer.to.process(), answer.answer, ctx),
-            Heard::Relocate(component::Request { call, question }) => self.on_relocate(call, question, ctx),
-            Heard::Ordain(ask) => self.on_policy(ask, ctx),
+            Heard::Relocate(ask) if self.is_leading() => self.on_relocate(ask.call, ask.question, ctx),
+            Heard::Relocate(ask) => self.relocations.refuse_or_relay(&ask, &self.config.route(), ctx),
+            Heard::Relocated(reply) => self.relocations.on_reply(reply, ctx),
+            Heard::Ordain(ask) if self.is_leading() => self.on_policy(ask),
+            Heard::Ordain(ask) => self.policies.refuse_or_relay(&ask, &self.config.route(), ctx),
+            Heard::Ordained(reply) => self.policies.on_reply(reply, ctx),
             Heard::Fetch(ask) => self.relay_fetch(&ask, ctx),
             Heard::Fetched(reply) => self.return_part(reply, ctx),
             Heard::Barrier(ask) => self.relay_barrier(&ask, ctx),
             Heard::Passed(reply) => self.return_barrier(&reply, ctx),
             Heard::Request(ask) => self.relay_request(&ask, ctx),
+            Heard::Replied(reply) if self.is_detour(reply.id) => self.return_from_host(reply, ctx),
             Heard::Replied(Reply { id, answer, .. }) => {
                 let call = self.relays.requests.remove(&id);
                 self.return_reply(call, answer, ctx);
             }
+            Heard::Feed(ask) => self.relay_feed(&ask, ctx),
+            Heard::Fed(Reply { id, answer, .. }) => {
+                let call = self.relays.feeds.remove(&id);
+                self.return_reply(call, answer, ctx);
+            }
+            Heard::RelayedRequest(ask) => self.relay_to_host(ask, ctx),
+            Heard::RelayedRead(ask) => self.relay_to_host(ask, ctx),
+            Heard::RelayedMandate(ask) => self.relay_to_host(ask, ctx),
+            Heard::RelayedSurvey(ask) => self.relay_to_host(ask, ctx),
+            Heard::Page(reply) => self.return_from_host(reply, ctx),
+            Heard::Mandated(reply) => self.return_from_host(reply, ctx),
+            Heard::Seen(reply) => self.return_from_host(reply, ctx),
             Heard::Service(answer) => {
                 if let Some(ended) = self.service.hear(answer, ctx) {
                     self.on_ended(ended, ctx)?;
@@ -216,9 +269,7 @@ impl Manager {
 
     /// Notes an operator's migration, unless the subgraph is already wanted elsewhere. The reply follows when it is done.
     fn on_relocate(&mut self, call: Call<Relocate>, Relocate { subgraph, to }: Relocate, ctx: &mut Ctx<'_, Self>) {
-        if !self.is_leading() {
-            call.reply(Relocated::NotElected, ctx);
-        } else if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
+        if to < self.config.territories && *self.view.wanted.entry(subgraph).or_insert(to) == to {
             self.relocate_calls.insert(subgraph, call);
         } else {
             call.reply(Relocated::Taken, ctx);
@@ -226,14 +277,7 @@ impl Manager {
     }
 
     /// Notes an operator's policy. The reply follows when all territories have adopted it, or one has refused it.
-    fn on_policy(
-        &mut self,
-        component::Request { call, question: Ordain { id, rules } }: component::Request<Ordain>,
-        ctx: &mut Ctx<'_, Self>,
-    ) {
-        if !self.is_leading() {
-            return call.reply(None, ctx);
-        }
+    fn on_policy(&mut self, component::Request { call, question: Ordain { id, rules } }: component::Request<Ordain>) {
         self.policy_calls.insert(id, call);
         let is_stored = self.view.policies.values().any(|found| found.record.id == id);
         if !is_stored {
@@ -409,9 +453,11 @@ impl Manager {
         }
         self.keep_watch(ctx);
         self.orders += 1;
+        let decay_ms = NonZeroU64::new(downtime::millis(self.config.decay_time)).unwrap_or(NonZeroU64::MIN);
         for (host, to) in self.config.hosts.iter().enumerate() {
             let duty = self.view.duty(host as u32, &now).map(|duty| Duty { outage: self.measured(&duty), ..duty });
-            self.send_order(*to, Order { token, number: self.orders, duty }, ctx);
+            let order = Order { token, number: self.orders, duty };
+            ctx.request(*to, FullOrder { order, decay_ms }, once(self.config.host_timeout()));
         }
         ctx.set_timer_about(Timer::Next, self.config.tell_every);
     }
@@ -442,7 +488,7 @@ impl Manager {
     /// decided from the view after the last.
     fn write_next(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Phase::Leading { token, writing: None } = self.phase else { return Ok(()) };
-        // The format is stored before the first post, or the next manager could take a new graph for an older release's.
+        // The format is stored before the first post, or a manager of 0.1.2 could take a new graph for an older one.
         if self.view.posts.is_empty() && self.watch.owes_format() {
             return Ok(());
         }

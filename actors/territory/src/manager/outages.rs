@@ -6,9 +6,8 @@ use super::downtime::{Booked, Downtime, millis};
 use super::{ELECTION, Manager, Phase, valid};
 use crate::event::Outage;
 use crate::fact::OutageFact;
-use crate::message::{Duty, Report};
-use crate::planted::storage::Defect;
-use crate::upgrade::FORMAT;
+use crate::message::{Duty, FORMAT, Report};
+use crate::planted::Defect;
 use component::Ctx;
 use consensus::rcs::message::{Answer, Operation, Row};
 use consensus::rcs::schema::{self, Found, Guard, Swap};
@@ -16,7 +15,7 @@ use contract::{Duration, Halt, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Older releases skip this key, because it does not end in a number.
+/// Readers of posts skip this key, because it does not end in a number.
 const KEY: &[u8] = b"posts/handover";
 /// A manager that crashes loses this much of a running outage.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
@@ -26,7 +25,7 @@ const STALL: Duration = Duration::from_secs(3);
 /// The record that one leader leaves for the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Handover {
-    /// The format that all nodes read; 0 during the upgrade from a release up to 6e590f6.
+    /// The format that all nodes read. A manager of 0.1.2 polls them while it is lower than [`FORMAT`].
     format: u8,
     /// The election of its writer.
     token: u64,
@@ -42,8 +41,6 @@ impl schema::Record for Handover {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watch {
     token: u64,
-    /// The format that all nodes read.
-    pub format: u8,
     pub has_resigned: bool,
     /// The downtime of each territory, up to `counted_at`.
     down: BTreeMap<u32, Downtime>,
@@ -75,7 +72,7 @@ impl Watch {
 
     /// Whether the format has yet to reach the routing service for the first time.
     pub fn owes_format(&self) -> bool {
-        self.format > 0 && self.revision == 0
+        self.revision == 0
     }
 
     pub fn on_saved(&mut self, answer: Option<&Answer>) {
@@ -100,9 +97,7 @@ impl Manager {
         // A manager that reaches too few hosts resigns again and again. If no other one took over, the outages went on.
         let pause = now.since(self.watch.saved_at);
         let went_on = self.watch.has_resigned && record.token == self.watch.token && pause <= self.config.resign_after;
-        let is_new_graph = rows.is_empty() && self.settings.is_some();
-        let format = if is_new_graph { FORMAT } else { record.format };
-        self.watch = Watch { token, format, revision: modified, counted_at: now, ..Watch::default() };
+        self.watch = Watch { token, revision: modified, counted_at: now, ..Watch::default() };
         for (territory, post) in &self.view.posts {
             let Some(booked) = record.down_ms.get(territory) else { continue };
             let down = self.watch.down.entry(*territory).or_insert(Downtime::resume(booked));
@@ -165,7 +160,7 @@ impl Manager {
 
     fn save_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let watch = &mut self.watch;
-        let mut record = Handover { format: watch.format, token: watch.token, down_ms: BTreeMap::new() };
+        let mut record = Handover { format: FORMAT, token: watch.token, down_ms: BTreeMap::new() };
         for (territory, down) in &watch.down {
             // The gaps between a healthy host's reports are not worth a write.
             if down.total() >= SAVE_EVERY.max(4 * self.config.tell_every) {
@@ -193,12 +188,10 @@ impl Manager {
     /// The outage of a duty with its measured length, in place of the difference between two dates.
     pub(super) fn measured(&self, duty: &Duty) -> Option<Outage> {
         let outage = duty.outage?;
-        if self.settings.as_ref().is_some_and(|it| it.planted.has(Defect::OutageByDates)) {
+        if self.config.planted.has(Defect::OutageByDates) {
             return Some(outage);
         }
         let lasted = self.watch.down.get(&duty.territory)?.outage(duty.epoch)?;
-        // Older hosts would halve the weights in a minute.
-        let lasted_ms = if self.is_upgrading() { 0 } else { millis(lasted) };
-        Some(Outage { lost_ms: outage.back_ms.saturating_sub_unsigned(lasted_ms), ..outage })
+        Some(Outage { lost_ms: outage.back_ms.saturating_sub_unsigned(millis(lasted)), ..outage })
     }
 }

@@ -59,6 +59,14 @@ impl Manager {
         }
     }
 
+    pub(super) fn relay_feed(&mut self, ask: &component::Request<Feed>, ctx: &mut Ctx<'_, Self>) {
+        for host in self.candidates(ask.question.subgraph) {
+            let id =
+                ctx.request(Directory::known(host.process()), ask.question.clone(), once(self.config.host_timeout()));
+            self.relays.feeds.insert(id, ask.call);
+        }
+    }
+
     /// Returns the reply to a [`Request`] or a [`Feed`].
     pub(super) fn return_reply<Q: Question<Answer = Reply>>(
         &self,

@@ -2,7 +2,7 @@
 //!
 //! A manager that is not elected first refuses, so that the operator tries the others. It relays a request that keeps coming back.
 
-use super::role::{Input, ManagerRole};
+use super::{Heard, Manager};
 use crate::message::{Ordain, Relocate, Relocated};
 use component::{Call, Ctx, Question, Reply, Request, once};
 use contract::plan::Directory;
@@ -55,13 +55,13 @@ pub(super) struct Route {
 
 impl<Q: ForLeader> Standby<Q>
 where
-    Input: From<Reply<Q>>,
+    Heard: From<Reply<Q>>,
 {
     pub fn new() -> Self {
         Standby { refused: BTreeMap::new(), calls: BTreeMap::new() }
     }
 
-    pub fn refuse_or_relay(&mut self, ask: &Request<Q>, route: &Route, ctx: &mut Ctx<'_, ManagerRole>) {
+    pub fn refuse_or_relay(&mut self, ask: &Request<Q>, route: &Route, ctx: &mut Ctx<'_, Manager>) {
         if self.refused.len() >= REQUESTS_MAX {
             self.refused.clear();
         }
@@ -83,7 +83,7 @@ where
     }
 
     /// Returns the elected manager's reply, or a refusal if none has come.
-    pub fn on_reply(&mut self, reply: Reply<Q>, ctx: &mut Ctx<'_, ManagerRole>) {
+    pub fn on_reply(&mut self, reply: Reply<Q>, ctx: &mut Ctx<'_, Manager>) {
         let Some(call) = self.calls.remove(&reply.id) else { return };
         if let Some(answer) = reply.answer.filter(|answer| *answer != Q::REFUSAL) {
             ctx.mark(mark!("territory.operator_passed_on"));

@@ -322,7 +322,7 @@ impl View {
             host: host as u32,
             incarnation: known.report.incarnation,
             epoch: before.map_or(1, |post| post.record.epoch + 1),
-            // Only managers up to 6e590f6 measure an outage from this date.
+            // Outages are measured by the monotonic clock, so this date only fills the record.
             lost_ms: last.map_or(millis(now.wall), |(_, date)| date),
             last_updated_ts: date::iso(now.wall),
         };

@@ -14,7 +14,7 @@ pub mod message;
 pub mod model;
 pub mod sketch;
 
-use crate::detour::{AsksHosts, Detours};
+use crate::detour::{Detours, Managers};
 use crate::fact::Fact;
 use crate::graph::{Edge, subgraph_of};
 use crate::locator::Locator;
@@ -38,6 +38,7 @@ component::config! {
     /// Configuration of an observer.
     pub struct Config {
         hosts: Vec<To<Survey>> = at("territory", "host"),
+        detours: Managers = part(),
         growers: Vec<To<Mandate>> = at("territory", "host"),
         retry: Retry = part(),
         look_every: Duration = millis(1_000, 50..=60_000, "time between two requests to each host, on average"),
@@ -89,7 +90,7 @@ impl Service for Observer {
             apart: None,
             wants: BTreeMap::new(),
             locator: Locator::default(),
-            detours: Detours::default(),
+            detours: Detours::new(&config.detours),
             config: Arc::clone(config),
         })
     }
@@ -131,12 +132,6 @@ impl Service for Observer {
         }
         ctx.set_timer_about((), self.config.look_every);
         Ok(())
-    }
-}
-
-impl AsksHosts for Observer {
-    fn detours(&mut self) -> &mut Detours {
-        &mut self.detours
     }
 }
 

@@ -18,6 +18,7 @@ use crate::event::{Change, Event};
 use crate::fact::Fact;
 use crate::follower::{self, Follower};
 use crate::loading::Loaded;
+use crate::message::{FORMAT, Format};
 use crate::planted::{Defect, Planted};
 use crate::state::Subgraph;
 use component::{Ctx, Service, To, once};
@@ -63,6 +64,8 @@ component::hears! {
         Appraise(component::Request<Appraise>),
         /// From both logs.
         Log(component::Reply<Request>),
+        /// From a manager of 0.1.2.
+        Format(component::Request<Format>),
         /// From the routing service.
         Service(component::Reply<consensus::rcs::message::Ask>),
         /// From the object store.
@@ -166,6 +169,7 @@ impl Service for Shadow {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
+            Heard::Format(ask) => ask.call.reply(FORMAT, ctx),
             Heard::Reflected(component::Reply { answer, .. }) => {
                 if let Some(all) = answer.flatten() {
                     for reflected in all {

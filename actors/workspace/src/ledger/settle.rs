@@ -6,7 +6,7 @@ use super::read::watermarks;
 use super::watermark::{self, Watermark};
 use super::{anchor, redo, tell_damage};
 use crate::paths::Paths;
-use crate::planted::{Defect, storage};
+use crate::planted::Defect;
 use crate::{Error, Step, Turn, telemetry};
 use contract::{Open, mark};
 use serde_json::json;
@@ -146,7 +146,7 @@ fn settle_rest(turn: &mut Turn<'_>, paths: &Paths, tail: Tail, len: u64) -> Step
 
 /// Settles the complete batches beyond the watermark. Their writer died, or a longer ledger was copied in.
 fn adopt(turn: &mut Turn<'_>, paths: &Paths, mut tail: Tail, len: u64) -> Step<Tail> {
-    if turn.planted.storage.has(storage::Defect::CutsAtWatermark) || turn.planted.has(Defect::RepairWithoutLock) {
+    if turn.planted.has(Defect::CutsAtWatermark) || turn.planted.has(Defect::RepairWithoutLock) {
         return Ok(tail);
     }
     let before = tail.last;

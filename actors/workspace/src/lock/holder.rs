@@ -6,7 +6,7 @@
 use super::ticket::{self, BLANK, Found};
 use super::token::Token;
 use crate::paths::Paths;
-use crate::planted::storage::Defect;
+use crate::planted::Defect;
 use crate::{Step, Turn};
 use shared::Over;
 
@@ -57,7 +57,7 @@ impl Holder {
     /// [`Over`].
     pub fn is_dead(&self, turn: &mut Turn<'_>) -> Result<bool, Over> {
         match (self.found, self.is_locked) {
-            (Found::Taken(token), _) if turn.planted.storage.has(Defect::JudgesByProcessId) => token.is_dead(turn),
+            (Found::Taken(token), _) if turn.planted.has(Defect::JudgesByProcessId) => token.is_dead(turn),
             (_, Some(is_locked)) => Ok(!is_locked),
             (Found::Taken(token), None) => token.is_dead(turn),
             (_, None) => Ok(false),

@@ -7,8 +7,9 @@ mod repeats;
 mod replays;
 
 use crate::segments::stream::{DIDS, Stream};
-use archive::keeper::{self, Keeper};
+use archive::keeper;
 use archive::message::{Read, Shown, What};
+use archive::node::{self, Node};
 use archive::planted::Planted;
 use archive::segment::{self, Message, SegmentError};
 use archive::store::{Config, News, Store, StoreError};
@@ -39,13 +40,15 @@ impl Archive {
         Arc::new(Config { segments: Arc::new(segments), window_messages: 4, compact_share: 100, ..config })
     }
 
-    fn keeper() -> keeper::Config {
-        keeper::Config {
+    fn node() -> node::Config {
+        let keeper = keeper::Config {
             relay: Directory::known(ProcessId(1)),
             patience: Duration::from_secs(5),
             store: Archive::config(),
             planted: Planted::default(),
-        }
+        };
+        let repairs = component::config::defaults().unwrap();
+        node::Config { keeper: keeper.into(), erase_every: Duration::MAX, inspect_files: false, repairs }
     }
 
     fn open(mut disk: FakeDisk) -> Archive {
@@ -235,15 +238,15 @@ fn start_without(log: &str, messages: usize) -> [Result<(), String>; 2] {
     for file in disk.list(".").unwrap().iter().filter(|file| file.starts_with(log)) {
         disk.unlink(file).unwrap();
     }
-    let config = Archive::keeper();
-    [config.clone(), config].map(|config| Alone::<Keeper>::boot(config, disk).map(drop))
+    let config = Archive::node();
+    [config.clone(), config].map(|config| Alone::<Node>::boot(config, disk).map(drop))
 }
 
 #[test]
 fn a_new_node_says_that_it_has_missed_even_one_message() {
     for (first, reports) in [(1, 0), (2, 1)] {
         let host = &mut kit::FakeHost::default();
-        let mut node = blueprint::<Serving<Keeper>>(Arc::new(Archive::keeper())).boot(host).unwrap();
+        let mut node = blueprint::<Serving<Node>>(Arc::new(Archive::node())).boot(host).unwrap();
         let id = host.take::<RequestMessage<Subscribe>>().remove(0).1.id;
         let event = Frame::Identity(IdentityEvent { seq: first, did: DIDS[0], time: "", handle: None });
         let answer = Batch { messages: vec![event.encode().into()], cursor: first };

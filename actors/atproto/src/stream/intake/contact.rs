@@ -6,7 +6,7 @@
 
 use super::Intake;
 use crate::identity::syntax::Tid;
-use crate::planted::joining;
+use crate::planted::Defect;
 use crate::stream::store::records::Contact;
 use crate::wire::Frame;
 use component::{Ctx, Service};
@@ -18,7 +18,7 @@ const CORRECTION_MICROSECONDS_MAX: u64 = 30 * 86_400_000_000;
 impl Intake {
     /// Examines a reply before its events are queued, and removes the notice that only reports the server's past.
     pub(super) fn note_contact<S: Service>(&mut self, server: usize, messages: &mut Vec<Blob>, ctx: &mut Ctx<'_, S>) {
-        if self.config.planted.joining.has(joining::Defect::FirstContactIsGap) {
+        if self.config.planted.has(Defect::FirstContactIsGap) {
             return;
         }
         let source = &mut self.sources[server];

@@ -7,7 +7,7 @@ use super::event::{Resolved, Status};
 use super::{Intake, Owner};
 use crate::identity::document::ADDRESS_BYTES_MAX;
 use crate::message::{Batch, Resolve};
-use crate::planted::{Defect, trust};
+use crate::planted::Defect;
 use crate::stream::status::StatusRequest;
 use component::{Ctx, Reply, once};
 use contract::calls::Retry;
@@ -144,7 +144,7 @@ impl Intake {
             return;
         }
         let mut is_error_page = matches!(&answer, Some(Some(reply)) if !question.is_answered_by(reply));
-        if self.config.planted.trust.has(trust::Defect::PageMeansNoAccount) {
+        if self.config.planted.has(Defect::PageMeansNoAccount) {
             is_error_page = false;
         }
         let resolved = if let Some(document) = answer.filter(|_| !is_error_page) {

@@ -6,7 +6,7 @@ use super::{Arrival, Checking, Head, Intake, New, Owner, What};
 use crate::fact::{Fact, id};
 use crate::identity::document::without_default_port;
 use crate::message::{Verified, Verify};
-use crate::planted::{Defect, trust};
+use crate::planted::Defect;
 use crate::stream::is_in_future;
 use crate::wire::Frame;
 use crate::wire::frame::IdentityEvent;
@@ -91,7 +91,7 @@ impl Intake {
         off: Option<String>,
         ctx: &mut Ctx<'_, S>,
     ) -> Next {
-        if self.config.planted.trust.has(trust::Defect::StatusByCache) {
+        if self.config.planted.has(Defect::StatusByCache) {
             // The cached identity decides.
         } else if event.resolved.is_none() {
             self.resolve(server, &event.did, ctx);
@@ -288,7 +288,7 @@ impl Intake {
                     self.sources[server].queue[index] = event;
                 }
             }
-            Kind::Account(_) if self.config.planted.trust.has(trust::Defect::StatusByCache) => {}
+            Kind::Account(_) if self.config.planted.has(Defect::StatusByCache) => {}
             Kind::Identity | Kind::Account(_) => {
                 // Earlier commits may still need the old key.
                 let is_first = self.sources[server].queue.range(..index).all(|earlier| earlier.did != event.did);

@@ -5,7 +5,7 @@ use super::held::Held;
 use super::probe::{CLAMPED, Continuity};
 use super::{Intake, Owner};
 use crate::message::{Batch, Subscribe};
-use crate::planted::trust;
+use crate::planted::Defect;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
 use crate::stream::store::progress::{Rewound, Stamp};
@@ -103,7 +103,7 @@ impl Intake {
     {
         let source = &mut self.sources[server];
         let Some(connection) = source.connection else { return };
-        if self.config.planted.trust.has(trust::Defect::ResumesUnchecked) {
+        if self.config.planted.has(Defect::ResumesUnchecked) {
             source.continuity = Continuity::Returning;
         }
         source.is_asking = true;

@@ -1,6 +1,6 @@
 //! How events change what an intake knows of servers and accounts.
 //!
-//! [`Recalled`] serves owners that keep all accounts in their own log, as the relay and the mesh of 0.1.0 did.
+//! [`Recalled`] is how the relay and the mesh of 0.1.0 stored all accounts in their own logs.
 
 use super::{Head, Intake, Source, What};
 use crate::message::{Host, Hosts, Repo};
@@ -146,20 +146,6 @@ impl Intake {
     /// Accounts in the order of their names, from this one on.
     pub fn repos(&self, from: &str) -> impl Iterator<Item = Repo> {
         self.accounts.in_memory(from).filter_map(|(did, account)| account.repo(did))
-    }
-
-    /// The contents of [`Recalled::Servers`].
-    pub(crate) fn cursors(&self) -> Vec<(String, u64)> {
-        self.sources.iter().map(|source| (source.address.clone(), source.seq)).collect()
-    }
-
-    /// The contents of [`Recalled::Accounts`], from this account on.
-    pub(crate) fn logged_accounts(&self, from: &str) -> impl Iterator<Item = Account> + use<'_> {
-        self.accounts.in_memory(from).map(|(did, account)| {
-            let inactive = account.inactive.iter().map(|it| (it.server.clone(), false, Some(it.status.clone())));
-            let own = account.repo(did).map(|repo| (repo.server, true, repo.status));
-            Account { did: did.clone(), head: account.head, places: inactive.chain(own).collect() }
-        })
     }
 
     /// Applies an entry of the owner's log.

@@ -19,10 +19,11 @@ pub struct Import {
 }
 
 /// An account for [`Import::preload`].
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Preloaded<'a> {
+    /// The account.
     pub did: String,
+    /// Its last commit.
     pub head: Head,
     /// Key and server.
     pub identity: &'a (String, String),
@@ -61,7 +62,6 @@ impl Import {
     }
 
     /// For benchmarks: fills an empty store as if it had passed on a commit of each account. DIDs must ascend.
-    #[doc(hidden)]
     pub fn preload<'a>(
         &mut self,
         accounts: impl Iterator<Item = Preloaded<'a>> + Clone,

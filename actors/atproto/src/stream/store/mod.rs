@@ -15,7 +15,6 @@ mod tests;
 
 pub use import::{Import, Preloaded};
 pub(crate) use run::Row;
-#[doc(hidden)]
 pub use run::rows;
 
 use contract::{Disk, Halt};

@@ -2,7 +2,7 @@
 
 use super::account::Status;
 use super::repository::Envelope;
-use super::{Entry, ServerV2, address, date, encode};
+use super::{Entry, Server, address, date, encode};
 use crate::fact::{self, BY_SERVER, id};
 use crate::identity::syntax::Datetime;
 use crate::message::{Batch, Change, Subscribe, Write};
@@ -46,7 +46,7 @@ pub(super) struct Faults {
     pub(super) forged_commit: Option<(Cid, Blob)>,
 }
 
-impl ServerV2 {
+impl Server {
     /// Injects a fault into a random account, and returns that account; `None` if it is inactive or changing.
     pub(super) fn inject(&mut self, mishap: Mishap, ctx: &mut Ctx<'_, Self>) -> Result<Option<String>, Halt> {
         let account = ctx.random_below(self.accounts.len() as u64) as u32;

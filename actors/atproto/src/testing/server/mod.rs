@@ -14,7 +14,7 @@ mod plans;
 pub mod repository;
 mod xrpc;
 
-pub(crate) use past::ServerWithPast;
+pub use past::Steady;
 
 use crate::fact::{Fact, id};
 use crate::identity::syntax::{Datetime, Tid};
@@ -61,13 +61,14 @@ component::config! {
         accounts: u32 = count(2, 1..=10_000, "accounts that the server creates at its first start"),
         forged: u64 = count(0, 0..=1_000, "commits out of a thousand that are followed by a forged one"),
         repeated: u64 = count(0, 0..=1_000, "events out of a thousand that are sent once more under a new number"),
+        old_accounts: Steady<u32> = count(0, 0..=10_000, "further accounts, whose events left the server's window before the run"),
+        old_records: Steady<usize> = count(3, 0..=1_000, "records of each old account"),
     }
 }
 
 component::hears! {
     /// Messages that a server receives.
-    #[non_exhaustive]
-    pub enum Input {
+    pub enum Heard {
         /// From consumers.
         Subscribe(Request<Subscribe>),
         /// From authors.
@@ -124,7 +125,7 @@ enum Entry {
 
 /// A server.
 #[derive(Clone, Debug)]
-pub struct ServerV2 {
+pub struct Server {
     config: Arc<Config>,
     log: Log<Entry>,
     accounts: BTreeMap<String, Account>,
@@ -139,102 +140,16 @@ pub struct ServerV2 {
     past: past::Past,
 }
 
-impl Service for ServerV2 {
+impl Service for Server {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     /// Time to give consumers a sign of life.
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ServerV2::start(config, 0, 0, ctx)
-    }
-
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if heard.is_timeout() {
-            self.backoff.timed_out(ctx.now());
-        }
-        if !matches!(heard, Input::Subscribe(_)) {
-            self.go_back(ctx);
-        }
-        match heard {
-            Input::Subscribe(ask) => match StatusRequest::of(&ask.question) {
-                Some(request) => ask.call.reply(self.status(request, ctx), ctx),
-                None => self.serve(&ask, ctx),
-            },
-            Input::Mishap(Request { call, question }) => call.reply(self.inject(question, ctx)?, ctx),
-            Input::Write(Request { call, question }) => {
-                let done = self.change(question, ctx)?;
-                call.reply(done, ctx);
-            }
-            Input::Submitted(Reply { question, answer, .. }) => match answer {
-                Some(Ok(())) => self.settle(&question, ctx)?,
-                Some(Err(why)) => return Err(Halt::new(format!("the directory refuses a sound operation: {why}"))),
-                None => self.resume_plan(&question.did, ctx),
-            },
-            Input::Adopt(Request { call, question }) => {
-                self.adopt(&question.account, ctx)?;
-                call.reply((), ctx);
-            }
-            Input::Adopted(Reply { question, answer, .. }) => {
-                let account = codec::decode::<Account>(&question.account);
-                let account = account.unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
-                match answer {
-                    Some(()) => self.submit(&account.did, ctx),
-                    None => self.resume_plan(&account.did, ctx),
-                }
-            }
-            Input::Activate(Request { call, question: Activate { did, moves } }) => {
-                let is_new = |account: &Account| account.moves == moves && account.status == Status::Arriving;
-                if self.accounts.get(&did).is_some_and(is_new) {
-                    self.arrive(&did, Entry::Activated, ctx)?;
-                }
-                call.reply((), ctx);
-            }
-            Input::Activated(Reply { question, answer, .. }) => {
-                if answer.is_none() {
-                    self.hand_over(&question.did, ctx);
-                }
-            }
-            Input::Noted(answer) => {
-                if answer.answer.is_none() {
-                    self.announce_itself(ctx);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.go_back(ctx);
-        self.outlet.keep_alive(ctx);
-        ctx.set_timer((), self.config.outlet.keep_alive);
-        Ok(())
-    }
-}
-
-impl Input {
-    fn is_timeout(&self) -> bool {
-        matches!(
-            self,
-            Input::Submitted(Reply { answer: None, .. })
-                | Input::Adopted(Reply { answer: None, .. })
-                | Input::Activated(Reply { answer: None, .. })
-                | Input::Noted(Reply { answer: None, .. })
-        )
-    }
-}
-
-impl ServerV2 {
-    /// Recovers the server. Its first start creates the accounts, and a [past] if some of them are old.
-    fn start(
-        config: &Arc<Config>,
-        old_accounts: u32,
-        old_records: usize,
-        ctx: &mut Ctx<'_, Self>,
-    ) -> Result<Self, Halt> {
         let mut entries = Vec::new();
         let log = Log::open("server.log", ctx, |entry| entries.push(entry))?;
-        let mut server = ServerV2 {
+        let mut server = Server {
             config: Arc::clone(config),
             log,
             accounts: BTreeMap::new(),
@@ -258,13 +173,13 @@ impl ServerV2 {
             server.records(&did, vec![("app.bsky.feed.post/0".to_owned(), Some(text))], ctx)?;
         }
         if server.accounts.is_empty() {
-            let mut new = Vec::from_iter((old_accounts > 0).then_some(Entry::Expired(past::EXPIRED_EVENTS)));
+            let mut new = Vec::from_iter((config.old_accounts.0 > 0).then_some(Entry::Expired(past::EXPIRED_EVENTS)));
             new.extend((0..server.config.accounts).map(|number| server.create(number, ctx)));
             for some in new.chunks(ACCOUNTS_PER_WRITE) {
                 server.write(some.to_vec(), ctx)?;
             }
-            for number in 0..old_accounts {
-                server.write(vec![server.create_old(number, old_records, ctx)], ctx)?;
+            for number in 0..config.old_accounts.0 {
+                server.write(vec![server.create_old(number, config.old_records.0, ctx)], ctx)?;
             }
         }
         for did in server.accounts.keys() {
@@ -275,6 +190,83 @@ impl ServerV2 {
         Ok(server)
     }
 
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if heard.is_timeout() {
+            self.backoff.timed_out(ctx.now());
+        }
+        if !matches!(heard, Heard::Subscribe(_)) {
+            self.go_back(ctx);
+        }
+        match heard {
+            Heard::Subscribe(ask) => match StatusRequest::of(&ask.question) {
+                Some(request) => ask.call.reply(self.status(request, ctx), ctx),
+                None => self.serve(&ask, ctx),
+            },
+            Heard::Mishap(Request { call, question }) => call.reply(self.inject(question, ctx)?, ctx),
+            Heard::Write(Request { call, question }) => {
+                let done = self.change(question, ctx)?;
+                call.reply(done, ctx);
+            }
+            Heard::Submitted(Reply { question, answer, .. }) => match answer {
+                Some(Ok(())) => self.settle(&question, ctx)?,
+                Some(Err(why)) => return Err(Halt::new(format!("the directory refuses a sound operation: {why}"))),
+                None => self.resume_plan(&question.did, ctx),
+            },
+            Heard::Adopt(Request { call, question }) => {
+                self.adopt(&question.account, ctx)?;
+                call.reply((), ctx);
+            }
+            Heard::Adopted(Reply { question, answer, .. }) => {
+                let account = codec::decode::<Account>(&question.account);
+                let account = account.unwrap_or_else(|error| unreachable!("it was encoded here: {error}"));
+                match answer {
+                    Some(()) => self.submit(&account.did, ctx),
+                    None => self.resume_plan(&account.did, ctx),
+                }
+            }
+            Heard::Activate(Request { call, question: Activate { did, moves } }) => {
+                let is_new = |account: &Account| account.moves == moves && account.status == Status::Arriving;
+                if self.accounts.get(&did).is_some_and(is_new) {
+                    self.arrive(&did, Entry::Activated, ctx)?;
+                }
+                call.reply((), ctx);
+            }
+            Heard::Activated(Reply { question, answer, .. }) => {
+                if answer.is_none() {
+                    self.hand_over(&question.did, ctx);
+                }
+            }
+            Heard::Noted(answer) => {
+                if answer.answer.is_none() {
+                    self.announce_itself(ctx);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        self.go_back(ctx);
+        self.outlet.keep_alive(ctx);
+        ctx.set_timer((), self.config.outlet.keep_alive);
+        Ok(())
+    }
+}
+
+impl Heard {
+    fn is_timeout(&self) -> bool {
+        matches!(
+            self,
+            Heard::Submitted(Reply { answer: None, .. })
+                | Heard::Adopted(Reply { answer: None, .. })
+                | Heard::Activated(Reply { answer: None, .. })
+                | Heard::Noted(Reply { answer: None, .. })
+        )
+    }
+}
+
+impl Server {
+    /// Recovers the server. Its first start creates the accounts, and a [past] if some of them are old.
     fn retry(&self, ctx: &Ctx<'_, Self>) -> Retry {
         self.backoff.retry(self.config.again, ctx.now())
     }
@@ -399,7 +391,7 @@ impl ServerV2 {
 }
 
 /// Changes that authors want.
-impl ServerV2 {
+impl Server {
     fn change(&mut self, Write { account, change }: Write, ctx: &mut Ctx<'_, Self>) -> Result<bool, Halt> {
         let count = self.accounts.len();
         let Some(account) = self.accounts.values().nth(account as usize % count) else { return Ok(false) };
@@ -522,7 +514,7 @@ fn split(entry: Entry) -> Vec<Entry> {
     }
 }
 
-fn secret(ctx: &mut Ctx<'_, ServerV2>) -> Secret {
+fn secret(ctx: &mut Ctx<'_, Server>) -> Secret {
     let mut secret = [0; 32];
     for chunk in secret.chunks_mut(8) {
         chunk.copy_from_slice(&ctx.random().to_le_bytes());
@@ -532,7 +524,7 @@ fn secret(ctx: &mut Ctx<'_, ServerV2>) -> Secret {
     secret
 }
 
-fn date(ctx: &Ctx<'_, ServerV2>) -> String {
+fn date(ctx: &Ctx<'_, Server>) -> String {
     Datetime::new(ctx.wall().0 / 1_000).map_or_else(|| "1970-01-01T00:00:00Z".to_owned(), |date| date.to_string())
 }
 

@@ -2,37 +2,26 @@
 
 use super::account::Account;
 use super::repository::Envelope;
-use super::{Config, Entry, Input, ServerV2, encode, secret};
+use super::{Entry, Server, encode, secret};
 use crate::fact::id;
 use crate::identity::syntax::Tid;
 use crate::testing::oracles::repositories::Fact;
 use crate::wire::Frame;
 use crate::wire::frame::OPS_MAX;
 use crate::wire::mst::entries;
+use component::Ctx;
 use component::config::{Given, Place, Source};
-use component::{Ctx, Service};
-use contract::Halt;
 use contract::knobs::Knob;
 use contract::plan::PlanError;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The number of events that have left the window of a server with old accounts.
 pub(super) const EXPIRED_EVENTS: u64 = 1_000_000;
 const YEAR_MICROSECONDS: u64 = 365 * 86_400_000_000;
 
-component::config! {
-    /// A server's configuration, with the settings that [`Config`] cannot take because programs construct it.
-    pub(crate) struct ConfigWithPast {
-        server: Arc<Config> = part(),
-        old_accounts: Steady<u32> = count(0, 0..=10_000, "further accounts, whose events left the server's window before the run"),
-        old_records: Steady<usize> = count(3, 0..=1_000, "records of each old account"),
-    }
-}
-
 /// A knob that seeds do not vary, so that a scenario which names no past keeps its runs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Steady<T>(T);
+pub struct Steady<T>(pub T);
 
 impl<T: Given> Given for Steady<T> {
     fn knobs(field: &'static str, source: Source) -> Vec<Knob> {
@@ -55,30 +44,7 @@ pub(super) struct Past {
     pub(super) awaits_commit: bool,
 }
 
-/// The server that scenarios run.
-#[derive(Clone, Debug)]
-pub(crate) struct ServerWithPast(ServerV2);
-
-impl Service for ServerWithPast {
-    type Config = ConfigWithPast;
-    type Heard = Input;
-    type Timer = ();
-
-    fn boot(config: &Arc<ConfigWithPast>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        ServerV2::start(&config.server, config.old_accounts.0, config.old_records.0, &mut ctx.lend())
-            .map(ServerWithPast)
-    }
-
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.hear(heard, &mut ctx.lend())
-    }
-
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        self.0.wake((), &mut ctx.lend())
-    }
-}
-
-impl ServerV2 {
+impl Server {
     /// Tells the oracle how much of the run belongs to the past of a consumer that starts now.
     pub(super) fn report_expired(&self, ctx: &mut Ctx<'_, Self>) {
         if self.outlet.gone() > self.past.expired {

@@ -2,14 +2,14 @@
 
 use super::account::{self, Account, Change, Status};
 use super::repository::{Envelope, Writes};
-use super::{Entry, ServerV2, date};
+use super::{Entry, Server, date};
 use crate::message::{Activate, Adopt, Submit};
 use crate::wire::Frame;
 use crate::wire::frame::{AccountEvent, IdentityEvent};
 use component::Ctx;
 use contract::{Blob, Halt, codec, mark};
 
-impl ServerV2 {
+impl Server {
     /// Goes on with an account's plan, if it has one.
     pub(super) fn resume_plan(&self, did: &str, ctx: &mut Ctx<'_, Self>) {
         let Some(account) = self.accounts.get(did) else { return };

@@ -1,7 +1,7 @@
 //! The HTTP methods by which consumers repair an account.
 
 use super::account::{Account, Status};
-use super::{ServerV2, date};
+use super::{Server, date};
 use crate::repair::{Chunk, ChunkRequest};
 use crate::stream::status::DESYNCHRONIZED;
 use crate::wire::car::write_rootless_car;
@@ -35,7 +35,7 @@ impl Response {
     }
 }
 
-impl ServerV2 {
+impl Server {
     /// Each chunk is cut from a new response, so a write during a download damages it.
     pub(super) fn chunk(&mut self, request: ChunkRequest<'_>, ctx: &mut Ctx<'_, Self>) -> Chunk {
         let call = request.url.split_once("/xrpc/com.atproto.sync.").and_then(|(_, call)| call.split_once('='));

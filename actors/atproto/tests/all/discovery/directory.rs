@@ -3,14 +3,14 @@
 use crate::discovery::world::{key, profile};
 use atproto::identity::directory::{Entry, History, Operation};
 use atproto::message::{Export, Exported, Resolve, Submit};
-use atproto::testing::directory::{Config, DirectoryV2};
+use atproto::testing::directory::{Config, Directory};
 use component::alone::Alone;
 use contract::Disk;
 use kit::FakeDisk;
 
 struct Fixture {
     disk: FakeDisk,
-    directory: Alone<DirectoryV2>,
+    directory: Alone<Directory>,
 }
 
 impl Fixture {
@@ -45,7 +45,7 @@ impl Fixture {
     }
 }
 
-fn boot(disk: &mut FakeDisk) -> Alone<DirectoryV2> {
+fn boot(disk: &mut FakeDisk) -> Alone<Directory> {
     Alone::boot(component::config::defaults::<Config>().unwrap(), &mut Disk::new(disk)).unwrap()
 }
 

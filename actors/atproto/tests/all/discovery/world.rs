@@ -4,7 +4,7 @@ use atproto::crawler::Crawler;
 use atproto::identity::directory::{Operation, Profile, Service as Entry};
 use atproto::identity::key::SigningKey;
 use atproto::message::{Crawl, Resolve, Submit};
-use atproto::testing::directory::DirectoryV2;
+use atproto::testing::directory::Directory;
 use component::oracle::{OracleKind, Violation};
 use component::{Ctx, Oracle, Reply, Request, Service, To};
 use contract::calls::Retry;
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 component::roles! {
-    system "directory": "the directory of accounts" { "directory" => DirectoryV2 }
+    system "directory": "the directory of accounts" { "directory" => Directory }
     system "mesh": "learns of servers" { "mesh" => Mesh, "crawler" => Crawler }
     client "author": "changes accounts" { "author" => Author }
 }

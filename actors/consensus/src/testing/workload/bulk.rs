@@ -3,7 +3,7 @@
 
 use super::writer::{bytes_of, read_fact};
 use crate::rcs::bulk::{self, Progress, Reply, Request, Transfer};
-use crate::rcs::limits::{NO_SPACE, NOT_UPGRADED};
+use crate::rcs::limits::NO_SPACE;
 use crate::rcs::message::{Answer, Ask, Change, Done, Keys, Operation, OperationId, Read, Refusal};
 use crate::rcs::message::{Step, StepDone, Transaction, Watch};
 use crate::testing::oracles::revisions::Fact;
@@ -172,7 +172,7 @@ impl Bulk {
             (Purpose::Write { value }, Reply::Plain(Answer::Done { revision, .. })) => {
                 ctx.emit(Fact::Written { value, revision });
             }
-            (_, Reply::Plain(Answer::Refused(Refusal::Invalid(why)))) if why == NO_SPACE || why == NOT_UPGRADED => {
+            (_, Reply::Plain(Answer::Refused(Refusal::Invalid(why)))) if why == NO_SPACE => {
                 if let Purpose::Write { value } = purpose {
                     ctx.emit(Fact::Refused { value });
                 }

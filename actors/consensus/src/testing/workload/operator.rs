@@ -10,9 +10,6 @@
 //! It does not remember what it has started: whatever was lost on the way shows in the next status. Repairs come before
 //! new actions. It is done when it has used up its actions and every member votes.
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::operator::{Heard, Operator};
 use crate::fact::Fact;
 use crate::member::{admin, change};
 use crate::raft::{Configuration, MemberId};
@@ -20,7 +17,6 @@ use crate::rcs::client::{self, Client, Outcome};
 use crate::rcs::message::{Answer, Ask, Keys, Operation, Read};
 use component::{Ctx, Service, To, once};
 use contract::history::{self, Op};
-use contract::plan::Directory;
 use contract::{Duration, Halt, Value, mark};
 use std::sync::Arc;
 
@@ -29,7 +25,7 @@ component::config! {
     pub struct Config {
         index: u32 = nth(),
         /// The members' addresses for admin requests, by slot.
-        members: Vec<To<admin::Ask>> = at("rcs", "member"),
+        members: Vec<To<change::Request>> = at("rcs", "member"),
         service: Arc<client::Config> = part(),
         actions: u64 = count(5, 0..=1_000, "the number of the operator's actions, not counting repairs"),
         look_every: Duration = millis(1_000, 200..=60_000, "time between two status checks, on average"),
@@ -44,8 +40,7 @@ component::config! {
 
 component::hears! {
     /// Messages that an operator receives.
-    pub(crate) enum Input {
-        Admin(component::Reply<admin::Ask>),
+    pub(crate) enum Heard {
         Service(component::Reply<Ask>),
         Change(component::Reply<change::Request>),
     }
@@ -54,11 +49,9 @@ component::hears! {
 /// How long to wait for a reply to an admin request.
 const TIMEOUT: Duration = Duration::from_millis(100);
 
-/// An operator that uses [`change`].
-pub(crate) type Ticketed = Workload<true>;
-
+/// The operator.
 #[derive(Clone, Debug)]
-pub(crate) struct Workload<const TICKETS: bool> {
+pub(crate) struct Operator {
     config: Arc<Config>,
     service: Client,
     /// Its operation in the history, if the run waits for it.
@@ -73,16 +66,16 @@ pub(crate) struct Workload<const TICKETS: bool> {
     done: bool,
 }
 
-impl<const TICKETS: bool> Service for Workload<TICKETS> {
+impl Service for Operator {
     type Config = Config;
-    type Heard = Input;
+    type Heard = Heard;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Client::with_backoff(Arc::clone(&config.service), ctx);
         let config = Arc::clone(config);
         let operation = ctx.random();
-        let operator = Workload {
+        let operator = Operator {
             config,
             service,
             operation,
@@ -99,9 +92,9 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
         Ok(operator)
     }
 
-    fn hear(&mut self, heard: Input, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Input::Change(heard) => {
+            Heard::Change(heard) => {
                 if let Some(change::Reply::Prepared { status, ticket }) = heard.answer {
                     ctx.emit(Fact::Looked { slot: status.me.slot.into() });
                     // A candidate's term may not be durable yet, and a crash would take it back.
@@ -116,15 +109,7 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
                     self.decide(ctx);
                 }
             }
-            Input::Admin(heard) => {
-                if let Some(admin::Answer::Status(status)) = heard.answer {
-                    self.statuses.push(status);
-                }
-                if ctx.open::<admin::Ask>() == 0 {
-                    self.decide(ctx);
-                }
-            }
-            Input::Service(heard) => {
+            Heard::Service(heard) => {
                 // The newest revision is known now, so older ones can be compacted. The result does not matter.
                 if let Some(ended) = self.service.hear(heard, ctx)
                     && let Outcome::Answered(Answer::Range(range)) = ended.outcome
@@ -143,23 +128,17 @@ impl<const TICKETS: bool> Service for Workload<TICKETS> {
         self.statuses.clear();
         self.ticket = None;
         for &member in &self.config.members {
-            if TICKETS {
-                ctx.request(Directory::known(member.process()), change::Request::Prepare, once(TIMEOUT));
-            } else {
-                ctx.request(member, admin::Ask::Status, once(TIMEOUT));
-            }
+            ctx.request(member, change::Request::Prepare, once(TIMEOUT));
         }
         Ok(())
     }
 }
 
-impl<const TICKETS: bool> Workload<TICKETS> {
+impl Operator {
     fn decide(&mut self, ctx: &mut Ctx<'_, Self>) {
         let leads = |status: &&admin::Status| status.leader == Some(status.me);
         let leader = self.statuses.iter().filter(leads).max_by_key(|status| status.term);
-        if let Some(admin::Status { me, configuration, .. }) =
-            leader.filter(|_| !TICKETS || self.ticket.is_some()).cloned()
-        {
+        if let Some(admin::Status { me, configuration, .. }) = leader.filter(|_| self.ticket.is_some()).cloned() {
             match repair(&configuration, self.statuses.iter().map(|status| status.me)) {
                 Some(ask) => self.administer(ask, me, ctx),
                 None if configuration.voters.len() < self.config.members.len() => {}
@@ -194,18 +173,10 @@ impl<const TICKETS: bool> Workload<TICKETS> {
     /// Asks the leader for a change. The reply is ignored, since the next status shows the result.
     fn administer(&self, change: admin::Ask, leader: MemberId, ctx: &mut Ctx<'_, Self>) {
         let member = self.config.members[leader.slot as usize];
-        if let Some(ticket) = self.ticket {
-            ctx.emit(Fact::Requested { ticket, slot: leader.slot.into() });
-            let id = ctx.request(
-                Directory::known(member.process()),
-                change::Request::Apply { ticket, change },
-                once(TIMEOUT),
-            );
-            ctx.forget::<change::Request>(id);
-        } else {
-            let id = ctx.request(member, change, once(TIMEOUT));
-            ctx.forget::<admin::Ask>(id);
-        }
+        let Some(ticket) = self.ticket else { return };
+        ctx.emit(Fact::Requested { ticket, slot: leader.slot.into() });
+        let id = ctx.request(member, change::Request::Apply { ticket, change }, once(TIMEOUT));
+        ctx.forget::<change::Request>(id);
     }
 
     fn finish(&mut self, ctx: &mut Ctx<'_, Self>) {

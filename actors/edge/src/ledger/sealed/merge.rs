@@ -6,7 +6,7 @@ use super::manifest::Manifest;
 use super::run::{ENTRY_BYTES, Entry, Reader, Run, Writer};
 use super::{Sealed, create_run};
 use crate::ledger::Ledger;
-use crate::ledger::planted::Defect;
+use crate::planted::Defect;
 use component::Ctx;
 use contract::{Disk, limit, mark};
 use journal::{Failure, Reserve};

@@ -17,8 +17,8 @@ pub(super) use repair::Repair;
 
 use super::Ledger;
 use super::index::is_filler;
-use super::planted::{Defect, Planted};
 use crate::cursor::Cursor;
+use crate::planted::{Defect, Planted};
 use crate::storage::DIRECTORY;
 use component::Ctx;
 use contract::{Disk, DiskError, limit};

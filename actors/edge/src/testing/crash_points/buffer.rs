@@ -62,6 +62,7 @@ pub(crate) fn config() -> Config {
         batch_records: 1,
         batch_bytes: 1_024,
         gate_timeout: Duration::from_secs(1),
+        cordon_for: Duration::from_secs(60),
         planted: Planted::default(),
     }
 }

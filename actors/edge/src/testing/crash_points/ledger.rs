@@ -1,7 +1,7 @@
 //! The ledger's file: each applied record appears once and keeps its log sequence number.
 
 use super::{SIZES, record};
-use crate::ledger::{Config, Ledger};
+use crate::ledger::{Config, Ledger, Readers};
 use crate::message::{Rows, Scan, Submit, Submitted};
 use crate::places::Places;
 use component::alone::Alone;
@@ -28,6 +28,8 @@ pub(crate) fn config() -> Config {
         group_records: 4,
         scan_records: 64,
         scan_bytes: 65_536,
+        skip_damage_at: 0,
+        readers: Readers::default(),
         planted: crate::planted::Planted::default(),
         // The longer record fills a file.
         file_bytes: 300,

@@ -2,9 +2,9 @@
 
 use super::{Common, Get, Outcome, Scan};
 use crate::archive::real::folder::{Error, Folder};
-use archive::internal::BackfillProgress;
 use archive::rules;
 use archive::segment::{Message, Subject};
+use archive::store::BackfillProgress;
 use atproto::wire::{Blocks, Frame};
 use ipld_core::ipld::Ipld;
 use serde_json::{Value, json};

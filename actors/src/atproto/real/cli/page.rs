@@ -1,7 +1,7 @@
 //! `stormproof atproto audit`: a page for people who know nothing of relays.
 
 use super::{RETRY, failure, role, unreachable};
-use atproto::audit::internal::{AccountFinding, AccountFindings};
+use atproto::audit::{AccountFinding, AccountFindings};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
 use client::Client;

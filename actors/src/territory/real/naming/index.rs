@@ -10,8 +10,8 @@ use crate::territory::real::{Error, table};
 use contract::Blob;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use territory::directory::internal::{bindings, page_count, page_key, pages_from, read_some};
 use territory::directory::{Directory, End};
+use territory::directory::{bindings, page_count, page_key, pages_from, read_some};
 use territory::graph::mix;
 
 /// The prefix has the version of the format. It lies outside the directory's keys, which released clients list.

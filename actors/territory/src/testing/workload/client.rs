@@ -1,7 +1,7 @@
 //! A client: imports a graph, changes random edges one after the other, and reads. It finds the host of a subgraph in the
 //! routing service.
 
-use crate::detour::{AsksHosts, Detours};
+use crate::detour::{Detours, Managers};
 use crate::event::{Change, Edit, Weight, by_subgraph};
 use crate::fact::Fact;
 use crate::graph::{Draw, Edge, hub, subgraph_of};
@@ -42,6 +42,7 @@ component::config! {
     pub struct Config {
         index: u32 = nth(),
         hosts: Vec<To<Request>> = at("territory", "host"),
+        detours: Managers = part(),
         readers: Vec<To<Read>> = at("territory", "host"),
         service: Arc<client::Config> = part(),
         requests: u64 = share(),
@@ -122,7 +123,6 @@ impl<S: Source> Service for Client<S> {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let service = Routing::with_backoff(Arc::clone(&config.service), ctx);
-        let config = Arc::clone(config);
         let view = View::default();
         let versions = BTreeMap::new();
         let imports = None;
@@ -130,7 +130,7 @@ impl<S: Source> Service for Client<S> {
         let changes = 0;
         let done = 0;
         let client = Client {
-            config,
+            config: Arc::clone(config),
             service,
             view,
             listing: None,
@@ -141,7 +141,7 @@ impl<S: Source> Service for Client<S> {
             done,
             open: None,
             backoff: Backoff::default(),
-            detours: Detours::default(),
+            detours: Detours::new(&config.detours),
             source: PhantomData,
         };
         ctx.set_timer_about((), client.config.rate);
@@ -164,12 +164,6 @@ impl<S: Source> Service for Client<S> {
     fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         self.go_on(ctx);
         Ok(())
-    }
-}
-
-impl<S: Source> AsksHosts for Client<S> {
-    fn detours(&mut self) -> &mut Detours {
-        &mut self.detours
     }
 }
 

@@ -1,6 +1,6 @@
 //! A gardener: wants edges to grow between random vertices, and new policies now and then. Some of those are invalid.
 
-use crate::detour::{AsksHosts, Detours};
+use crate::detour::{Detours, Managers};
 use crate::graph::{Edge, hub, subgraph_of};
 use crate::locator::Locator;
 use crate::message::{Mandate, Mandated, Ordain};
@@ -15,6 +15,7 @@ component::config! {
     pub struct Config {
         index: u32 = nth(),
         hosts: Vec<To<Mandate>> = at("territory", "host"),
+        detours: Managers = part(),
         managers: Vec<To<Ordain>> = at("manager", "manager"),
         retry: Retry = part(),
         growths: u64 = count(50, 0..=1_000_000, "edges that each gardener wants to grow"),
@@ -60,7 +61,7 @@ impl Service for Gardener {
             done: 0,
             wants: None,
             locator: Locator::default(),
-            detours: Detours::default(),
+            detours: Detours::new(&config.detours),
             managers: Locator::default(),
         })
     }
@@ -125,12 +126,6 @@ impl Service for Gardener {
         self.wants = Some(Mandate { id, subgraph, peer, edge, since: None });
         self.ask(ctx);
         Ok(())
-    }
-}
-
-impl AsksHosts for Gardener {
-    fn detours(&mut self) -> &mut Detours {
-        &mut self.detours
     }
 }
 

@@ -2,12 +2,12 @@
 
 use super::{Archive, DIDS, PATH, Stream, stops};
 use archive::message::{Read, What};
-use archive::node::{self, Node};
+use archive::node::Node;
 use archive::paging::Pager;
 use atproto::wire::Frame;
 use atproto::wire::frame::AccountEvent;
 use component::alone::Alone;
-use contract::{Disk, Duration, codec};
+use contract::{Disk, codec};
 use kit::FakeDisk;
 
 fn long_commit() -> Stream {
@@ -53,12 +53,7 @@ fn a_long_answer_comes_in_parts_and_stops_at_a_deletion() {
     let (mut stream, mut archive) = (long_commit(), Archive::open(FakeDisk::default()));
     archive.take(&stream.messages);
     let read = Read::Record { did: DIDS[0].to_owned(), path: PATH.to_owned() };
-    let config = node::Config {
-        keeper: Archive::keeper().into(),
-        erase_every: Duration::MAX,
-        inspect_files: false,
-        leaks: archive::planted::leaks::Planted::default(),
-    };
+    let config = Archive::node();
     let mut copy = archive.disk.clone();
     let disk = &mut Disk::new(&mut copy);
     let mut node = Alone::<Node>::boot(config.clone(), disk).unwrap();

@@ -3,7 +3,7 @@
 //! A server that lacks these methods is asked for `getRepo`, which is read only as far as the commit.
 
 use crate::message::{Batch, Subscribe};
-use crate::repair::internal::BlockSearch;
+use crate::repair::BlockSearch;
 use crate::repair::{Download, FetchError, REPOSITORY_BYTES, invalid, url};
 use crate::stream::intake::Owner;
 use crate::wire::Cid;

@@ -10,7 +10,7 @@ mod pass;
 mod readmission;
 
 use super::{Arrival, Intake, Owner, What};
-use crate::planted::trust;
+use crate::planted::Defect;
 use crate::repair::Schedule;
 use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::status::DESYNCHRONIZED;
@@ -161,7 +161,7 @@ impl Intake {
     /// Begins to repair accounts, after [`Self::attach`].
     pub(crate) fn enable_resync<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         let Some(store) = &self.accounts.store else { return Ok(()) };
-        self.resync.is_enabled = !self.config.planted.trust.has(trust::Defect::IgnoresGaps);
+        self.resync.is_enabled = !self.config.planted.has(Defect::IgnoresGaps);
         // Pages of `listRepos` are tasks too, and wait for room. They must not fill the backlog by themselves.
         self.resync.tasks_max = limit!(ctx, TASKS_MAX, 8);
         self.resync.stored_bytes_max = limit!(ctx, STORED_BYTES, 16);

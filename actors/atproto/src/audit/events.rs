@@ -1,8 +1,4 @@
-//! Requests between the audit, the mesh, the relay and the commands that are no part of the public interface.
-//!
-//! Nodes of 0.1.1 and earlier do not reply to them, so each sender can do without the reply.
-
-pub use super::introduction::Introduction;
+//! The events that the audit compares, and its requests about them.
 
 use crate::fact::id;
 use crate::identity::syntax::{Datetime, Tid};
@@ -15,7 +11,7 @@ const STATUS_CHARS: usize = 64;
 
 /// Follows the events that the mesh has seen. The mesh replies as soon as there is a new one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct FollowEvents {
+pub struct FollowEvents {
     /// The number of the last event that the reader has.
     pub after: u64,
     /// The name of that event, which shows whether the mesh has since used its number again.
@@ -24,7 +20,7 @@ pub(crate) struct FollowEvents {
 component::request!(FollowEvents => Followed = "atproto.follow/2");
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Followed {
+pub enum Followed {
     Events(Vec<Event>),
     /// The mesh has lost the reader's last event, as in a restore. Its numbers now end at `last`.
     Diverged {
@@ -34,7 +30,7 @@ pub(crate) enum Followed {
 
 /// An event that the mesh has seen on its server's own stream, and has accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Event {
+pub struct Event {
     /// Its number in the mesh's log.
     pub number: u64,
     pub server: String,
@@ -46,7 +42,7 @@ pub(crate) struct Event {
 
 /// The content of an event. Each `time` is the server's date, in microseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// A `#sync` may restate a commit that the relay has already had from an earlier server of the account.
     Commit {
         rev: Tid,
@@ -66,7 +62,7 @@ pub(crate) enum Kind {
 
 /// Identifies an event on both streams, although a relay gives it a new number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Name {
+pub struct Name {
     /// A hash of the account, the kind of event, and the status that it announces.
     pub subject: u64,
     /// The revision of a commit, or the date of another event.
@@ -150,6 +146,7 @@ impl Event {
     }
 }
 
+#[cfg(test)]
 impl From<Sighting> for Event {
     fn from(Sighting { number, server: (server, seq), did, rev, commit, key }: Sighting) -> Event {
         Event { number, server, seq, did, kind: Kind::Commit { rev, commit, key, may_be_sync: true } }
@@ -158,7 +155,7 @@ impl From<Sighting> for Event {
 
 /// Asks our own relay whether it may have refused an event that it has processed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct WasRefused {
+pub struct WasRefused {
     pub server: String,
     pub seq: u64,
 }
