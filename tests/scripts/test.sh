@@ -72,7 +72,10 @@ for part in "$@"; do
         *) echo "There is no part $part; name framework or systems." >&2 && exit 2 ;;
     esac
     select_part "$part"
-    MALLOC_CONF=$huge_pages cargo build --profile test "${tested[@]}"
+    built=("${tested[@]}")
+    # The frozen examples that need only the framework. They must compile, and are not run.
+    [[ $part != framework ]] || built+=(-p stormproof-frozen --bench frozen-bank --bench frozen-counter)
+    MALLOC_CONF=$huge_pages cargo build --profile test "${built[@]}"
     run_lanes
     [[ -n ${ONLY:-} ]] || run_doc_tests
 done
