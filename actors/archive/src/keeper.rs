@@ -46,7 +46,7 @@ impl Keeper {
         let connection = ctx.random();
         let random = [ctx.random(), ctx.random()];
         let limits = store::Limits::of(ctx);
-        let opened = Store::check_logs(&config.store, random, &mut ctx.disk())
+        let opened = Store::check_logs_within(&config.store, random, limits, &mut ctx.disk())
             .and_then(|()| Store::open_within(&config.store, random, config.planted, limits, &mut ctx.disk()));
         let (store, news) = opened.map_err(|error| refuse_to_start(error, ctx))?;
         report(&news, ctx);

@@ -233,7 +233,8 @@ impl Mesh {
             (What::Identity, Origin::Dated(time)) => Kind::Identity { time },
             _ => return,
         };
-        self.sightings.add(Event { number, server, seq, did, kind }, self.config.sightings);
+        let unaudited_max = limit!(ctx, sightings::UNAUDITED_MAX, 16);
+        self.sightings.add(Event { number, server, seq, did, kind }, self.config.sightings, unaudited_max);
     }
 
     /// Cuts the log once half of it is no longer needed, and bounds the accounts in memory.

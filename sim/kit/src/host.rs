@@ -24,6 +24,8 @@ pub struct FakeHost {
     pub marks: Vec<Mark>,
     /// Alarms that have not rung, with those of timers that were replaced or cancelled.
     pub alarms: Vec<(Time, Alarm)>,
+    /// Lower values for the constants that the process reads through `limit!`, by their names.
+    pub limits: Vec<(&'static str, u64)>,
 }
 
 impl FakeHost {
@@ -70,6 +72,10 @@ impl Host for FakeHost {
     }
     fn wall(&self) -> Wall {
         Wall(0)
+    }
+    fn limit(&mut self, path: &'static str, _least: u64, usual: u64) -> u64 {
+        let name = path.rsplit(':').next().unwrap_or(path).trim();
+        self.limits.iter().find(|(lowered, _)| *lowered == name).map_or(usual, |(_, value)| *value)
     }
     fn random(&mut self) -> u64 {
         // A Weyl sequence with its bits mixed: well distributed, and the same in each run.

@@ -81,11 +81,17 @@ impl Stored {
 
 impl Accounts {
     /// Opens the table. The loss of its index goes to `news`.
-    pub fn open(stored: Stored, random: u64, news: &mut Vec<News>, disk: &mut Disk<'_>) -> Result<Self, SegmentError> {
+    pub fn open(
+        stored: Stored,
+        random: u64,
+        limits: super::Limits,
+        news: &mut Vec<News>,
+        disk: &mut Disk<'_>,
+    ) -> Result<Self, SegmentError> {
         let files = disk.list(".").map_err(crate::segment::folder::at("."))?;
         let mut accounts = Accounts {
-            index: Table::new(INDEX_FILES, random, &files),
-            statuses: Table::new(STATUS_FILES, !random, &files),
+            index: Table::new(INDEX_FILES, random, limits, &files),
+            statuses: Table::new(STATUS_FILES, !random, limits, &files),
             indexed: stored.indexed,
             changed: BTreeMap::new(),
             new_records: 0,

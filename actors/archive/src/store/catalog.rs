@@ -472,7 +472,7 @@ mod tests {
         let mut fake = kit::FakeDisk::default();
         let disk = &mut Disk::new(&mut fake);
         let config = component::config::defaults().unwrap();
-        let limits = Limits { index_bytes_max: 500, open_max: 8, ..Limits::default() };
+        let limits = Limits { index_bytes_max: 500, open_max: 8, ..Limits::small() };
         let (mut store, _) = Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap();
         for seq in 1..=20 {
             let event = IdentityEvent { seq, did: "did:web:a.test", time: "", handle: None };

@@ -2,7 +2,7 @@
 
 use super::accounts::STATUS_FILES;
 use super::deletions::{self, Verdict};
-use super::{Config, MESSAGES_LOG, Store, StoreError, TOMBSTONES_LOG, create_marker};
+use super::{Config, Limits, MESSAGES_LOG, Store, StoreError, TOMBSTONES_LOG, create_marker};
 use crate::planted::Planted;
 use crate::segment::SegmentError;
 use contract::Disk;
@@ -46,6 +46,16 @@ impl Store {
     /// # Errors
     /// [`SegmentError::Missing`] or [`SegmentError::Damaged`] with the log's name, or those of [`Store::open`].
     pub fn check_logs(config: &Arc<Config>, random: [u64; 2], disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        Store::check_logs_within(config, random, Limits::default(), disk)
+    }
+
+    /// Like [`Store::check_logs`], with the limits of a run.
+    pub(crate) fn check_logs_within(
+        config: &Arc<Config>,
+        random: [u64; 2],
+        limits: Limits,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), StoreError> {
         let files = disk.list(".").map_err(Failure::Refused)?;
         let has = |name| files.iter().any(|file| is_numbered(file, name));
         let missing = |log: &str| Err(SegmentError::Missing(log.to_owned()).into());
@@ -62,7 +72,9 @@ impl Store {
             return Ok(());
         }
         create_marker(UNCHECKED, disk).map_err(Failure::Refused)?;
-        let (store, _) = Store::open(config, random, Planted::default(), disk)?;
+        // This store only reads, so the other limits do not concern it.
+        let limits = Limits { paths_max: limits.paths_max, ..Limits::default() };
+        let (store, _) = Store::open_within(config, random, Planted::default(), limits, disk)?;
         match deletions::check(&store, random[0], disk)? {
             Verdict::Complete => Ok(disk.unlink(UNCHECKED).map_err(Failure::Refused)?),
             Verdict::Undecided => Ok(()),

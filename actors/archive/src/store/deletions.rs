@@ -18,8 +18,6 @@ const CONFIG: Config = Config { log: TOMBSTONES_LOG, file_bytes: u64::MAX, spare
 const EPOCH_WORDS: u64 = 1 << 12;
 /// Messages that are read together: a segment of the default size.
 const PAGE: u64 = 10_000;
-/// Deleted paths that one pass over the segments keeps in memory.
-const PATHS_MAX: usize = if cfg!(test) { 2 } else { 16_000_000 };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
@@ -37,7 +35,8 @@ pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<V
     let mut verdict = Verdict::Complete;
     let mut next = Some(0);
     while let Some(start) = next {
-        let mut later = Later { paths: Paths { start, ..Paths::default() }, ..Later::default() };
+        let mut later =
+            Later { paths: Paths { start, max: store.limits.paths_max, ..Paths::default() }, ..Later::default() };
         for id in store.segments().into_iter().rev() {
             // A segment that is quarantined gets its deletions when it is back.
             let segment = store.why(id.first_seq).cloned().map_or_else(|| Segment::open(&folder, id, disk), Err);
@@ -63,6 +62,7 @@ pub(super) fn check(store: &Store, random: u64, disk: &mut Disk<'_>) -> Result<V
 /// The deleted paths whose hashes are in a range. The range shrinks when the set is full, and the next pass starts at its end.
 #[derive(Default)]
 struct Paths {
+    max: usize,
     start: u128,
     end: Option<u128>,
     hashes: BTreeSet<u128>,
@@ -82,7 +82,7 @@ impl Paths {
         if self.start <= hash && self.end.is_none_or(|end| hash < end) {
             self.hashes.insert(hash);
         }
-        if self.hashes.len() > PATHS_MAX {
+        if self.hashes.len() > self.max {
             self.end = self.hashes.pop_last();
         }
     }
@@ -196,7 +196,8 @@ mod tests {
         let mut fake = kit::FakeDisk::default();
         let disk = &mut Disk::new(&mut fake);
         let config = component::config::defaults().unwrap();
-        let (mut store, _) = Store::open(&config, [1, 2], Planted::default(), disk).unwrap();
+        let (mut store, _) =
+            Store::open_within(&config, [1, 2], Planted::default(), crate::store::Limits::small(), disk).unwrap();
         store.add(0, commits(), disk).unwrap();
         store.seal(disk).unwrap();
         for path in fake.clone().paths().iter().filter(|path| path.starts_with(TOMBSTONES_LOG)) {
@@ -214,10 +215,10 @@ mod tests {
 
     #[test]
     fn a_pass_keeps_a_limited_number_of_paths() {
-        let mut paths = Paths::default();
+        let mut paths = Paths { max: 2, ..Paths::default() };
         for nth in 0..RECORDS {
             paths.insert("did:web:a.test", &nth.to_string());
         }
-        assert_eq!(paths.hashes.len(), PATHS_MAX);
+        assert_eq!(paths.hashes.len(), 2);
     }
 }

@@ -23,6 +23,12 @@ const WINDOW_REPAIR_BYTES: usize = 1 << 20;
 const MAINTENANCE_WORK: usize = 1_000;
 /// For each unit of that work, a shard keeps this many bytes in memory between steps. The last step writes them.
 const BUFFERED_PER_UNIT: usize = 64;
+/// Deleted paths that one pass over the segments keeps in memory.
+const PATHS_MAX: usize = 16_000_000;
+/// All runs of a table below this number of rows count as equally large.
+const SMALL_ROWS: u64 = 1_024;
+/// The size of a table's blocks. Each must hold several rows that name other blocks, or the tree would never end.
+const BLOCK_BYTES: usize = 1_024;
 
 /// The limits in this run. The default is that of production.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +43,9 @@ pub(crate) struct Limits {
     pub(super) repair_bytes: usize,
     pub(super) step_work: usize,
     pub(super) merged_max: usize,
+    pub(super) paths_max: usize,
+    pub(super) small_rows: u64,
+    pub(super) block_bytes: usize,
     /// Whether this start ignores the index, as if an earlier release had written the archive.
     pub(super) forgets_index: bool,
 }
@@ -54,12 +63,21 @@ impl Default for Limits {
             repair_bytes: WINDOW_REPAIR_BYTES,
             step_work: MAINTENANCE_WORK,
             merged_max: MERGED_MAX,
+            paths_max: PATHS_MAX,
+            small_rows: SMALL_ROWS,
+            block_bytes: BLOCK_BYTES,
             forgets_index: false,
         }
     }
 }
 
 impl Limits {
+    /// Lets a few rows make deep tables, and a few deletions several passes.
+    #[cfg(test)]
+    pub(super) fn small() -> Limits {
+        Limits { paths_max: 2, small_rows: 4, block_bytes: 128, ..Limits::default() }
+    }
+
     pub(super) fn buffered_max(&self) -> usize {
         self.step_work * BUFFERED_PER_UNIT
     }
@@ -76,6 +94,9 @@ impl Limits {
             repair_bytes: limit!(ctx, WINDOW_REPAIR_BYTES, 1 << 10),
             step_work: limit!(ctx, MAINTENANCE_WORK, 2),
             merged_max: limit!(ctx, MERGED_MAX, 2),
+            paths_max: limit!(ctx, PATHS_MAX, 2),
+            small_rows: limit!(ctx, SMALL_ROWS, 4),
+            block_bytes: limit!(ctx, BLOCK_BYTES, 128),
             forgets_index: ctx.choose("archive.forget_index"),
         }
     }

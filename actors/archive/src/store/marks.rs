@@ -338,7 +338,7 @@ mod tests {
 
     fn open(disk: &mut Disk<'_>) -> Store {
         let config = component::config::defaults().unwrap();
-        let limits = Limits { marked_max: 4, ..Limits::default() };
+        let limits = Limits { marked_max: 4, ..Limits::small() };
         let (mut store, _) = Store::open_within(&config, [1, 2], Planted::default(), limits, disk).unwrap();
         store.marks.is_backfilling = true;
         store

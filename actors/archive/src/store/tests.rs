@@ -26,7 +26,7 @@ fn commit(seq: u64, account: u64) -> Blob {
 
 fn open(fake: &mut FakeDisk) -> Result<Store, StoreError> {
     let config = component::config::defaults().unwrap();
-    let limits = Limits { merged_max: 3, open_max: 1, step_rows: 6, ..Limits::default() };
+    let limits = Limits { merged_max: 3, open_max: 1, step_rows: 6, ..Limits::small() };
     let segments = Arc::new(segment::Config { segment_shards: 2, ..segment::Config::default() });
     let config = Arc::new(Config { segments, dictionary_bytes: 0, ..config });
     Ok(Store::open_within(&config, [1, 2], Planted::default(), limits, &mut Disk::new(fake))?.0)

@@ -6,11 +6,6 @@ use super::events::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The audit remembers this many of the relay's events that the mesh has not seen, which is how far the mesh may lag.
-pub(super) const UNMATCHED_MAX: usize = if cfg!(test) { 100 } else { 100_000 };
-/// The number of accounts whose [`Span`] is remembered.
-pub(super) const SPANS_MAX: usize = if cfg!(test) { 50 } else { 10_000 };
-
 /// An event of the relay that the mesh has not seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Unmatched {
@@ -48,10 +43,10 @@ fn key(name: Name) -> u64 {
 
 impl Recent {
     /// Returns the position of the event that was forgotten to make room, if any.
-    pub(super) fn add(&mut self, position: u64, event: Unmatched) -> Option<u64> {
+    pub(super) fn add(&mut self, position: u64, event: Unmatched, max: usize) -> Option<u64> {
         self.unmatched.push_back((position, event));
         self.positions.insert((key(event.name), position));
-        let (oldest, _) = *self.unmatched.front().filter(|_| self.unmatched.len() > UNMATCHED_MAX)?;
+        let (oldest, _) = *self.unmatched.front().filter(|_| self.unmatched.len() > max)?;
         self.remove(oldest);
         Some(oldest)
     }
@@ -77,12 +72,12 @@ impl Recent {
         Some(event)
     }
 
-    pub(super) fn set_span(&mut self, subject: u64, span: Span) {
+    pub(super) fn set_span(&mut self, subject: u64, span: Span, max: usize) {
         if let Some(before) = self.spans.insert(subject, span) {
             self.subjects.remove(&before.position);
         }
         self.subjects.insert(span.position, subject);
-        if self.spans.len() > SPANS_MAX
+        if self.spans.len() > max
             && let Some((_, oldest)) = self.subjects.pop_first()
         {
             self.spans.remove(&oldest);

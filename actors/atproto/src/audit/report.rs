@@ -7,8 +7,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 
-/// The report lists this many hidden events, and as many other missing ones. Earlier ones are only counted.
-const KEPT: usize = if cfg!(test) { 400 } else { 10_000 };
 /// Findings in one reply.
 const PAGE: usize = 500;
 /// Stands for the servers that do not fit into a reply.
@@ -64,9 +62,9 @@ pub(super) struct Report {
 }
 
 impl Report {
-    pub(super) fn note(&mut self, judged: &Judged) {
+    pub(super) fn note(&mut self, judged: &Judged, kept: usize) {
         if !judged.verdict.has_arrived() {
-            self.keep(self.missing.last_key_value().map_or(1, |(last, _)| last + 1), judged.clone());
+            self.keep(self.missing.last_key_value().map_or(1, |(last, _)| last + 1), judged.clone(), kept);
         } else if judged.event.commit().is_none() {
             return;
         }
@@ -74,11 +72,11 @@ impl Report {
     }
 
     /// Lists a finding without counting it.
-    pub(super) fn keep(&mut self, number: u64, judged: Judged) {
+    pub(super) fn keep(&mut self, number: u64, judged: Judged, kept: usize) {
         let numbers = if judged.verdict == Verdict::Hidden { &mut self.hidden } else { &mut self.others };
         self.missing.insert(number, judged);
         numbers.push_back(number);
-        if numbers.len() > KEPT
+        if numbers.len() > kept
             && let Some(oldest) = numbers.pop_front()
         {
             self.missing.remove(&oldest);
@@ -166,6 +164,8 @@ mod tests {
     use crate::message::Sighting;
     use crate::wire::Cid;
 
+    const KEPT: usize = 400;
+
     fn judged(number: u64, verdict: Verdict) -> Judged {
         let (server, did) = ((format!("https://{number}.test"), 1), "a".repeat(200));
         let (rev, commit, key) = (Tid::new(1, 1).unwrap(), Cid::of_raw(b""), String::new());
@@ -175,9 +175,9 @@ mod tests {
     #[test]
     fn harmless_findings_do_not_displace_a_hidden_event() {
         let mut report = Report::default();
-        report.note(&judged(0, Verdict::Hidden));
+        report.note(&judged(0, Verdict::Hidden), KEPT);
         for _ in 0..2 * KEPT {
-            report.note(&judged(1, Verdict::Throttled));
+            report.note(&judged(1, Verdict::Throttled), KEPT);
         }
         assert_eq!((report.missing[&1].verdict, report.missing.len()), (Verdict::Hidden, KEPT + 1));
     }
@@ -186,7 +186,7 @@ mod tests {
     fn a_reply_fits_into_a_message_and_keeps_the_totals() {
         let mut report = Report::default();
         for number in 0..300 {
-            report.note(&judged(number, Verdict::Hidden));
+            report.note(&judged(number, Verdict::Hidden), KEPT);
         }
         let found = report.answer(&Findings { after: 0 }, Found::default(), ["ignored"; 2].into_iter(), 4_096);
         assert!(contract::codec::encode(&found).unwrap().len() < 4_096 && !found.missing.is_empty());

@@ -5,7 +5,8 @@
 
 use super::events::{Event, FollowEvents, Name};
 use super::introduction::RelayName;
-use super::recent::{Recent, Span, UNMATCHED_MAX, Unmatched};
+use super::limits::Limits;
+use super::recent::{Recent, Span, Unmatched};
 use super::report::{Judged, Report, Verdict};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,6 +126,7 @@ pub(super) enum Row {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct State {
+    limits: Limits,
     pub relay: Option<RelayName>,
     pub cursors: Cursors,
     pub servers: BTreeMap<String, Server>,
@@ -137,6 +139,10 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn new(limits: Limits) -> State {
+        State { limits, ..State::default() }
+    }
+
     /// Applies a change. If that gives an event its verdict, returns the event with its id.
     pub(super) fn apply(&mut self, change: Change) -> Option<(u64, Judged)> {
         match change {
@@ -198,7 +204,8 @@ impl State {
             self.extend_span(event.name);
         }
         let Some(id) = self.find_open(event.name) else {
-            self.cursors.horizon = self.cursors.horizon.max(self.recent.add(position, event).unwrap_or(0));
+            self.cursors.horizon =
+                self.cursors.horizon.max(self.recent.add(position, event, self.limits.unmatched_max).unwrap_or(0));
             return None;
         };
         self.on_arrival(id, position);
@@ -216,7 +223,7 @@ impl State {
         });
         let previous = Name { order: span.last.min(name.order), ..name.first() };
         self.raise((previous, 0)..(name, 0), Evidence::NotYet, Evidence::Overtaken);
-        self.recent.set_span(name.subject, Span { last: span.last.max(name.order), ..span });
+        self.recent.set_span(name.subject, Span { last: span.last.max(name.order), ..span }, self.limits.spans_max);
     }
 
     fn raise(&mut self, names: impl RangeBounds<(Name, u64)>, from: Evidence, to: Evidence) {
@@ -253,7 +260,8 @@ impl State {
     /// Whether the relay should be asked for a new base of this server.
     pub(super) fn needs_base(&self, server: &str) -> bool {
         // A base is renewed while half of the memory still lies before it, so that its successor is old enough to be of use.
-        let oldest = self.recent.unmatched.front().filter(|_| self.recent.unmatched.len() > UNMATCHED_MAX / 2);
+        let oldest =
+            self.recent.unmatched.front().filter(|_| self.recent.unmatched.len() > self.limits.unmatched_max / 2);
         let stale_before = oldest.map_or(0, |(oldest, _)| oldest.midpoint(self.cursors.position));
         match self.bases(server).last() {
             Some(base) => base.position < stale_before || self.servers[server].is_base_doubted,
@@ -302,7 +310,7 @@ impl State {
             self.by_server.remove(&event.server);
         }
         let judged = Judged { event, verdict, seen_us, after_us: at_us.abs_diff(seen_us) };
-        self.report.note(&judged);
+        self.report.note(&judged, self.limits.kept);
         Some((id, judged))
     }
 
@@ -331,10 +339,10 @@ impl State {
             Row::Cursors(cursors) => self.cursors = cursors,
             Row::Server(address, server) => _ = self.servers.insert(address, *server),
             Row::Open(id, open) => self.insert(id, *open),
-            Row::Unmatched(position, event) => _ = self.recent.add(position, event),
-            Row::Span(subject, span) => self.recent.set_span(subject, span),
+            Row::Unmatched(position, event) => _ = self.recent.add(position, event, self.limits.unmatched_max),
+            Row::Span(subject, span) => self.recent.set_span(subject, span, self.limits.spans_max),
             Row::Count(server, verdict, count) => _ = self.report.counts.insert((server, verdict), count),
-            Row::Finding(number, judged) => self.report.keep(number, *judged),
+            Row::Finding(number, judged) => self.report.keep(number, *judged, self.limits.kept),
             Row::Relay(name) => self.relay = Some(name),
         }
     }

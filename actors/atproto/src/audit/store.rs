@@ -1,5 +1,6 @@
 //! `audit.log`: a snapshot of the [`State`], and the changes since. Every prefix of the log gives a consistent state.
 
+use super::limits::Limits;
 use super::report::Judged;
 use super::state::{Change, Row, State};
 use crate::fact::Fact;
@@ -14,13 +15,13 @@ const LOG: (&str, u64) = ("audit.log", 512 << 10);
 /// Entries are appended in groups of about this size.
 const APPEND_BYTES: usize = 256 * 1024;
 /// A new snapshot is written once the log has this many entries beyond twice the size of the state.
-const SLACK_ENTRIES: usize = if cfg!(test) { 10 } else { 50_000 };
+const SLACK_ENTRIES: usize = 50_000;
 /// A start reports this many of the last verdicts again, in case a crash came between their write and their report.
 const RESTATED: usize = 1_000;
 
 /// An entry of the log. Another format, or another meaning of a change, needs a new variant.
 ///
-/// The limits in `recent.rs` are part of that meaning: with lower ones, a replay could forget an event before its match.
+/// The [`Limits`] are part of that meaning.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
     Change(Change),
@@ -45,9 +46,9 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn open(random: u64, disk: &mut Disk<'_>) -> Result<(Store, State), Halt> {
-        let mut state = State::default();
-        let mut snapshot = State::default();
+    pub(super) fn open(random: u64, limits: Limits, disk: &mut Disk<'_>) -> Result<(Store, State), Halt> {
+        let mut state = State::new(limits);
+        let mut snapshot = State::new(limits);
         let mut unreported = VecDeque::new();
         let log = Log::reopen(LOG, random, disk, |_, entry| match entry {
             Entry::Change(change) => {
@@ -56,9 +57,9 @@ impl Store {
                     unreported.pop_front();
                 }
             }
-            Entry::SnapshotBegins => snapshot = State::default(),
+            Entry::SnapshotBegins => snapshot = State::new(limits),
             Entry::Row(row) => snapshot.restore(row),
-            Entry::SnapshotEnds => state = std::mem::take(&mut snapshot),
+            Entry::SnapshotEnds => state = std::mem::replace(&mut snapshot, State::new(limits)),
         })?;
         let unwritten = Vec::new();
         Ok((Store { log, unwritten, unreported, had_space: None, is_paused: false, failed_snapshot_end: 0 }, state))

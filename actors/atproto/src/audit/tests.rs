@@ -1,7 +1,7 @@
 //! The audit beside somebody else's old relay, which scenarios do not simulate.
 
 use super::events::{AccountFindings, Event, FollowEvents, Followed, Kind, microseconds};
-use super::recent::{SPANS_MAX, UNMATCHED_MAX};
+use super::limits::Limits;
 use super::report::Verdict;
 use super::state::{Base, Change, State};
 use super::{Audit, Config, Introduction};
@@ -22,6 +22,9 @@ use serde_json::json;
 use std::any::Any;
 use std::sync::Arc;
 
+const UNMATCHED_MAX: usize = 100;
+const SPANS_MAX: usize = 50;
+const KEPT: usize = 400;
 const PEER: ProcessId = ProcessId(1);
 const SERVER: &str = "https://pds.test";
 const ELSEWHERE: &str = "https://elsewhere.test";
@@ -71,6 +74,12 @@ impl World {
             again: defaults().unwrap(),
             planted: crate::planted::Planted::default(),
         };
+        self.host.limits = vec![
+            ("UNMATCHED_MAX", UNMATCHED_MAX as u64),
+            ("SPANS_MAX", SPANS_MAX as u64),
+            ("KEPT", KEPT as u64),
+            ("SLACK_ENTRIES", 10),
+        ];
         self.host.disk.power_loss();
         self.host.alarms.clear();
         self.host.sent.clear();
@@ -312,6 +321,7 @@ fn forgetting_old_arrivals_causes_neither_an_accusation_nor_a_miss() {
         world.relay_status(&format!("did:web:{stranger}.test"), None, TIME);
         world.run(u32::from(stranger % 5 == 0));
     }
+    assert_eq!(world.host.count("audit.forgetting"), 1);
     world.sightings.push(delayed);
     world.drop_commit(WEB);
     assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
@@ -358,7 +368,8 @@ proptest! {
 
     #[test]
     fn a_snapshot_restores_any_state_and_its_memory_is_bounded(draws in prop::collection::vec((0..14_u8, 0..90_u8, 0..4_u64), 0..500)) {
-        let (mut state, mut restored) = (State::default(), State::default());
+        let limits = Limits { unmatched_max: UNMATCHED_MAX, spans_max: SPANS_MAX, kept: KEPT };
+        let (mut state, mut restored) = (State::new(limits), State::new(limits));
         for draw in draws {
             state.apply(change(draw));
         }

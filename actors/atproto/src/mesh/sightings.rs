@@ -12,7 +12,7 @@ const PAGE: usize = 100;
 /// At least this many events other than commits are kept, however few commits the settings ask for.
 const OTHERS_MIN: usize = 10_000;
 /// Up to this many commits are kept beyond the setting while the audit has not read them.
-const UNAUDITED_MAX: usize = if cfg!(test) { 20 } else { 100_000 };
+pub(super) const UNAUDITED_MAX: usize = 100_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sightings {
@@ -43,18 +43,18 @@ impl Sightings {
         self.events.front().map(|event| event.number)
     }
 
-    pub(super) fn add(&mut self, event: Event, commits_max: usize) {
+    pub(super) fn add(&mut self, event: Event, commits_max: usize, unaudited_max: usize) {
         self.commits += usize::from(event.commit().is_some());
         self.events.push_back(event);
-        while self.has_too_many(commits_max) {
+        while self.has_too_many(commits_max, unaudited_max) {
             self.forgotten = self.oldest().unwrap_or(self.forgotten);
             self.commits -= usize::from(self.events.pop_front().is_some_and(|event| event.commit().is_some()));
         }
     }
 
-    fn has_too_many(&self, commits_max: usize) -> bool {
+    fn has_too_many(&self, commits_max: usize, unaudited_max: usize) -> bool {
         let is_awaited = self.audited.zip(self.oldest()).is_some_and(|(audited, oldest)| oldest > audited);
-        let commits_max = if is_awaited { commits_max.max(UNAUDITED_MAX) } else { commits_max };
+        let commits_max = if is_awaited { commits_max.max(unaudited_max) } else { commits_max };
         self.commits > commits_max || self.events.len() - self.commits > commits_max.max(OTHERS_MIN)
     }
 
@@ -124,7 +124,7 @@ mod tests {
             for number in 1..=30 {
                 let (server, did, key) = Default::default();
                 let (rev, commit) = (Tid::new(1, 0).unwrap(), Cid::of_raw(b""));
-                sightings.add(Sighting { number, server, did, rev, commit, key }.into(), 10);
+                sightings.add(Sighting { number, server, did, rev, commit, key }.into(), 10, 20);
             }
             assert_eq!(sightings.oldest(), Some(oldest));
         }
@@ -140,7 +140,7 @@ mod tests {
             kind: Kind::Identity { time },
         };
         let mut sightings = Sightings::default();
-        sightings.add(event(1), 10);
+        sightings.add(event(1), 10, 20);
         let has_lost = |(after, time)| sightings.has_lost(FollowEvents { after, name: Some(event(time).name()) }, 5);
         assert_eq!([(5, 1), (4, 2), (5, 2), (6, 1)].map(has_lost), [false, false, true, true]);
     }

@@ -13,8 +13,8 @@ use crate::stream::intake::{self, Progress, StatusChange, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
 use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED, UNKNOWN};
-use crate::stream::store::Store;
 use crate::stream::store::records::{OnceThrottled, Record, Throttled, Upgrade};
+use crate::stream::store::{Limits, Store};
 use crate::testing::server::account::Account;
 use crate::testing::server::repository::Envelope;
 use crate::wire::Frame;
@@ -329,7 +329,7 @@ fn an_older_record_of_throttling_counts_only_for_commits_before_the_upgrade() {
     let mut rig = Rig::new();
     let disk = &mut Disk::new(&mut rig.host.disk);
     let rows = vec![OnceThrottled.row(&Throttled::key("did:web:a", SERVER)), Upgrade { microseconds: 100 }.row("")];
-    Store::open(7, disk).unwrap().put_durably(rows, disk).unwrap();
+    Store::open(7, Limits::default(), disk).unwrap().put_durably(rows, disk).unwrap();
     rig.boot_relay();
     assert_eq!([99, 100].map(|time| rig.omission("did:web:a", 1, time)), [Some(THROTTLED.to_owned()), None]);
     assert_eq!(rig.omission("did:web:b", 1, 99), None);

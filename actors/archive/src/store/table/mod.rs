@@ -12,6 +12,7 @@ mod tests;
 pub use run::count_rows;
 pub(super) use run::{Extent, Key};
 
+use super::Limits;
 use crate::segment::SegmentError;
 use crate::segment::folder::{at, unlink};
 use contract::Disk;
@@ -19,8 +20,6 @@ use run::{Cache, Cursor, Run, Writer};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// All runs below this number of rows count as equally large.
-const SMALL_ROWS: u64 = if cfg!(test) { 4 } else { 1_024 };
 /// Beyond this number of runs, merges finish at once. Only writers that keep exiting in the middle of a merge get there.
 const RUNS_MAX: usize = 48;
 
@@ -31,6 +30,7 @@ pub(super) struct Table {
     /// The name of each file is this, followed by a number.
     prefix: &'static str,
     random: u64,
+    limits: Limits,
     next_id: u64,
     runs: Vec<Run>,
     merges: Vec<Merge>,
@@ -48,11 +48,12 @@ struct Merge {
 
 impl Table {
     /// An empty table in a directory that has these files.
-    pub fn new(prefix: &'static str, random: u64, files: &[String]) -> Table {
+    pub fn new(prefix: &'static str, random: u64, limits: Limits, files: &[String]) -> Table {
         let id = |file: &String| file.strip_prefix(prefix)?.parse::<u32>().ok();
         Table {
             prefix,
             random,
+            limits,
             next_id: files.iter().filter_map(id).max().map_or(1, |last| u64::from(last) + 1),
             runs: Vec::new(),
             merges: Vec::new(),
@@ -162,7 +163,7 @@ impl Table {
         let id = self.next_id;
         self.next_id += 1;
         self.has_new_files = true;
-        Writer::create(&format!("{}{id}", self.prefix), id, self.random, disk)
+        Writer::create(&format!("{}{id}", self.prefix), id, self.random, self.limits.block_bytes, disk)
     }
 
     /// Starts the merges that are due, and advances each by up to `rows`. So a large merge holds up no small one.
@@ -194,7 +195,7 @@ impl Table {
         let mut by_size = [None; u64::BITS as usize];
         let mut idle = self.runs.iter().enumerate().filter(|(_, run)| !self.merges.iter().any(|it| it.reads(run)));
         idle.find_map(|(index, run)| {
-            let size = run.extent.rows.max(SMALL_ROWS - 1).ilog2();
+            let size = run.extent.rows.max(self.limits.small_rows - 1).ilog2();
             Some([by_size[size as usize].replace(index)?, index])
         })
     }

@@ -18,8 +18,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 const KEY_BYTES: usize = 32;
-const BLOCK_BYTES: usize = if cfg!(test) { 128 } else { 1_024 };
-const WRITE_BYTES: usize = 64 * BLOCK_BYTES;
+/// Blocks that are written together.
+const WRITE_BLOCKS: usize = 64;
 /// The capacity of a [`Cache`], in blocks.
 const CACHED_MAX: usize = 1_024;
 
@@ -181,6 +181,7 @@ pub(super) struct Writer {
     pub run: Run,
     /// The unfinished block of each level, starting with the leaves.
     levels: Vec<Level>,
+    block_bytes: usize,
     unwritten: Vec<u8>,
     len: u64,
 }
@@ -192,25 +193,31 @@ struct Level {
 }
 
 impl Writer {
-    pub fn create(path: &str, id: u64, random: u64, disk: &mut Disk<'_>) -> Result<Writer, SegmentError> {
+    pub fn create(
+        path: &str,
+        id: u64,
+        random: u64,
+        block_bytes: usize,
+        disk: &mut Disk<'_>,
+    ) -> Result<Writer, SegmentError> {
         let file = disk.open(path, Open::CreateNew).map_err(at(path))?;
         // The shift leaves room to add any offset.
         let salt = (random ^ id).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 1;
         let run = Run { extent: Extent { id, salt, ..Extent::default() }, path: path.into(), file };
-        Ok(Writer { run, levels: vec![Level::default()], unwritten: Vec::new(), len: 0 })
+        Ok(Writer { run, levels: vec![Level::default()], block_bytes, unwritten: Vec::new(), len: 0 })
     }
 
     pub fn add(&mut self, key: &Key, value: &[u8], disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         assert!(self.run.extent.rows == 0 || self.levels[0].last < *key, "the keys of a run ascend");
         self.run.extent.rows += 1;
         self.push(0, key, value);
-        if self.unwritten.len() >= WRITE_BYTES { self.write(disk) } else { Ok(()) }
+        if self.unwritten.len() >= WRITE_BLOCKS * self.block_bytes { self.write(disk) } else { Ok(()) }
     }
 
     fn push(&mut self, level: usize, key: &Key, value: &[u8]) {
         if level == self.levels.len() {
             self.levels.push(Level::default());
-        } else if self.levels[level].rows.len() >= BLOCK_BYTES {
+        } else if self.levels[level].rows.len() >= self.block_bytes {
             self.link_block(level);
         }
         let Level { rows, last } = &mut self.levels[level];

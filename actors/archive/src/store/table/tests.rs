@@ -18,7 +18,7 @@ proptest! {
         steps in vec((vec(any::<(u8, u8)>(), 0..40), 0..60_usize, 0..4), 1..20),
     ) {
         let mut fake = FakeDisk::default();
-        let mut table = Table::new("t-", 1, &[]);
+        let mut table = Table::new("t-", 1, Limits::small(), &[]);
         let mut model = Rows::new();
         for (rows, quota, dice) in steps {
             let disk = &mut Disk::new(&mut fake);
@@ -35,7 +35,7 @@ proptest! {
             if dice == 0 {
                 fake.power_loss();
                 let disk = &mut Disk::new(&mut fake);
-                table = Table::new("t-", 2, &disk.list(".").unwrap());
+                table = Table::new("t-", 2, Limits::small(), &disk.list(".").unwrap());
                 table.load(&stored, disk).unwrap();
             }
         }
@@ -50,7 +50,7 @@ proptest! {
     #[test]
     fn any_flipped_bit_is_found(place in any::<usize>(), bit in 0..8_u8) {
         let mut fake = FakeDisk::default();
-        let mut table = Table::new("t-", 1, &[]);
+        let mut table = Table::new("t-", 1, Limits::small(), &[]);
         table.add(&(0..99).map(|byte| (key(byte), vec![byte])).collect(), &mut Disk::new(&mut fake)).unwrap();
         let place = place % fake.bytes("t-1").len();
         fake.change("t-1", |bytes| bytes[place] ^= 1_u8 << bit);

@@ -75,7 +75,7 @@ impl World {
     fn date_contact(&mut self, microseconds: u64) {
         let contact = Contact::Late { microseconds, is_calibrated: false }.row(SERVER);
         let disk = &mut Disk::new(&mut self.rig.host.disk);
-        Store::open(7, disk).unwrap().put_durably(vec![contact], disk).unwrap();
+        Store::open(7, Limits::default(), disk).unwrap().put_durably(vec![contact], disk).unwrap();
         self.restart(9);
     }
 

@@ -14,9 +14,9 @@ use super::gaps::Gaps;
 use super::omissions::Omissions;
 use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
-use crate::stream::store::Store;
 use crate::stream::store::keys::{self, Keys};
 use crate::stream::store::records::{Account, GapsAtLookup, Record, Server, Trust};
+use crate::stream::store::{Limits, Store};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, limit, mark};
 use serde::{Deserialize, Serialize};
@@ -186,8 +186,9 @@ impl Intake {
     pub(crate) fn attach<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
         self.accounts.cached_max = limit!(ctx, CACHED_MAX, 2);
         let random = ctx.random();
+        let limits = Limits::of(ctx);
         let disk = &mut ctx.disk();
-        let store = Store::open(random, disk)?;
+        let store = Store::open(random, limits, disk)?;
         Server::scan("", &store, disk, |address, server| {
             self.resume(&address, server.progress.clone());
             self.sources[self.accounts.servers.len()].limits.accounts = server.accounts;

@@ -35,7 +35,7 @@ impl Import {
     /// # Errors
     /// When the disk fails or the store is damaged, as for all methods. Drop the import then.
     pub fn open(random: u64, now: Wall, disk: &mut Disk<'_>) -> Result<Import, Halt> {
-        Ok(Import { store: Store::open(random, disk)?, now })
+        Ok(Import { store: Store::open(random, super::Limits::default(), disk)?, now })
     }
 
     /// Whether an export that ends at this time may be committed. An older one could undo a rotation that the node has seen.

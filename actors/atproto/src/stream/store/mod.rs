@@ -6,6 +6,7 @@
 
 mod import;
 pub mod keys;
+mod limits;
 pub(crate) mod progress;
 pub(crate) mod records;
 mod run;
@@ -14,6 +15,7 @@ pub(crate) mod spans;
 mod tests;
 
 pub use import::{Import, Preloaded};
+pub(crate) use limits::Limits;
 pub(crate) use run::Row;
 pub use run::rows;
 
@@ -26,8 +28,6 @@ use std::collections::BTreeMap;
 const LOG: (&str, u64) = ("accounts.log", 16 << 20);
 /// Neighbouring runs are merged unless the older one is this many times larger. A lookup reads one or two blocks of each run.
 const RATIO: u64 = 4;
-/// Bytes by which each merge advances per byte of a new run. Merges thus keep up, and none blocks the owner for long.
-const PACE: u64 = if cfg!(test) { 2 } else { 8 };
 /// Rows in one append. Each has less than 4 KiB.
 const APPEND_ROWS: usize = 250;
 
@@ -53,6 +53,7 @@ struct Merge {
 /// An ordered map on disk.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
+    limits: Limits,
     log: Log<Entry>,
     manifest: Manifest,
     memtable: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -63,7 +64,7 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub fn open(random: u64, disk: &mut Disk<'_>) -> Result<Store, Halt> {
+    pub fn open(random: u64, limits: Limits, disk: &mut Disk<'_>) -> Result<Store, Halt> {
         let mut manifest = Manifest::default();
         let mut memtable = BTreeMap::new();
         let log = Log::recover(LOG, random, disk, |_, entry| match entry {
@@ -74,7 +75,7 @@ impl Store {
             Failure::Damaged { file, entry } => Halt::new(format!("{file} is damaged at entry {entry}: {REMEDY}")),
             other => other.into(),
         })?;
-        let runs = manifest.runs.iter().map(|extent| Run::open(*extent, disk)).collect::<Result<_, _>>()?;
+        let runs = manifest.runs.iter().map(|extent| Run::open(*extent, limits, disk)).collect::<Result<_, _>>()?;
         for path in disk.list(".")?.iter().filter(|path| path.starts_with(run::PREFIX)) {
             if log.next() == 1 {
                 return Err(Halt::new(format!("accounts.log is missing beside {path}: {REMEDY}")));
@@ -84,7 +85,7 @@ impl Store {
                 let _ = disk.unlink(path);
             }
         }
-        Ok(Store { log, manifest, memtable, runs, merges: Vec::new(), last_id: random })
+        Ok(Store { limits, log, manifest, memtable, runs, merges: Vec::new(), last_id: random })
     }
 
     /// The position of the last checkpoint, or 0.
@@ -181,7 +182,7 @@ impl Store {
             return Ok(());
         }
         let rows = std::mem::take(&mut self.memtable).into_iter().map(|(key, value)| Row { key, value });
-        let budget = self.add_run(rows, disk)? * PACE;
+        let budget = self.add_run(rows, disk)? * self.limits.pace;
         for newer in (1..self.runs.len()).rev() {
             let pair = &self.runs[newer - 1..=newer];
             let is_busy = self.merges.iter().any(|merge| pair.iter().any(|run| merge.input.reads(run)));
@@ -211,7 +212,7 @@ impl Store {
             self.log.append_all(&[Entry::Manifest(Manifest::default())], disk)?;
         }
         self.last_id = self.last_id.wrapping_add(1);
-        Writer::create(self.last_id, disk)
+        Writer::create(self.last_id, self.limits, disk)
     }
 
     fn advance(&mut self, mut merge: Merge, budget: u64, disk: &mut Disk<'_>) -> Result<(), Halt> {

@@ -9,6 +9,7 @@
 //! The index has a row for each data block: its last key, and the offset of its end. Of a large run, memory holds only an entry
 //! for each index block, and a lookup reads that block first.
 
+use super::Limits;
 use contract::codec::{self, RecordAt};
 use contract::disk::File;
 use contract::{Disk, DiskError, Halt, Open};
@@ -21,12 +22,8 @@ use std::sync::Arc;
 pub(super) const PREFIX: &str = "accounts.run-";
 /// A backup has other runs than the node, and its rows would not match the node's logs.
 pub(super) const REMEDY: &str = "restore all nodes from a backup with `cluster restore`";
-const BLOCK_BYTES: usize = if cfg!(test) { 64 } else { 4_096 };
-const WRITE_BYTES: usize = 64 * BLOCK_BYTES;
-/// The largest index that stays in memory. It covers about 40 MB of rows.
-const RESIDENT_BYTES: u64 = if cfg!(test) { 128 } else { 512 << 10 };
-/// Index rows that a writer collects before it moves them to a scratch file.
-const COLLECTED_MAX: usize = if cfg!(test) { 6 } else { 10_000 };
+/// Blocks that are written together.
+const WRITE_BLOCKS: usize = 64;
 /// A misdirected read looks like damage, but does not repeat.
 const READS: usize = 3;
 
@@ -52,8 +49,8 @@ impl Extent {
         format!("{PREFIX}{:016x}", self.id)
     }
 
-    fn has_resident_index(&self) -> bool {
-        self.len.saturating_sub(self.index_at) <= RESIDENT_BYTES
+    fn has_resident_index(&self, limits: Limits) -> bool {
+        self.len.saturating_sub(self.index_at) <= limits.resident_bytes
     }
 
     fn place(&self, offset: u64) -> u64 {
@@ -118,16 +115,16 @@ fn unreadable(path: &str, error: DiskError) -> Halt {
 }
 
 impl Run {
-    pub fn open(extent: Extent, disk: &mut Disk<'_>) -> Result<Run, Halt> {
+    pub fn open(extent: Extent, limits: Limits, disk: &mut Disk<'_>) -> Result<Run, Halt> {
         let path = extent.path();
         let file = disk.open(&path, Open::Read).map_err(|error| unreadable(&path, error))?;
-        Run::load(extent, file, disk)
+        Run::load(extent, file, limits, disk)
     }
 
-    fn load(extent: Extent, file: File, disk: &mut Disk<'_>) -> Result<Run, Halt> {
+    fn load(extent: Extent, file: File, limits: Limits, disk: &mut Disk<'_>) -> Result<Run, Halt> {
         let run = Run { extent, file, index: Arc::new(Index::Resident(Vec::new())) };
         let block = |last: &[u8], end: &[u8]| Some(Block { last: last.into(), end: offset(end)? });
-        if extent.has_resident_index() {
+        if extent.has_resident_index(limits) {
             let blocks = run.read(extent.index_at..extent.len, disk, block)?;
             return Ok(Run { index: Arc::new(Index::Resident(blocks)), ..run });
         }
@@ -261,6 +258,7 @@ impl Scan {
 /// Writes a run.
 #[derive(Clone, Debug)]
 pub(super) struct Writer {
+    limits: Limits,
     extent: Extent,
     pub file: File,
     index: Vec<Block>,
@@ -272,10 +270,11 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub fn create(id: u64, disk: &mut Disk<'_>) -> Result<Writer, Halt> {
+    pub fn create(id: u64, limits: Limits, disk: &mut Disk<'_>) -> Result<Writer, Halt> {
         let extent = Extent { id, index_at: 0, len: 0 };
         let file = disk.open(&extent.path(), Open::CreateNew)?;
         Ok(Writer {
+            limits,
             extent,
             file,
             index: Vec::new(),
@@ -292,10 +291,10 @@ impl Writer {
 
     pub fn add(&mut self, key: &[u8], value: &[u8], disk: &mut Disk<'_>) -> Result<(), Halt> {
         self.append(key, value, disk)?;
-        if self.index.len() >= COLLECTED_MAX {
+        if self.index.len() >= self.limits.collected_max {
             let scratch = match &mut self.scratch {
                 Some(scratch) => scratch,
-                None => self.scratch.insert(Box::new(Writer::create(self.extent.id ^ (1 << 63), disk)?)),
+                None => self.scratch.insert(Box::new(Writer::create(self.extent.id ^ (1 << 63), self.limits, disk)?)),
             };
             for block in self.index.drain(..) {
                 scratch.append(&block.last, &block.end.to_le_bytes(), disk)?;
@@ -311,10 +310,10 @@ impl Writer {
             self.block.extend((field.len() as u32).to_le_bytes());
             self.block.extend_from_slice(field);
         }
-        if self.block.len() >= BLOCK_BYTES {
+        if self.block.len() >= self.limits.block_bytes {
             self.end_block()?;
         }
-        if self.unwritten.len() >= WRITE_BYTES {
+        if self.unwritten.len() >= WRITE_BLOCKS * self.limits.block_bytes {
             disk.append_all(self.file, &self.unwritten)?;
             self.unwritten.clear();
         }
@@ -348,10 +347,10 @@ impl Writer {
         }
         self.flush(disk)?;
         disk.sync(self.file)?;
-        if has_whole_index && self.extent.has_resident_index() {
+        if has_whole_index && self.extent.has_resident_index(self.limits) {
             return Ok(Run { extent: self.extent, file: self.file, index: Arc::new(Index::Resident(index)) });
         }
-        Run::load(self.extent, self.file, disk)
+        Run::load(self.extent, self.file, self.limits, disk)
     }
 
     fn flush(&mut self, disk: &mut Disk<'_>) -> Result<(), Halt> {

@@ -9,6 +9,9 @@ use kit::FakeDisk;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+/// Lets a few rows make paged indexes, scratch files, and merges that take several steps.
+const SMALL: Limits = Limits { pace: 2, block_bytes: 64, resident_bytes: 128, collected_max: 6 };
+
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn row(key: u8, value: u64) -> Row {
@@ -27,7 +30,7 @@ fn contents(store: &Store, disk: &mut Disk<'_>) -> Result<Model, Halt> {
 
 /// Makes a checkpoint after each batch until the disk stops. `models` gets the contents of each one that was begun.
 fn write(batches: &[Vec<u8>], models: &mut Vec<Model>, disk: &mut Disk<'_>) -> Result<Store, Halt> {
-    let mut store = Store::open(1, disk)?;
+    let mut store = Store::open(1, SMALL, disk)?;
     for (position, keys) in (1..).zip(batches) {
         let mut model = models.last().cloned().unwrap_or_default();
         for row in keys.iter().map(|key| row(*key, position)) {
@@ -53,7 +56,7 @@ proptest! {
         disk.fuel = Some(fuel.into());
         let was_interrupted = write(&batches, &mut models, &mut Disk::new(&mut disk)).is_err();
         if loses_power { disk.power_loss() } else { disk.process_crash() }
-        let store = Store::open(1 << 32, &mut Disk::new(&mut disk)).unwrap();
+        let store = Store::open(1 << 32, SMALL, &mut Disk::new(&mut disk)).unwrap();
         let position = store.position() as usize;
         prop_assert!(position + 1 + usize::from(was_interrupted) >= models.len());
         prop_assert_eq!(&contents(&store, &mut Disk::new(&mut disk)).unwrap(), &models[position]);
@@ -88,13 +91,13 @@ fn key(secret: u8) -> String {
 #[test]
 fn only_durable_rows_survive_without_a_checkpoint() {
     let mut disk = FakeDisk::default();
-    let mut store = Store::open(1, &mut Disk::new(&mut disk)).unwrap();
+    let mut store = Store::open(1, SMALL, &mut Disk::new(&mut disk)).unwrap();
     store.put(row(1, 1));
     store.spill(&mut Disk::new(&mut disk)).unwrap();
     store.put_durably(vec![row(2, 2)], &mut Disk::new(&mut disk)).unwrap();
     disk.power_loss();
     let disk = &mut Disk::new(&mut disk);
-    let store = Store::open(100, disk).unwrap();
+    let store = Store::open(100, SMALL, disk).unwrap();
     assert_eq!([1, 2].map(|key| store.get(&[key], disk).unwrap()), [None, Some(row(2, 2).value)]);
 }
 
@@ -102,7 +105,7 @@ fn only_durable_rows_survive_without_a_checkpoint() {
 fn merges_keep_the_runs_few() {
     let mut disk = FakeDisk::default();
     let disk = &mut Disk::new(&mut disk);
-    let mut store = Store::open(1, disk).unwrap();
+    let mut store = Store::open(1, SMALL, disk).unwrap();
     for number in 0..1_000_u64 {
         store.put(Row { key: number.to_le_bytes().to_vec(), value: vec![0; 30] });
         store.checkpoint(number, disk).unwrap();
@@ -140,7 +143,7 @@ fn check_damage(keys: u8) {
     let path = store.runs[0].extent.path();
     let failure = |mut disk: FakeDisk| {
         let disk = &mut Disk::new(&mut disk);
-        let reason = Store::open(100, disk).and_then(|store| contents(&store, disk)).unwrap_err().reason;
+        let reason = Store::open(100, SMALL, disk).and_then(|store| contents(&store, disk)).unwrap_err().reason;
         assert!(reason.ends_with("`cluster restore`"), "{reason}");
         reason
     };
@@ -184,7 +187,7 @@ fn an_import_does_not_undo_a_revocation() {
     use records::{Record, Trust};
     let mut disk = FakeDisk::default();
     let disk = &mut Disk::new(&mut disk);
-    Store::open(1, disk).unwrap().put_durably(vec![Trust::new(None, Wall(0)).row("did:web:a")], disk).unwrap();
+    Store::open(1, SMALL, disk).unwrap().put_durably(vec![Trust::new(None, Wall(0)).row("did:web:a")], disk).unwrap();
     let (mut import, identity) = (Import::open(100, Wall(1), disk).unwrap(), (key(1), "https://a.test".to_owned()));
     let taken = ["did:web:a", "did:web:b", "did:web:b"].map(|did| import.trust(did, Some(&identity), disk).unwrap());
     assert_eq!(taken.map(|expires| expires.is_some()), [false, true, true]);

@@ -7,6 +7,8 @@
 //! - What the relay does not pass on by its policy is called that.
 //! - A restart excuses nothing, and takes no finding back.
 //! - Every commit that the mesh has seen gets a verdict, unless it left the server's window before the relay read it.
+//!
+//! A seed that lowers the memory of the audit or of the mesh excuses what no longer fits into it.
 
 mod gaps;
 mod strict;

@@ -38,6 +38,32 @@ pub(crate) struct StrictAudits {
     /// The commits that were called hidden since the operator last took a disk back.
     findings: BTreeSet<u64>,
     auditor: Option<ProcessId>,
+    memory: Memory,
+}
+
+/// What a seed's lower limits excuse. No run is long enough to fill the memory that production has.
+#[derive(Clone, Debug, Default)]
+struct Memory {
+    /// Whether the audit remembers fewer of the relay's events.
+    may_forget: bool,
+    has_forgotten: bool,
+    /// How many commits the mesh keeps for an audit that is behind.
+    unaudited_max: Option<u64>,
+    /// The lowest number that the mesh has given each commit, and the highest number of all.
+    numbers: BTreeMap<u64, u64>,
+    last_number: u64,
+}
+
+impl Memory {
+    fn see_sighting(&mut self, commit: u64, number: u64) {
+        self.numbers.entry(commit).and_modify(|lowest| *lowest = number.min(*lowest)).or_insert(number);
+        self.last_number = self.last_number.max(number);
+    }
+
+    /// Whether enough later sightings have come for the mesh to drop this one.
+    fn may_have_dropped(&self, commit: u64) -> bool {
+        self.unaudited_max.zip(self.numbers.get(&commit)).is_some_and(|(max, number)| self.last_number - number >= max)
+    }
 }
 
 impl StrictAudits {
@@ -75,6 +101,7 @@ impl StrictAudits {
             Detail::Refusal { server, seq } => _ = self.refusals.insert((server, seq)),
             Detail::Excuse { commit, why, server, seq, gap } => {
                 let is_true = match &*why {
+                    "gap" if self.memory.has_forgotten => true,
                     "gap" => self.audits.has_gap && self.gaps.contains(&(server, gap), seq, commit),
                     "refused" => self.audits.has_changed(commit) && self.refusals.contains(&(server, seq)),
                     "identity" => self.audits.has_changed(commit),
@@ -89,7 +116,10 @@ impl StrictAudits {
                 let facts = format!("event {seq} of {did} is called hidden, and the relay hides only commits");
                 return Err(Self::broken("M3", "a wrong verdict", facts));
             }
-            Detail::AccountVerdict { .. } => {}
+            Detail::Lowered { limit, .. } if limit == "UNMATCHED_MAX" => self.memory.may_forget = true,
+            Detail::Lowered { limit, to } if limit == "UNAUDITED_MAX" => self.memory.unaudited_max = Some(to),
+            Detail::Forgetting {} => self.memory.has_forgotten = self.memory.may_forget,
+            Detail::AccountVerdict { .. } | Detail::Lowered { .. } => {}
             Detail::Restored {} | Detail::Replaced {} => self.findings.clear(),
         }
         Ok(())
@@ -127,6 +157,8 @@ component::facts! {
         Refusal { server: String, seq: u64 } = "relay.refusal_admitted",
         Excuse { commit: u64, why: String, server: String, seq: u64, gap: u64 } = "audit.excuse",
         AccountVerdict { did: String, seq: u64, verdict: String } = "audit.account_verdict",
+        Forgetting {} = "audit.forgetting",
+        Lowered { limit: String, to: u64 } = "system.lowered",
         Restored {} = "operator.restored",
         Replaced {} = "operator.disk_replaced",
     }
@@ -178,6 +210,7 @@ impl Oracle for StrictAudits {
             Fact::Refused { by, commit, why, .. } if by == "relay" && why != "known" => {
                 _ = self.refused.insert(*commit);
             }
+            Fact::Seen { commit, number, .. } => self.memory.see_sighting(*commit, *number),
             Fact::Gap {} => self.gaps.begin(),
             Fact::Hidden { commit, .. } if !self.audits.hidden.contains(commit) => {
                 self.relay = Some(seen.process);
@@ -211,7 +244,8 @@ impl Oracle for StrictAudits {
     fn waits_for(&self) -> Option<String> {
         // Until its server sends another event, a relay has not passed one that it missed, so the audit calls it unread.
         let is_missed = |commit| self.senders.get(commit).is_some_and(|(server, seq)| self.was_missed(server, *seq));
-        self.audits.unjudged(|commit| !(self.overdue.contains(commit) && is_missed(commit)))
+        let is_unread = |commit| self.overdue.contains(commit) && is_missed(commit);
+        self.audits.unjudged(|commit| !is_unread(commit) && !self.memory.may_have_dropped(*commit))
     }
 
     fn promises(&self) -> Option<Promises> {

@@ -230,3 +230,30 @@ fn a_finding_is_never_taken_back() {
 fn a_relay_that_hides_only_commits_is_not_accused_of_more() {
     after_a_sighting("audit audit.account_verdict did=anna seq=3 verdict=hidden   <- M3");
 }
+
+#[test]
+fn only_an_audit_whose_lowered_memory_has_overflowed_may_forget() {
+    let (lowered, forgetting) = ("audit system.lowered limit=UNMATCHED_MAX to=8", "audit audit.forgetting");
+    let excuse = "
+        relay relay.hidden did=anna commit=11
+        audit audit.excuse commit=11 why=gap server=https://pds-0.test seq=1 gap=0
+        audit audit.verdict commit=11 verdict=unverifiable after_us=5
+        finish";
+    after_a_sighting(&format!("{lowered}\n{forgetting}{excuse}"));
+    after_a_sighting(&format!("{lowered}{excuse}   <- M3"));
+    after_a_sighting(&format!("{forgetting}{excuse}   <- M3"));
+}
+
+#[test]
+fn only_a_sighting_that_a_lowered_memory_cannot_keep_needs_no_verdict() {
+    let lowered = "mesh system.lowered limit=UNAUDITED_MAX to=16";
+    let later = |number| {
+        format!(
+            "mesh mesh.seen number={number} did=anna rev=r2 commit=12
+            audit audit.verdict commit=12 verdict=unverifiable after_us=5"
+        )
+    };
+    after_a_sighting(&format!("{lowered}\n{}\npending nothing", later(17)));
+    after_a_sighting(&format!("{lowered}\n{}\npending such as 11", later(16)));
+    after_a_sighting(&format!("{}\npending such as 11", later(17)));
+}
