@@ -122,7 +122,7 @@ pub struct Growing {
     /// The vertices with a synapse that is held.
     pub held: BTreeMap<u64, u32>,
     /// Growths whose synapse stays or goes for good, and since which version. Their reservations may still be on the way.
-    /// Also the highest sequence number of each feed's source, because the released encoding has no room for another map.
+    /// Also the highest sequence number of each feed's source, because the stored encoding has no room for another map.
     settled: BTreeMap<u64, u64>,
     /// How many synapses each vertex has from growths.
     pub synapses: BTreeMap<u32, u32>,

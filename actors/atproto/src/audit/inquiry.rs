@@ -21,8 +21,7 @@ use std::collections::BTreeSet;
 const INQUIRIES_MAX: usize = 64;
 /// An inquiry looks for events that can share it among this many ready ones.
 const SHARED_MAX: usize = 1_000;
-/// The audit gives up after this many timeouts of a `did:web`'s site, which may be gone, or of the question about a refusal,
-/// which earlier releases ignore.
+/// The audit gives up after this many timeouts of a `did:web`'s site, which may be gone, or of the question about a refusal.
 const UNANSWERED_MAX: u32 = 4;
 
 /// The events that share their requests. They belong to one server, and to one account unless `is_in_gap`.

@@ -1,6 +1,6 @@
 //! An HTTP `GET` through the gateway to the servers, one chunk for each request.
 //!
-//! The request is a [`Subscribe`] whose `server` is no address. A gateway of an earlier release cannot dial it and stays silent.
+//! The request is a [`Subscribe`] whose `server` is no address.
 
 use crate::message::{Batch, Subscribe};
 use component::{Ctx, Reply, Service, To};
@@ -47,7 +47,7 @@ pub enum Chunk {
     Body { status: u16, date: String, bytes: Blob, is_last: bool },
     /// The request has failed for this reason.
     Failed(String),
-    /// The server wants no request for this long. An earlier release cannot decode this, and takes it for a timeout.
+    /// The server wants no request for this long.
     RateLimited(Duration),
 }
 

@@ -1,7 +1,7 @@
 //! Asks a relay why it has omitted one commit.
 //!
 //! The request is an [`Ask`] whose DID has a fragment that names the commit, and the reply's status starts with `#`. Other relays
-//! and those of 0.1.0 do not reply like that, and are asked about the account instead.
+//! do not reply like that, and are asked about the account instead.
 
 use crate::identity::syntax::Tid;
 use crate::message::Ask;

@@ -149,7 +149,6 @@ impl Serving {
     /// Handles the first entry after a restore.
     fn jump(&mut self, term: u64, ctx: &mut Ctx<'_, Member>) {
         self.store.jump_to(term);
-        // 0.1.0 would replay the log without the jump, but refuses the snapshot.
         self.snapshots.is_due = true;
         let revision = self.store.revision();
         ctx.mark(mark!("rcs.restored", revision = revision));

@@ -1,4 +1,4 @@
-//! Carries the [outlines](Outline) of restored logs between members. Older releases ignore the message.
+//! Carries the [outlines](Outline) of restored logs between members.
 
 use super::Member;
 use super::serving::Serving;

@@ -14,7 +14,7 @@ use contract::{Blob, mark};
 /// The cost of an entry in memory and at a start, beside its command, in bytes of a snapshot.
 const ENTRY_BYTES: usize = 256;
 
-/// Pages grow beyond `page_bytes` to stay near this number. By default, members before 0.1.1 take twice as many.
+/// Pages grow beyond `page_bytes` to stay near this number.
 const PAGES: usize = 1 << 15;
 
 /// When the next snapshot is taken, and how far it has come.

@@ -5,8 +5,8 @@
 //! has, and that no log with a later end lacks. A leader commits only up to such an entry, and no member can be elected
 //! without it. A majority alone is not enough (Raft, figure 8).
 //!
-//! Members send an [`Outline`] of their log with pre-votes and the replies to them. Older releases send none, so only the
-//! end of their logs is known. A member counts as having an entry unless its report shows otherwise.
+//! Members send an [`Outline`] of their log with pre-votes and the replies to them. If one is lost, only the end of
+//! that log is known. A member counts as having an entry unless its report shows otherwise.
 
 use super::core::Raft;
 use super::effect::Io;

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! A member may forget a transfer at any time, and the client then starts over. That is safe, because a session does each
-//! write once. Members of 0.1.0 ignore these messages, so a client uses them only for what the others cannot carry.
+//! write once. A client uses these messages only for what the others cannot carry.
 
 use super::message::{Answer, Ask, OperationId, Read, Transaction};
 use contract::Blob;
@@ -28,7 +28,7 @@ pub const TOO_LARGE: &str =
 pub enum Request {
     /// An ordinary request, whose answer may be large.
     Plain(Ask),
-    /// A transaction within [`super::Limits::wide`]. It is refused while a member may be of 0.1.0.
+    /// A transaction within [`super::Limits::wide`].
     Wide {
         /// Identifies the operation.
         id: OperationId,
@@ -41,7 +41,7 @@ pub enum Request {
     Count(Read),
     /// The keys of a lease, linearizably.
     Leased(u64),
-    /// The roles in the member's cluster file. Members before 0.1.1 refuse or ignore it.
+    /// The roles in the member's cluster file.
     Roles,
     /// Like [`Request::Roles`], but none if that file lets clients change the keys of components.
     GuardedRoles,

@@ -43,17 +43,13 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Cluster {
-        Cluster::with_rls_nodes(1)
+        Cluster::with_ledgers_of(4)
     }
 
-    fn with_rls_nodes(count: usize) -> Cluster {
-        Cluster::with_ledgers_of(4, count)
-    }
-
-    fn with_ledgers_of(records: u64, count: usize) -> Cluster {
+    fn with_ledgers_of(records: u64) -> Cluster {
         let roles = [consensus::roles(), rls::roles(), roles()].concat();
         let knobs = [("rls.ledger_records", records), ("bookie.file_bytes", 4_096), ("rcs.answer_bytes", 16_384)];
-        let nodes = [("rcs", 1), ("bookie", 3), ("rls", count), ("test", 1)];
+        let nodes = [("rcs", 1), ("bookie", 3), ("rls", 1), ("test", 1)];
         let populations = nodes.map(|(role, count)| population(&roles, role, count, &knobs));
         let plan = Plan::build(&populations, &BTreeSet::new(), 0).unwrap();
         let mut cluster = Cluster { stepper: Stepper::new(plan, &[]), requests: 0, epoch: 0 };
@@ -139,7 +135,7 @@ impl Cluster {
 
 #[test]
 fn a_healthy_cluster_appends_without_waiting_for_a_retry() {
-    let mut cluster = Cluster::with_ledgers_of(1_000, 1);
+    let mut cluster = Cluster::with_ledgers_of(1_000);
     cluster.append(10, 1);
     let commits = cluster.stepper.marks().iter().filter(|seen| seen.mark.kind == "rls.committed");
     let times = Vec::from_iter(commits.map(|seen| seen.at));
@@ -177,7 +173,7 @@ fn full_bookies_restart_serve_reads_and_take_records_after_a_trim() {
 #[test]
 fn a_takeover_without_room_for_a_doubtful_record_serves_reads_and_ends_after_a_trim() {
     for ledger_records in [4, 1_000] {
-        let mut cluster = Cluster::with_ledgers_of(ledger_records, 1);
+        let mut cluster = Cluster::with_ledgers_of(ledger_records);
         let early = Batch { producer: cluster.requests, first: 1, payloads: vec![vec![1; 250].into(); 4] };
         cluster.append(40, 1);
         cluster.wait(1);
@@ -363,29 +359,9 @@ fn an_idle_log_recovers_although_most_bookies_are_in_doubt() {
 }
 
 #[test]
-fn a_list_is_not_split_until_the_other_node_is_upgraded() {
-    let mut cluster = Cluster::with_rls_nodes(2);
-    let payloads = vec![vec![1].into(); 4];
-    let other = cluster.id("rls-1/log-0");
-    let is_reply = |held: &Held<ReplyMessage<Request>>| {
-        held.from == other || matches!(held.message.answer, Reply::Appended { .. })
-    };
-    let mut probes = 0;
-    for producer in 0..300 {
-        let batch = Batch { producer, first: 1, payloads: payloads.clone() };
-        cluster.send(cluster.id(LOG), Request { log: 0, action: Action::Append { epoch: cluster.epoch, batch } });
-        let mut reply = cluster.stepper.hold_if(is_reply).unwrap();
-        if reply.from == other {
-            reply.message.answer = Reply::NoLog { logs: 1 };
-            cluster.stepper.deliver(&reply).unwrap();
-            probes += 1;
-        }
-        if probes == 10 {
-            break;
-        }
-    }
-    assert_eq!((probes, cluster.count("rls.list_paged")), (10, 0));
-    cluster.wait(2);
-    assert_eq!(cluster.count("rls.list_paged"), 1);
-    cluster.append(1, 2);
+fn a_node_tells_one_of_the_last_release_that_it_reads_pages() {
+    let mut cluster = Cluster::new();
+    let batch = Batch { producer: 0, first: 0, payloads: Vec::new() };
+    cluster.send(cluster.id(LOG), Request { log: u32::MAX, action: Action::Append { epoch: 0, batch } });
+    assert_eq!(cluster.reply::<Request>(), Reply::NotOpen);
 }

@@ -1,6 +1,6 @@
 //! The oracle `streams` as scenarios get it: the mesh owes no commit that had left its server's window before the mesh
 //! asked for it, and nobody owes one whose server would not say that its account is active. That needs more facts than
-//! the released [`Streams`] can read.
+//! [`Streams`] reads.
 
 use super::streams::Streams;
 use crate::fact::Fact;

@@ -75,7 +75,7 @@ pub struct Net {
     contexts: u64,
     /// Whether cores take rare legal choices.
     pub choosy: bool,
-    /// Older releases send none.
+    /// Whether outlines reach their receivers.
     pub sends_outlines: bool,
 }
 
