@@ -15,6 +15,6 @@ fn main() -> ExitCode {
     #[cfg(feature = "examples")]
     let registry = examples::added_to(registry);
     #[cfg(all(feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    let registry = hosted::internal::with_executables(registry);
+    let registry = hosted::with_executables(registry);
     runner::main(&registry, scenarios::real_world(), std::env::args_os())
 }

@@ -42,8 +42,6 @@ mod abi;
 mod addresses;
 mod backend;
 mod cell;
-#[doc(hidden)]
-pub mod internal;
 #[allow(unsafe_code, reason = "it erases the lifetime of a reference")]
 mod lent;
 #[forbid(unsafe_code)]
@@ -58,19 +56,21 @@ mod sim;
 pub mod store;
 mod volume;
 
-#[doc(hidden)]
-pub use backend::executable::fuzz_executable;
 pub use backend::function::runtime::handle::{choose, mark, node, nodes, report};
 pub use backend::function::runtime::steps::{Step, Steps, steps};
-#[doc(hidden)]
-pub use backend::x86::fuzz_instructions;
-#[doc(hidden)]
-pub use linux::net::fuzz::fuzz_packets;
-pub use oracles::delivery;
-#[doc(hidden)]
-pub use oracles::internal::fuzz_fact;
 pub use role::{Main, Outcome, client, executable, system};
 pub use sim::Sim;
+
+// Users see this crate whole as `stormproof::hosted`. These items serve our own programs, tests and fuzz targets.
+#[doc(hidden)]
+pub use {
+    abi::support::{Support, system_calls},
+    backend::executable::fuzz_executable,
+    backend::x86::fuzz_instructions,
+    linux::busy_wait::limit_slices,
+    linux::net::fuzz::fuzz_packets,
+    role::with_executables,
+};
 
 /// What the functions of a [`Sim`] return.
 pub type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;

@@ -25,6 +25,13 @@ pub fn client<F: Main<K>, K>(name: &'static str, about: &'static str, main: F) -
     role(name, about, RoleKind::Workload, main)
 }
 
+/// Adds executables to a registry, and makes `delivery` one of the oracles that run unless a scenario names some.
+pub fn with_executables(mut registry: runner::Registry) -> runner::Registry {
+    registry.roles.push(executable());
+    registry.oracles.push(component::oracle::<oracles::delivery::Delivery>());
+    registry
+}
+
 /// Lets scenario files run executables of this machine: any role whose `[program.ROLE]` has a `path`.
 ///
 /// Add it to the roles of your registry. [`Sim`](crate::Sim) and the installed `stormproof` have it already.

@@ -13,7 +13,7 @@ pub fn registry() -> Registry {
     let registry =
         Registry { extras: vec![JUDGE], example: Some("scenarios/example.toml"), ..Registry::of(Vec::new(), []) };
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-    let registry = hosted::internal::with_executables(registry);
+    let registry = hosted::with_executables(registry);
     registry
 }
 

@@ -10,7 +10,7 @@ fn forbidden_names(file: &str) -> &'static [&'static str] {
         ["backend", "function", ..] => &["::executable::"],
         ["backend", "executable", ..] => &["::function::"],
         ["backend", _] => &["::executable::", "::function::"],
-        ["cell.rs" | "internal.rs" | "lib.rs" | "role.rs"] | ["store", ..] => &[],
+        ["cell.rs" | "lib.rs" | "role.rs"] | ["store", ..] => &[],
         _ => &["::backend::", "::setup::Code::"],
     }
 }

@@ -6,12 +6,12 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     explain::internal::fuzz_wire(bytes);
+    oracles::internal::fuzz_fact(bytes);
     // Hosted programs exist only on this platform.
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     {
         hosted::fuzz_packets(bytes);
         hosted::fuzz_instructions(bytes);
         hosted::fuzz_executable(bytes);
-        hosted::fuzz_fact(bytes);
     }
 });

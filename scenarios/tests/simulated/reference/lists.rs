@@ -2,7 +2,7 @@
 
 use super::markdown::{code, code_list, sentence, table};
 use crate::program::run;
-use hosted::internal::Support;
+use hosted::Support;
 use kernel::{Family, FaultKind, FaultVariant};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,30 +75,18 @@ pub fn oracles() -> String {
 }
 
 pub fn system_calls() -> String {
-    // Each group has the calls that behave the same in an executable, divided by what they do in a function.
-    let mut groups: BTreeMap<Support, BTreeMap<Support, BTreeSet<&str>>> = BTreeMap::new();
-    for call in hosted::internal::system_calls() {
-        groups.entry(call.in_executable).or_default().entry(call.in_function).or_default().insert(call.name);
+    let mut groups: BTreeMap<Support, BTreeSet<&str>> = BTreeMap::new();
+    for (name, support) in hosted::system_calls() {
+        groups.entry(support).or_default().insert(name);
     }
-    let mut page = String::new();
-    for (in_executable, group) in groups {
-        page += &format!("## Calls that {}\n\n", behaviour(in_executable));
-        for (in_function, names) in group {
-            if in_function != in_executable {
-                page += &format!("**Only in an executable.** In a Rust function, these {}: ", behaviour(in_function));
-            }
-            page += &format!("{}\n\n", code_list(names));
-        }
-    }
-    page
+    groups.into_iter().map(|(support, names)| format!("{}{}\n\n", introduction(support), code_list(names))).collect()
 }
 
-fn behaviour(support: Support) -> String {
+fn introduction(support: Support) -> String {
     match support {
-        Support::Simulated => "are simulated".to_owned(),
-        Support::Ignored => "succeed without an effect".to_owned(),
-        Support::Fails(error) => format!("return `{error}`"),
-        Support::Refused => "fail the run".to_owned(),
-        other => panic!("describe {other:?}"),
+        Support::Simulated => "## Calls that are simulated\n\n".to_owned(),
+        Support::NeedsProcesses => "**Only in an executable.** In a Rust function, these fail the run: ".to_owned(),
+        Support::Ignored => "## Calls that succeed without an effect\n\n".to_owned(),
+        Support::Fails(error) => format!("## Calls that return `{error}`\n\n"),
     }
 }

@@ -138,11 +138,7 @@ pub unsafe fn copying<'c>(kind: CopyKind, from: [usize; 2], to: [usize; 2], len:
         new_offset: output(at),
     });
     let is_nonblocking = flags as u32 & SPLICE_F_NONBLOCK != 0;
-    Syscall::Extra(ExtraCall::Copy(CopyCall { kind, from, to, len: len.min(TRANSFER_MAX), is_nonblocking }))
-}
-
-pub fn watching(operation: WatchCall<'_>) -> Syscall<'_> {
-    Syscall::Extra(ExtraCall::Watch(operation))
+    Syscall::Copy(CopyCall { kind, from, to, len: len.min(TRANSFER_MAX), is_nonblocking })
 }
 
 pub fn send_signal(to: Receiver, signal: usize, info: Option<In<'_, SignalInfo>>) -> Syscall<'_> {

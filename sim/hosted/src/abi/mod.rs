@@ -29,6 +29,7 @@ pub mod plain;
 pub mod process;
 pub mod remote;
 pub mod signal;
+pub mod support;
 pub mod syscall;
 pub mod table;
 
@@ -54,8 +55,6 @@ pub type Registers = [usize; 7];
 pub const SERVE: usize = PAGE - 16;
 /// Where glibc keeps a thread's id, which its mutexes use.
 pub const THREAD_ID: usize = 0x2d0;
-/// The id of the main thread, and so of the process, unless the seed draws one.
-pub const MAIN_THREAD: u32 = 100;
 /// The id of the user who starts the program and owns all files, and of that user's group.
 pub const USER: u32 = 1000;
 

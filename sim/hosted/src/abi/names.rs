@@ -71,7 +71,7 @@ pub fn socket_option(level: i32, option: i32) -> String {
     name.map_or_else(|| numbered_socket_option(level, option), str::to_owned)
 }
 
-pub fn numbered_socket_option(level: i32, option: i32) -> String {
+fn numbered_socket_option(level: i32, option: i32) -> String {
     match name_of!(level; SOL_SOCKET IPPROTO_IP IPPROTO_IPV6 IPPROTO_TCP IPPROTO_UDP) {
         Some(level) => format!("{option} of {level}"),
         None => format!("{option} of level {level}"),

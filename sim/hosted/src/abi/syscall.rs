@@ -33,20 +33,11 @@ pub(crate) enum Syscall<'c> {
     Signal(super::signal::SignalCall<'c>),
     Process(super::process::ProcessCall<'c>),
     Privilege(super::process::PrivilegeCall<'c>),
-    Extra(ExtraCall<'c>),
-    Answered(Result<usize, Errno>),
-    Other,
-}
-
-/// The calls that the minimal Linux lacks. The offset -1 stands for the file's own.
-#[derive(Clone, Copy)]
-pub(crate) enum ExtraCall<'c> {
     Copy(CopyCall<'c>),
     Watch(WatchCall<'c>),
-    Read { descriptor: i32, into: Result<Sink<'c>, Errno>, offset: i64 },
-    Write { descriptor: i32, from: Result<Source<'c>, Errno>, offset: i64, flags: i32 },
-    CloseRange { first: u32, last: u32, flags: u32 },
-    ReadTimer { descriptor: i32, into: Out<'c, itimerspec> },
+    WriteWithFlags { descriptor: i32, from: Result<Source<'c>, Errno>, offset: i64, flags: i32 },
+    Answered(Result<usize, Errno>),
+    Other,
 }
 
 /// The arguments of `sendfile` and its relatives.
@@ -255,6 +246,7 @@ pub(crate) enum TimeCall<'c> {
     Seconds { into: Out<'c, u64> },
     Sleep { clock: i32, flags: i32, time: In<'c, timespec>, left: Out<'c, timespec> },
     CreateTimer { clock: i32, flags: i32 },
+    ReadTimer { descriptor: i32, into: Out<'c, itimerspec> },
     SetTimer { descriptor: i32, flags: i32, new: In<'c, itimerspec>, old: Out<'c, itimerspec> },
 }
 
@@ -322,6 +314,7 @@ pub(crate) enum SystemCall<'c> {
     Random { into: Out<'c, u8> },
     EventFd { value: u32, flags: i32 },
     CreateEpoll,
+    CloseRange { first: u32, last: u32, flags: u32 },
     Sync,
     Times { into: Out<'c, [u64; 4]> },
     Uname { into: Out<'c, libc::utsname> },

@@ -15,7 +15,7 @@ use super::memory::{In, Out, Sink, Source, ValueResult};
 use super::messages::{Batch, incoming, outgoing};
 use super::process::{ChildReport, IdKind, PrivilegeCall::*, ProcessCall};
 use super::signal::{Receiver, SignalCall};
-use super::syscall::Syscall::{Answered, End, Extra, Name, Privilege, Process, Signal, System, Thread, Time};
+use super::syscall::Syscall::{Answered, End, Name, Privilege, Process, Signal, System, Thread, Time, Watch};
 use super::syscall::{MetadataCall::*, NewSocket::*, *};
 use libc::*;
 
@@ -39,16 +39,8 @@ pub(crate) enum Level {
     Ignored,
     /// The call returns this error number.
     Fails(i32),
-    /// Language runtimes try the call and fall back, so it returns `ENOSYS` to a program that brings its own runtime.
-    Probe,
-    /// The full Linux simulates the call. The minimal one returns `ENOSYS`, since libraries have a fallback.
-    Optional,
-    /// The full Linux simulates the call, and the minimal one refuses it.
-    OnlyFull,
-    /// The call needs privileges, so the full Linux returns `EPERM`. The minimal one refuses it.
-    Privileged,
-    /// The call fails the run, unless the program gets `ENOSYS` for such gaps.
-    Refused,
+    /// The call returns `ENOSYS`, or fails the run if the role is strict.
+    Missing,
 }
 
 /// The name of a system call, as the manual spells it.
@@ -77,7 +69,7 @@ macro_rules! system_calls {
             use Level::*;
             match number {
                 $($($name)|+ => $level,)+
-                _ => Refused,
+                _ => Missing,
             }
         }
 
@@ -115,7 +107,7 @@ system_calls! {
     SYS_write: Simulated => descriptor(a, DescriptorCall::Write { from: Ok(Source::new(b, c)) });
     SYS_writev: Simulated => descriptor(a, DescriptorCall::Write { from: Source::vectored(b, c as i32) });
     SYS_close: Simulated => descriptor(a, DescriptorCall::Close);
-    SYS_close_range: Optional => Extra(ExtraCall::CloseRange { first: a as u32, last: b as u32, flags: c as u32 });
+    SYS_close_range: Simulated => System(SystemCall::CloseRange { first: a as u32, last: b as u32, flags: c as u32 });
     SYS_dup: Simulated => descriptor(a, DescriptorCall::Duplicate);
     SYS_dup2: Simulated => descriptor(a, DescriptorCall::DuplicateTo { new: b as i32, must_differ: false });
     SYS_dup3: Simulated => descriptor(a, DescriptorCall::DuplicateTo { new: b as i32, must_differ: true }),
@@ -186,23 +178,25 @@ system_calls! {
     SYS_syncfs: Simulated => data(a, DataCall::SyncDisk);
     SYS_sync: Simulated => System(SystemCall::Sync);
     SYS_fadvise64 | SYS_readahead | SYS_sync_file_range: Ignored => data(a, DataCall::Hint);
-    SYS_preadv2: Optional =>
-        Extra(ExtraCall::Read { descriptor: a as i32, into: Sink::vectored(b, c as i32), offset: d as i64 });
-    SYS_pwritev2: Optional => Extra(ExtraCall::Write {
+    SYS_preadv2: Simulated => match d as i64 {
+        -1 => descriptor(a, DescriptorCall::Read { into: Sink::vectored(b, c as i32) }),
+        offset => data(a, DataCall::ReadAt { into: Sink::vectored(b, c as i32), offset }),
+    };
+    SYS_pwritev2: Simulated => Syscall::WriteWithFlags {
         descriptor: a as i32, from: Source::vectored(b, c as i32), offset: d as i64, flags: f as i32,
-    });
+    };
 
     // Copies between descriptors.
-    SYS_sendfile: Optional => copying(CopyKind::SendFile, [b, c], [a, 0], d, 0);
-    SYS_copy_file_range: Optional => copying(CopyKind::FileRange, [a, b], [c, d], e, 0);
-    SYS_splice: Optional => copying(CopyKind::Splice, [a, b], [c, d], e, f);
-    SYS_tee: OnlyFull => copying(CopyKind::Tee, [a, 0], [b, 0], c, d);
+    SYS_sendfile: Simulated => copying(CopyKind::SendFile, [b, c], [a, 0], d, 0);
+    SYS_copy_file_range: Simulated => copying(CopyKind::FileRange, [a, b], [c, d], e, 0);
+    SYS_splice: Simulated => copying(CopyKind::Splice, [a, b], [c, d], e, f);
+    SYS_tee: Simulated => copying(CopyKind::Tee, [a, 0], [b, 0], c, d);
 
     // Watching files.
-    SYS_inotify_init: OnlyFull => watching(WatchCall::Create { flags: 0 });
-    SYS_inotify_init1: OnlyFull => watching(WatchCall::Create { flags: a as i32 }), cloexec if has_cloexec(a);
-    SYS_inotify_add_watch: OnlyFull => watching(WatchCall::Add { descriptor: a as i32, path: path(b), mask: c as u32 });
-    SYS_inotify_rm_watch: OnlyFull => watching(WatchCall::Remove { descriptor: a as i32, watch: b as i32 });
+    SYS_inotify_init: Simulated => Watch(WatchCall::Create { flags: 0 });
+    SYS_inotify_init1: Simulated => Watch(WatchCall::Create { flags: a as i32 }), cloexec if has_cloexec(a);
+    SYS_inotify_add_watch: Simulated => Watch(WatchCall::Add { descriptor: a as i32, path: path(b), mask: c as u32 });
+    SYS_inotify_rm_watch: Simulated => Watch(WatchCall::Remove { descriptor: a as i32, watch: b as i32 });
 
     // The names of files.
     SYS_open: Simulated => Name(NameCall::Open { path: path(a), flags: b as i32, mode: c as i32 }),
@@ -274,7 +268,7 @@ system_calls! {
         cloexec if has_cloexec(b);
     SYS_timerfd_settime: Simulated =>
         Time(TimeCall::SetTimer { descriptor: a as i32, flags: b as i32, new: input(c), old: output(d) });
-    SYS_timerfd_gettime: OnlyFull => Extra(ExtraCall::ReadTimer { descriptor: a as i32, into: output(b) });
+    SYS_timerfd_gettime: Simulated => Time(TimeCall::ReadTimer { descriptor: a as i32, into: output(b) });
 
     // Signals. For Linux, a set of signals is one word.
     SYS_rt_sigaction: Simulated => Signal(SignalCall::Action { signal: a as i32, new: input(b), old: output(c) });
@@ -338,11 +332,13 @@ system_calls! {
     SYS_sched_getparam: Simulated => Privilege(Priority { into: output(b) });
     SYS_sched_get_priority_min: Simulated => Privilege(PriorityBound { policy: a as i32, of_real_time: 1 });
     SYS_sched_get_priority_max: Simulated => Privilege(PriorityBound { policy: a as i32, of_real_time: 99 });
+
+    // No process is privileged.
     SYS_setgroups | SYS_chroot | SYS_unshare: Fails(EPERM);
     SYS_acct | SYS_clock_settime | SYS_delete_module | SYS_finit_module | SYS_fsmount | SYS_fsopen | SYS_fspick
     | SYS_init_module | SYS_ioperm | SYS_iopl | SYS_kexec_file_load | SYS_kexec_load | SYS_mount | SYS_mount_setattr
     | SYS_move_mount | SYS_open_by_handle_at | SYS_pivot_root | SYS_reboot | SYS_setdomainname | SYS_sethostname
-    | SYS_setns | SYS_settimeofday | SYS_swapoff | SYS_swapon | SYS_syslog | SYS_umount2 | SYS_vhangup: Privileged;
+    | SYS_setns | SYS_settimeofday | SYS_swapoff | SYS_swapon | SYS_syslog | SYS_umount2 | SYS_vhangup: Fails(EPERM);
 
     // The machine.
     SYS_getrandom: Simulated => System(SystemCall::Random { into: Out::new(a, b) });
@@ -367,7 +363,10 @@ system_calls! {
     SYS_epoll_pwait2 | SYS_fchmodat2 | SYS_get_mempolicy | SYS_io_setup | SYS_io_uring_setup | SYS_mbind
     | SYS_membarrier | SYS_memfd_create | SYS_openat2 | SYS_perf_event_open | SYS_rseq | SYS_sched_getattr
     | SYS_sched_setattr | SYS_set_mempolicy: Fails(ENOSYS);
-    SYS_capget | SYS_clone3 | SYS_mincore | SYS_pidfd_open | SYS_pkey_alloc | SYS_seccomp | SYS_timer_create: Probe;
+
+    // Language runtimes try these calls, and do without them.
+    SYS_capget | SYS_clone3 | SYS_mincore | SYS_pidfd_open | SYS_pkey_alloc | SYS_seccomp | SYS_timer_create:
+        Fails(ENOSYS);
 
     SYS__sysctl | SYS_add_key | SYS_adjtimex | SYS_afs_syscall | SYS_bpf | SYS_capset | SYS_clock_adjtime
     | SYS_create_module | SYS_epoll_ctl_old | SYS_epoll_wait_old | SYS_execveat | SYS_fanotify_init | SYS_fanotify_mark
@@ -384,7 +383,7 @@ system_calls! {
     | SYS_security | SYS_semctl | SYS_semget | SYS_semop | SYS_semtimedop | SYS_set_mempolicy_home_node
     | SYS_set_thread_area | SYS_setfsgid | SYS_setfsuid | SYS_sysfs | SYS_timer_delete | SYS_timer_getoverrun
     | SYS_timer_gettime | SYS_timer_settime | SYS_tuxcall | SYS_uselib | SYS_userfaultfd | SYS_ustat | SYS_utime
-    | SYS_utimes | SYS_vmsplice | SYS_vserver: Refused;
+    | SYS_utimes | SYS_vmsplice | SYS_vserver: Missing;
 }
 
 #[cfg(test)]

@@ -38,7 +38,12 @@ const TICKS_MAX: u32 = SPIN_SECONDS as u32 * TICKS_PER_SECOND;
 
 thread_local! {
     /// The time limit of a slice in the programs that this thread starts. Only tests lower it.
-    pub static SLICE_TICKS: Cell<u32> = const { Cell::new(TICKS_MAX) };
+    static SLICE_TICKS: Cell<u32> = const { Cell::new(TICKS_MAX) };
+}
+
+/// Lowers the time for which the programs that this thread starts may compute without a call, so that tests are quick.
+pub fn limit_slices(ticks: u32) {
+    SLICE_TICKS.set(ticks);
 }
 
 /// What an incarnation knows about its waiting loops. Signal handlers use it, so `step` and `tick` never allocate.

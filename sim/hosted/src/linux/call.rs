@@ -122,20 +122,20 @@ pub(crate) struct Gap {
     pub what: String,
     /// The error of a Linux that lacks it.
     pub error: i32,
-    /// The advice if the call is refused. Without any, it never is.
-    pub remedy: Option<&'static str>,
+    /// Whether programs can do without it, so that even a strict role gets the error.
+    pub has_fallback: bool,
 }
 
-/// Fails a call that is not simulated. That ends the run on the minimal Linux, and for a strict role.
+/// Fails a call that is not simulated. That ends the run if the role is strict.
 #[cold]
-pub fn lack<T>(error: i32, what: impl Into<String>, remedy: &'static str) -> Result<T, Stop> {
-    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, remedy: Some(remedy) })))
+pub fn lack<T>(error: i32, what: impl Into<String>) -> Result<T, Stop> {
+    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, has_fallback: false })))
 }
 
 /// Fails a call that is not simulated, and for which programs have a fallback. The run always goes on.
 #[cold]
 pub fn decline<T>(error: i32, what: impl Into<String>) -> Result<T, Stop> {
-    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, remedy: None })))
+    Err(Stop::Gap(Box::new(Gap { what: what.into(), error, has_fallback: true })))
 }
 
 pub fn errno<T>(number: i32) -> Result<T, Stop> {

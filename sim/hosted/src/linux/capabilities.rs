@@ -1,17 +1,13 @@
 //! What a back end declares about itself. The simulated Linux knows nothing else about it.
 
-use crate::abi::table::{self, Level};
 use contract::Duration;
 use std::ops::Range;
 
-/// Stored runs depend on the values that each back end declares, so a released value must not change.
 pub(crate) struct Capabilities {
     /// The program can start processes, and each ends with its last thread.
     pub has_processes: bool,
     /// The program is loaded from a file of the node, and brings its own C library or runtime.
     pub has_loader: bool,
-    /// The program gets the full Linux if the run's behaviour version has it, and otherwise the minimal one.
-    pub has_full_linux: bool,
     /// A fault of the processor is a signal, which can end one process without ending the run.
     pub delivers_faults: bool,
     /// A thread can be preempted at any instruction, and not only at an atomic one.
@@ -32,17 +28,4 @@ pub(crate) struct Capabilities {
     pub shortest_sleep: Duration,
     /// A thread that keeps getting 0 from these system calls is busy-waiting, and is put to sleep.
     pub polling_calls: &'static [i64],
-    /// Says what to do about the named function or system call, which is not simulated.
-    pub remedy: fn(&str) -> &'static str,
-}
-
-impl Capabilities {
-    /// How far a system call is supported with this back end.
-    pub fn level(&self, number: i64) -> Level {
-        match table::level(number) {
-            Level::NeedsProcesses if !self.has_processes => Level::Refused,
-            Level::Probe if !self.has_loader => Level::Refused,
-            level => level,
-        }
-    }
 }

@@ -1,9 +1,9 @@
 //! The commands of `fcntl` and the requests of `ioctl`, apart from those on locks.
 
+use super::Os;
 use super::call::{Reply, decline, errno, lack};
 use super::descriptors::{Object, PIPE_BYTES};
 use super::ids::Handle;
-use super::{Os, UNLISTED};
 use crate::abi::memory::{In, Out};
 use crate::abi::syscall::InterfaceCall;
 use crate::abi::{PAGE, names};
@@ -18,9 +18,7 @@ const ABSENT_DRIVERS: [u8; 2] = [b'T', 0x12];
 
 impl Os {
     pub(super) fn fcntl(&mut self, handle: Handle, command: i32, argument: i32) -> Reply {
-        let is_minimal = self.is_minimal;
-        let changeable =
-            libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT | if is_minimal { 0 } else { libc::O_ASYNC };
+        let changeable = libc::O_NONBLOCK | libc::O_APPEND | libc::O_DIRECT | libc::O_ASYNC;
         let description = &mut self.descriptors[handle];
         match command {
             libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => self.duplicate(handle, argument as usize),
@@ -34,13 +32,13 @@ impl Os {
             }
             libc::F_GETPIPE_SZ => self.pipe_size(handle, None),
             libc::F_SETPIPE_SZ => self.pipe_size(handle, Some(argument as usize)),
-            libc::F_SETOWN if !is_minimal => self.set_owner(handle, argument),
-            libc::F_GETOWN if !is_minimal => Ok(self.owner(handle) as usize),
+            libc::F_SETOWN => self.set_owner(handle, argument),
+            libc::F_GETOWN => Ok(self.owner(handle) as usize),
             // Only a file of `memfd_create` has seals.
             libc::F_ADD_SEALS | libc::F_GET_SEALS => errno(libc::EINVAL),
             libc::F_SETLEASE => decline(libc::EINVAL, "the command F_SETLEASE of `fcntl`"),
             F_SET_RW_HINT => decline(libc::EINVAL, "the command F_SET_RW_HINT of `fcntl`"),
-            _ => self.lack_fcntl(command),
+            _ => lack_fcntl(command),
         }
     }
 
@@ -50,14 +48,12 @@ impl Os {
             (&Object::Socket(id), _) if !self.net.is_pipe(id) => errno(libc::EBADF),
             (&Object::Socket(id), None) => Ok(self.net.pipe_capacity(id)),
             (Object::Socket(_) | Object::Fifo { .. }, Some(bytes)) if bytes > PIPE_BYTES_MAX => errno(libc::EPERM),
-            (&Object::Socket(id), Some(bytes)) if !self.is_minimal => {
+            (&Object::Socket(id), Some(bytes)) => {
                 self.net.resize_pipe(id, bytes.max(PAGE).next_power_of_two(), &mut self.changed)
             }
-            (Object::Socket(_) | Object::Fifo { .. }, Some(bytes)) if bytes > PIPE_BYTES => {
-                decline(libc::EPERM, "enlarging this pipe")
-            }
+            (Object::Fifo { .. }, Some(bytes)) if bytes > PIPE_BYTES => decline(libc::EPERM, "enlarging this pipe"),
             // fcntl(2) allows a capacity above the one that was asked for.
-            (Object::Socket(_) | Object::Fifo { .. }, _) => Ok(PIPE_BYTES),
+            (Object::Fifo { .. }, _) => Ok(PIPE_BYTES),
             _ => errno(libc::EBADF),
         }
     }
@@ -72,10 +68,8 @@ impl Os {
             libc::FS_IOC_GETFLAGS | libc::FS_IOC_SETFLAGS => decline(libc::ENOTTY, what()),
             libc::FICLONE | libc::FICLONERANGE if self.linux_fs() == LinuxFs::Ext4 => errno(libc::EOPNOTSUPP),
             libc::FICLONE | libc::FICLONERANGE => decline(libc::EOPNOTSUPP, what()),
-            // The signatures of stored failures have the number.
-            _ if self.is_minimal => lack(libc::ENOTTY, format!("the request {request:#x} of `ioctl`"), UNLISTED),
             _ if request != libc::FIOQSIZE && ABSENT_DRIVERS.contains(&((request >> 8) as u8)) => errno(libc::ENOTTY),
-            _ => lack(libc::ENOTTY, what(), UNLISTED),
+            _ => lack(libc::ENOTTY, what()),
         }
     }
 
@@ -88,7 +82,6 @@ impl Os {
 
     pub(super) fn ask_interface(&self, handle: Handle, request: libc::Ioctl, operation: InterfaceCall<'_>) -> Reply {
         match self.descriptors[handle].object {
-            _ if self.is_minimal => self.ioctl(handle, request),
             Object::Socket(id) if self.net.is_pipe(id) => errno(libc::ENOTTY),
             Object::Socket(_) | Object::Netlink => self.net.interface_call(request, operation),
             _ => errno(libc::ENOTTY),
@@ -101,7 +94,7 @@ impl Os {
             Object::Socket(socket) => Ok(self.net.unread(socket)),
             Object::Fifo { inode } => Ok(self.fifos[&inode].bytes.len()),
             Object::Inotify => Ok(self.files.watchers.unread(handle)),
-            Object::File(file) if !self.is_minimal => self.bytes_after_offset(file),
+            Object::File(file) => self.bytes_after_offset(file),
             _ => self.ioctl(handle, libc::FIONREAD),
         }
     }
@@ -109,15 +102,14 @@ impl Os {
     /// Answers `SIOCOUTQ`.
     pub(super) fn count_unsent(&self, handle: Handle) -> Reply {
         match self.descriptors[handle].object {
-            Object::Socket(socket) if !self.net.is_pipe(socket) && !self.is_minimal => Ok(self.net.unsent(socket)),
+            Object::Socket(socket) if !self.net.is_pipe(socket) => Ok(self.net.unsent(socket)),
             _ => self.ioctl(handle, libc::TIOCOUTQ),
         }
     }
+}
 
-    pub(super) fn lack_fcntl(&self, command: i32) -> Reply {
-        let name = if self.is_minimal { command.to_string() } else { names::fcntl_command(command) };
-        lack(libc::EINVAL, format!("the command {name} of `fcntl`"), UNLISTED)
-    }
+pub(super) fn lack_fcntl(command: i32) -> Reply {
+    lack(libc::EINVAL, format!("the command {} of `fcntl`", names::fcntl_command(command)))
 }
 
 /// Finishes a request whose result is an `int` behind its argument.

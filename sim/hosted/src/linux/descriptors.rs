@@ -2,13 +2,13 @@
 
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, errno};
-use super::commands::store_count;
+use super::commands::{lack_fcntl, store_count};
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
 use crate::abi::memory::{Sink, Source};
 use crate::abi::plain::Flock;
-use crate::abi::syscall::{DescriptorCall, F_GETOWN_EX};
+use crate::abi::syscall::DescriptorCall;
 use crate::addresses;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -260,7 +260,7 @@ impl Os {
                     conflict.write(Flock { l_type: libc::F_UNLCK as i16, ..request.read()? })?;
                     Ok(0)
                 }
-                _ => self.lack_fcntl(command),
+                _ => lack_fcntl(command),
             },
             DescriptorCall::Fcntl { command: libc::F_GETFD, .. } => {
                 Ok((!self.process().descriptors.inheritable.contains(&(descriptor as usize))).into())
@@ -270,10 +270,8 @@ impl Os {
                 Ok(0)
             }
             DescriptorCall::Fcntl { command, argument } => self.fcntl(handle, command, argument),
-            DescriptorCall::Owner { .. } if self.is_minimal => self.fcntl(handle, F_GETOWN_EX, 0),
             DescriptorCall::Owner { into } => self.report_owner(handle, into),
             DescriptorCall::SetNonblocking { flag } => self.switch_flag(handle, libc::O_NONBLOCK, flag),
-            DescriptorCall::SetAsync { .. } if self.is_minimal => self.ioctl(handle, libc::FIOASYNC),
             DescriptorCall::SetAsync { flag } => self.switch_flag(handle, libc::O_ASYNC, flag),
             DescriptorCall::CountUnread { into } => store_count(into, self.count_unread(handle)?),
             DescriptorCall::CountUnsent { into } => store_count(into, self.count_unsent(handle)?),

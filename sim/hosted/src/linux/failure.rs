@@ -1,6 +1,6 @@
 //! How a program ends: by itself, or with a panic, a crash, a refused call, a deadlock or an endless loop.
 
-use super::call::{Refusal, Reply, Stop, Wait, refuse};
+use super::call::{Refusal, Reply, Stop, Wait};
 use super::error_lines::{cause_shape, error_lines, error_shape};
 use super::process::Exit;
 use super::threads::ThreadId;
@@ -90,10 +90,8 @@ impl Os {
     /// Fails at the innermost line of the program itself.
     pub fn fail_as(&mut self, blame: Blame, message: String) {
         let place = caller().unwrap_or_else(|| {
-            if !self.is_minimal {
+            if self.setup.capabilities.has_loader {
                 self.process().command.path.clone()
-            } else if self.setup.capabilities.has_loader {
-                self.setup.command().path
             } else {
                 format!("a library in {}", self.threads.name(self.threads.current))
             }
@@ -142,12 +140,7 @@ impl Os {
             }
             EndCall::Unwind => self.fail_here(self.with_last_output("a panic went to the program's own hook")),
             EndCall::Abort => self.abort(),
-            EndCall::Refuse { stub } => {
-                let name = self.refused.get(stub);
-                let what =
-                    name.map_or("a function of a shared library".to_owned(), |name| format!("the function `{name}`"));
-                return refuse(what, (self.setup.capabilities.remedy)(name.map_or("", |name| name)));
-            }
+            EndCall::Refuse { stub } => return self.refuse_function(stub),
             EndCall::Crash { signal, is_overflow, is_null } => self.crash_by(signal, is_overflow, is_null),
             EndCall::Spin => self.fail_as(
                 Blame::Limit,

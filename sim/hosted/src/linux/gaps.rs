@@ -1,13 +1,14 @@
 //! Answers what is not simulated, and reports each answer that may differ from that of Linux.
 
+use super::Os;
 use super::call::{Gap, Reply, Stop, decline, errno, lack, refuse};
-use super::{Os, UNLISTED};
 use crate::abi::flags::{self, Missing};
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, names};
 use scenario::internal::{Unsimulated, is_strict, report_unsimulated};
 
 const WITHOUT_STRICT: &str = "remove `strict` from [program.ROLE], so that the program gets an error instead";
+const AS_EXECUTABLE: &str = "run the program as an executable, with `Sim::executable` or a `path` in [program.ROLE]";
 
 impl Os {
     /// Checks the flags of a call before it has any effect.
@@ -15,8 +16,6 @@ impl Os {
     pub fn check_flags(&mut self, registers: &Registers) -> Result<(), Errno> {
         if let Some(error) = flags::rejection(registers) {
             return Err(Errno(error));
-        } else if self.is_minimal {
-            return Ok(());
         }
         match flags::missing(registers) {
             Some(Missing { what, error: Some(error) }) => {
@@ -32,21 +31,19 @@ impl Os {
     /// Answers a call whose arguments do not matter.
     pub(super) fn answer_by_level(&self, number: i64) -> Reply {
         let Some(name) = table::name(number) else {
-            return lack(libc::ENOSYS, format!("the system call with the number {number}"), UNLISTED);
+            return lack(libc::ENOSYS, format!("the system call with the number {number}"));
         };
         let what = format!("the system call `{name}`");
-        match self.setup.capabilities.level(number) {
+        match table::level(number) {
             Level::Ignored => Ok(0),
             // Linux gives this answer too, because no process is privileged.
             Level::Fails(libc::EPERM) => errno(libc::EPERM),
-            Level::Privileged if !self.is_minimal => errno(libc::EPERM),
             // glibc tries these in every program, and its fallback has the same effect.
-            Level::Fails(_) | Level::Probe if matches!(number, libc::SYS_rseq | libc::SYS_clone3) => {
-                errno(libc::ENOSYS)
-            }
+            Level::Fails(_) if matches!(number, libc::SYS_rseq | libc::SYS_clone3) => errno(libc::ENOSYS),
             Level::Fails(error) => decline(error, what),
-            Level::Probe | Level::Optional => decline(libc::ENOSYS, what),
-            _ => lack(libc::ENOSYS, what, (self.setup.capabilities.remedy)(name)),
+            // Only a function gets here. The real C library in its copy would misread an error of `brk`.
+            Level::NeedsProcesses => refuse(what, AS_EXECUTABLE),
+            _ => lack(libc::ENOSYS, what),
         }
     }
 
@@ -57,21 +54,22 @@ impl Os {
     }
 
     #[cold]
-    fn fail_or_refuse(&mut self, Gap { what, error, remedy }: Gap) -> Reply {
+    fn fail_or_refuse(&mut self, Gap { what, error, has_fallback }: Gap) -> Reply {
         let role = self.setup.role;
-        match remedy {
-            Some(remedy) if self.is_minimal => refuse(what, remedy),
-            Some(_) if self.outside.recorded(|| is_strict(role).into()) != 0 => refuse(what, WITHOUT_STRICT),
-            _ => {
-                self.note_difference(&what, &names::error(error));
-                errno(error)
-            }
+        if !has_fallback && self.outside.recorded(|| is_strict(role).into()) != 0 {
+            return refuse(what, WITHOUT_STRICT);
         }
+        self.note_difference(&what, &names::error(error));
+        errno(error)
     }
 
-    /// Fails a call that needs privileges. That is no gap, but the minimal Linux refuses it.
-    pub(super) fn deny<T>(&self, what: &str, remedy: &'static str) -> Result<T, Stop> {
-        if self.is_minimal { refuse(what, remedy) } else { errno(libc::EPERM) }
+    /// Ends the run, because a Rust function has called the C function with this stub, which our library lacks.
+    #[cold]
+    pub(super) fn refuse_function(&self, stub: usize) -> Reply {
+        match self.refused.get(stub) {
+            Some(name) => refuse(format!("the function `{name}`"), remedy(name)),
+            None => refuse("a function of a shared library", AS_EXECUTABLE),
+        }
     }
 
     /// Reports something that is accepted without its effect, because no program expects it to fail.
@@ -92,5 +90,23 @@ impl Os {
             self.outside.narrate(format_args!("not simulated: {}", difference.summary()));
         }
         report_unsimulated(difference);
+    }
+}
+
+/// The usual remedy for a missing C function is the real C library. That cannot supply a missing system call.
+fn remedy(name: &str) -> &'static str {
+    let is = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    if is(&["fanotify"]) {
+        "use inotify"
+    } else if is(&["timer_"]) {
+        "use a `timerfd`, or a thread that sleeps"
+    } else if is(&["io_uring", "aio_"]) {
+        "choose the library's backend with epoll or ordinary files"
+    } else if is(&["SSL_", "OPENSSL_", "EVP_", "CRYPTO_", "dlopen"]) || name.starts_with("_Z") {
+        "run the program as an executable, or link this shared library statically, often with a feature `vendored`"
+    } else if table::numbers().any(|it| table::level(it) == Level::Missing && table::name(it) == Some(name)) {
+        "leave it out of the simulated program, behind a parameter or a feature"
+    } else {
+        AS_EXECUTABLE
     }
 }

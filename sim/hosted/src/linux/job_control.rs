@@ -12,9 +12,7 @@ pub const STOPPING: [i32; 4] = [libc::SIGSTOP, libc::SIGTSTP, libc::SIGTTIN, lib
 impl Os {
     /// Takes the default action of a stop signal in the current process.
     pub(super) fn stop_process(&mut self, signal: i32) {
-        if self.is_minimal {
-            self.note_ignored("a signal that stops the process");
-        } else if !self.process().is_stopped && (signal == libc::SIGSTOP || !self.is_group_orphaned()) {
+        if !self.process().is_stopped && (signal == libc::SIGSTOP || !self.is_group_orphaned()) {
             self.process_mut().is_stopped = true;
             self.tell_parent(libc::CLD_STOPPED, signal);
         }
@@ -22,9 +20,6 @@ impl Os {
 
     /// Applies the effects that a signal has on the current process even if it is blocked, ignored or handled.
     pub(super) fn control_job(&mut self, signal: i32) {
-        if self.is_minimal {
-            return;
-        }
         if STOPPING.contains(&signal) {
             self.discard_pending(libc::SIGCONT);
         } else if signal == libc::SIGCONT {

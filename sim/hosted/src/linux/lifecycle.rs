@@ -57,7 +57,6 @@ impl Os {
         self.threads.running_mut().number = id;
         self.threads.running_mut().signals.stack = None;
         self.close_on_exec();
-        let started_as = if self.is_minimal { &command.path } else { started_as };
         let process = self.process_mut();
         process.started_as = started_as.into();
         process.signals.forget_handlers();

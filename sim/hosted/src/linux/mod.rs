@@ -39,7 +39,7 @@ mod time;
 mod waiting;
 
 use crate::abi::private;
-use crate::abi::syscall::{DataCall, DescriptorCall, ExtraCall, Syscall};
+use crate::abi::syscall::Syscall;
 use crate::outside::{Input, Outside, Random};
 use crate::setup::Setup;
 use call::{Call, Reply, Stop};
@@ -55,8 +55,6 @@ use threads::{ThreadId, Threads};
 pub use failure::End;
 pub use files::{encoding, mapped, mounted, robust};
 
-/// The remedy for something that is not simulated and has no substitute.
-pub const UNLISTED: &str = "leave it out of the simulated program, behind a parameter or a feature";
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
     a long computation cannot be told from an endless one";
@@ -101,8 +99,6 @@ pub struct Os {
     pub busy: busy_wait::BusyWaits,
     /// Whether a planned stop has begun.
     pub is_terminating: bool,
-    /// Rust functions and older stored runs have the minimal Linux, which simulates less and refuses what it lacks.
-    is_minimal: bool,
     /// Whether `--strace` names this node.
     is_traced: bool,
     narrated_gaps: BTreeSet<String>,
@@ -147,14 +143,13 @@ pub struct Os {
 
 impl Os {
     pub fn new(setup: &Arc<Setup>, mut outside: Outside) -> Os {
-        // These streams take nothing from the main one, on which the runs of older shrunk files depend.
+        // These streams take nothing from the main one, so that one more draw here does not shift the schedule.
         let mut seeds = Random(!outside.random.0);
         let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
         let quirks = waiting::Quirks::draw(Random(seeds.bits()));
-        let is_minimal = !setup.capabilities.has_full_linux;
-        let first_id = if is_minimal { crate::abi::MAIN_THREAD } else { process::draw_first_id(&mut seeds) };
+        let first_id = process::draw_first_id(&mut seeds);
         threads.first_number = first_id;
         let can_pause = setup.capabilities.has_processes;
         let pauses =
@@ -166,7 +161,6 @@ impl Os {
             pauses,
             busy: busy_wait::BusyWaits::default(),
             is_terminating: false,
-            is_minimal,
             is_traced: false,
             narrated_gaps: BTreeSet::new(),
             owners: BTreeMap::new(),
@@ -364,7 +358,7 @@ impl Os {
                 }
                 self.settle(before);
                 // Any change of a descriptor wakes every `poll`, so waiting again is no sign of progress.
-                if self.is_minimal || !call.has_waited {
+                if !call.has_waited {
                     (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
                 }
                 self.threads.running_mut().misses = 0;
@@ -406,7 +400,7 @@ impl Os {
         }
     }
 
-    /// Whether the call only changes signal state. Stored runs rely on no other thread getting a turn at such a call.
+    /// Whether the call only changes signal state. Runtimes make many of these, so they give no other thread a turn.
     #[inline]
     fn is_quiet(&mut self, call: &Call) -> bool {
         use libc::{SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill};
@@ -495,7 +489,8 @@ impl Os {
     fn count_miss(&mut self) -> Option<Duration> {
         let misses = &mut self.threads.running_mut().misses;
         *misses = misses.wrapping_add(1);
-        (!self.is_minimal && misses.is_multiple_of(IDLE_CALLS))
+        misses
+            .is_multiple_of(IDLE_CALLS)
             .then(|| LONGEST_BACKOFF.min(FIRST_BACKOFF * 4_u32.saturating_pow(*misses / IDLE_CALLS)))
     }
 
@@ -527,29 +522,12 @@ impl Os {
             Syscall::Process(operation) => self.process_call(operation),
             Syscall::Privilege(operation) => self.privilege_call(operation),
             Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
-            Syscall::Extra(operation) if !self.is_minimal => self.extra_call(call, operation),
-            Syscall::Extra(_) | Syscall::Other => self.answer_by_level(call.number),
-        }
-    }
-
-    fn extra_call(&mut self, call: &mut Call, operation: ExtraCall<'_>) -> Reply {
-        match operation {
-            ExtraCall::Copy(copy) => self.copy_call(call, &copy),
-            ExtraCall::Watch(operation) => self.watch_call(operation),
-            ExtraCall::Read { descriptor, into, offset: -1 } => {
-                self.descriptor_call(call, descriptor, DescriptorCall::Read { into })
-            }
-            ExtraCall::Read { descriptor, into, offset } => {
-                self.data_call(descriptor, DataCall::ReadAt { into, offset })
-            }
-            ExtraCall::Write { descriptor, from, offset, flags } => {
+            Syscall::Copy(ref copy) => self.copy_call(call, copy),
+            Syscall::Watch(operation) => self.watch_call(operation),
+            Syscall::WriteWithFlags { descriptor, from, offset, flags } => {
                 self.write_with_flags(call, descriptor, from?, offset, flags)
             }
-            ExtraCall::CloseRange { first, last, flags } => self.close_range(first..=last, flags),
-            ExtraCall::ReadTimer { descriptor, into } => {
-                into.write(self.timer_setting(self.handle(descriptor)?)?)?;
-                Ok(0)
-            }
+            Syscall::Other => self.answer_by_level(call.number),
         }
     }
 }

@@ -11,9 +11,6 @@ const LAST_CAPABILITY: usize = 40;
 impl Os {
     /// A node has no core dumps, capabilities or huge pages, so the switches for those only have to read back.
     pub(super) fn process_option(&mut self, option: ProcessOption<'_>) -> Reply {
-        if self.is_minimal {
-            return decline(libc::EINVAL, "an option of `prctl`");
-        }
         let switches = &mut self.process_mut().switches;
         match option {
             ProcessOption::Name { into } => {

@@ -5,9 +5,9 @@ use super::call::Stop;
 use super::descriptors::Table;
 use super::files::Location;
 use super::pending::Signals;
+use crate::abi::USER;
 use crate::abi::process::IdKind;
 use crate::abi::signal::SignalInfo;
-use crate::abi::{MAIN_THREAD, USER};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
 use libc::{RLIM_INFINITY, rlimit};
@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 /// The parent of the first process, and of orphans.
 pub const INIT: u32 = 1;
+const USUAL_FIRST_ID: u32 = 100;
 /// The number of ids that the first process can have.
 const FIRST_IDS: usize = 30_000;
 /// Linux's usual soft limit of descriptors, and its `fs.nr_open`.
@@ -60,7 +61,7 @@ pub(crate) struct Switches {
 
 /// Half of all starts get the same id, as in a container. So a stale pid file sometimes names its reader.
 pub fn draw_first_id(random: &mut Random) -> u32 {
-    if random.one_in(2) { MAIN_THREAD } else { MAIN_THREAD + random.below(FIRST_IDS) as u32 }
+    if random.one_in(2) { USUAL_FIRST_ID } else { USUAL_FIRST_ID + random.below(FIRST_IDS) as u32 }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

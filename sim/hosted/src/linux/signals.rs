@@ -8,7 +8,7 @@ use super::process::{Exit, INIT, Process};
 use super::threads::ThreadId;
 use crate::abi::memory::In;
 use crate::abi::signal::{Action, Receiver, SignalCall, SignalInfo, SignalStack};
-use crate::abi::syscall::{DescriptorCall, ExtraCall, SocketCall, Syscall};
+use crate::abi::syscall::{DescriptorCall, SocketCall, Syscall};
 use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
@@ -56,9 +56,7 @@ impl Os {
                 old.write_optional(before)?;
             }
             SignalCall::Stack { new, old } => {
-                if !self.is_minimal
-                    && new.read_optional()?.is_some_and(|it| !(0..=libc::SS_DISABLE).contains(&it.flags))
-                {
+                if new.read_optional()?.is_some_and(|it| !(0..=libc::SS_DISABLE).contains(&it.flags)) {
                     return decline(libc::EINVAL, "a flag of `sigaltstack`");
                 }
                 let before = self.own_signals().stack;
@@ -172,7 +170,7 @@ impl Os {
     pub(super) fn break_pipe(&mut self, syscall: &Syscall<'_>) -> isize {
         let raises = match syscall {
             Syscall::Socket { operation: SocketCall::Send(message), .. } => message.flags & libc::MSG_NOSIGNAL == 0,
-            Syscall::Extra(ExtraCall::Copy(_) | ExtraCall::Write { .. }) => true,
+            Syscall::Copy(_) | Syscall::WriteWithFlags { .. } => true,
             _ => matches!(syscall, Syscall::Descriptor { operation: DescriptorCall::Write { .. }, .. }),
         };
         if raises
@@ -228,9 +226,8 @@ impl Os {
     #[inline]
     pub(super) fn expire_alarm(&mut self) {
         while self.next_alarm().is_some_and(|due| due <= self.outside.now) {
-            // Stored runs depend on the order, in which the current process comes last.
             let due = self.processes.iter().filter(|it| it.signals.alarm.is_some_and(|due| due <= self.outside.now));
-            let first = due.min_by_key(|it| (it.id == self.process().id, it.signals.alarm)).expect("an alarm is due");
+            let first = due.min_by_key(|it| it.signals.alarm).expect("an alarm is due");
             let interval = first.signals.interval;
             self.within(first.id, |os| {
                 os.set_alarm(interval, interval);

@@ -2,7 +2,7 @@
 
 use super::{Next, Os};
 use crate::abi::memory::{In, Source, Text};
-use crate::abi::syscall::{DataCall, DescriptorCall, ExtraCall, FileRef, NameCall, SocketCall, Syscall, WatchCall};
+use crate::abi::syscall::{DataCall, DescriptorCall, FileRef, NameCall, SocketCall, Syscall, WatchCall};
 use crate::abi::{Registers, names, table};
 use crate::addresses;
 use std::fmt::Arguments;
@@ -142,7 +142,7 @@ fn contents(syscall: &Syscall<'_>) -> Vec<Option<String>> {
             | NameCall::Truncate { path, .. }
             | NameCall::ChangeDirectory { path },
         )
-        | Syscall::Extra(ExtraCall::Watch(WatchCall::Add { path, .. }))
+        | Syscall::Watch(WatchCall::Add { path, .. })
         | Syscall::Metadata { file: FileRef::Path { path, .. }, .. } => vec![text(path.text)],
         Syscall::Descriptor { operation: DescriptorCall::Write { from }, .. }
         | Syscall::Data { operation: DataCall::WriteAt { from, .. }, .. } => vec![from.ok().and_then(data)],

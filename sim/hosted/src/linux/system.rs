@@ -49,6 +49,7 @@ impl Os {
             SystemCall::CreateEpoll => {
                 return Ok(self.open_object(Object::Epoll(Epoll::default()), libc::O_RDWR)?.descriptor);
             }
+            SystemCall::CloseRange { first, last, flags } => return self.close_range(first..=last, flags),
             // sync(2) reports no errors.
             SystemCall::Sync => _ = self.sync_disk(),
             SystemCall::Times { into } => {

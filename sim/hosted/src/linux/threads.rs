@@ -1,9 +1,9 @@
 //! Which thread runs next, and futexes. The seed decides.
 
+use super::Os;
 use super::call::{Call, Reply, Stop, Wait, errno, exceed, lack};
 use super::ids::Handle;
 use super::pending::ThreadSignals;
-use super::{Os, UNLISTED};
 use crate::abi::names;
 use crate::abi::syscall::{FutexWait, Start, ThreadCall};
 use crate::outside::Random;
@@ -358,8 +358,7 @@ impl Os {
             ThreadCall::Wait(wait) => self.futex_wait(call, wait),
             ThreadCall::Wake { address, bits, most } => Ok(self.futex_wake(address, bits, most)),
             ThreadCall::OtherFutex { operation } => {
-                let name = if self.is_minimal { operation.to_string() } else { names::futex_operation(operation) };
-                lack(libc::ENOSYS, format!("the operation {name} of `futex`"), UNLISTED)
+                lack(libc::ENOSYS, format!("the operation {} of `futex`", names::futex_operation(operation)))
             }
         }
     }

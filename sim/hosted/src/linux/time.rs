@@ -85,6 +85,7 @@ impl Os {
                 self.timers.push(opened.handle);
                 return Ok(opened.descriptor);
             }
+            TimeCall::ReadTimer { descriptor, into } => into.write(self.timer_setting(self.handle(descriptor)?)?)?,
             TimeCall::SetTimer { descriptor, flags, new, old } => self.set_timer(descriptor, flags, new, old)?,
         }
         Ok(0)
@@ -118,7 +119,7 @@ impl Os {
     }
 
     /// The interval of a `timerfd`, and the time until it expires.
-    pub(super) fn timer_setting(&self, handle: Handle) -> Result<libc::itimerspec, Stop> {
+    fn timer_setting(&self, handle: Handle) -> Result<libc::itimerspec, Stop> {
         let Object::Timer(timer) = &self.descriptors[handle].object else { return errno(libc::EINVAL) };
         let left = timer.due.map_or(Duration::ZERO, |due| due.since(self.outside.now));
         Ok(libc::itimerspec { it_interval: timespec(timer.interval), it_value: timespec(left) })

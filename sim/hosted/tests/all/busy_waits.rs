@@ -2,7 +2,7 @@
 
 use crate::harness::{alone, ended, failure, said, say};
 use hosted::Sim;
-use hosted::internal::limit_slices;
+use hosted::limit_slices;
 use runner::{Exit, Scenario};
 use std::hint::black_box;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};

@@ -1,6 +1,6 @@
 //! What the simulated disk does to a program: crashes, power losses and faults, and where it differs from Linux.
 
-use crate::harness::{alone, ended, failure, said, say};
+use crate::harness::{alone, ended, said, say};
 use hosted::Sim;
 use rustix::fs::{Mode, OFlags};
 use std::collections::BTreeSet;
@@ -272,10 +272,14 @@ fn modes_follow_the_umask_and_times_the_wall_clock() {
 }
 
 #[test]
-fn what_the_disk_lacks_is_refused_by_name() {
-    let check = |report: String, part: &str| assert!(report.contains(part) && report.contains("disk.rs"), "{report}");
-    check(failure(&alone(|| fs::write(OsStr::from_bytes(b"a\xff"), ""))), r#""a\xff", which is not UTF-8"#);
-    check(failure(&alone(|| File::create("a")?.set_len(1 << 31))), "the limit is 1 GiB");
+fn a_name_need_not_be_utf_8_and_a_file_may_have_a_large_hole() {
+    let program = || -> std::io::Result<()> {
+        let name = OsStr::from_bytes(b"a\xff");
+        File::create(name)?.set_len(1 << 31)?;
+        say((fs::read_dir(".")?.flatten().any(|entry| entry.file_name() == name), fs::metadata(name)?.len()));
+        Ok(())
+    };
+    assert_eq!(said(&alone(program), 0), ["(true, 2147483648)"]);
 }
 
 #[test]

@@ -65,9 +65,25 @@ fn a_function_that_is_not_simulated_is_named_with_its_caller_and_a_remedy() {
 }
 
 #[test]
-fn so_is_an_inline_system_call() {
-    let program = || drop(rustix::fs::inotify::init(rustix::fs::inotify::CreateFlags::empty()));
-    assert_says(&failure(&alone(program)), &["the system call `inotify_init1` is not simulated: poll", "failures.rs:"]);
+#[allow(unsafe_code, reason = "no library makes this call")]
+fn a_missing_system_call_returns_enosys_unless_the_role_is_strict() {
+    fn program() {
+        let result: i64;
+        // SAFETY: the call takes no pointer.
+        unsafe { std::arch::asm!("syscall", inout("rax") libc::SYS_msgget => result, out("rcx") _, out("r11") _) };
+        say(result == -i64::from(libc::ENOSYS));
+    }
+    assert_eq!(said(&alone(program), 0), ["true"]);
+    let report = failure(&alone(program).with("program.program.strict = true"));
+    assert_says(&report, &["the system call `msgget` is not simulated: remove `strict`", "failures.rs:"]);
+}
+
+#[test]
+#[allow(unsafe_code, reason = "no library makes this call")]
+fn a_call_that_needs_processes_fails_the_run() {
+    // SAFETY: the call takes no pointer.
+    let report = failure(&alone(|| say(unsafe { libc::syscall(libc::SYS_fork) })));
+    assert_says(&report, &["the system call `fork` is not simulated", "as an executable"]);
 }
 
 #[test]

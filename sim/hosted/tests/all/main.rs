@@ -28,6 +28,7 @@ mod raw;
 mod repeats;
 mod rough_edges;
 mod scripted;
+mod servers;
 mod signals;
 mod sockets;
 mod steps;

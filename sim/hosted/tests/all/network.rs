@@ -398,16 +398,21 @@ fn a_request_costs_one_packet_and_so_does_its_answer() {
 }
 
 #[test]
-fn what_is_not_simulated_is_refused_by_name() {
+fn a_strict_role_is_refused_what_is_not_simulated_by_name() {
     let udp = || std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
     let refusals = [
         (alone(|| Socket::new(Domain::UNIX, Type::SEQPACKET, None).map(drop)), "a Unix socket of type 5 is not"),
-        (alone(|| Socket::new(Domain::IPV4, Type::RAW, None).map(drop)), "a raw socket is not simulated: use TCP"),
-        (alone(move || SockRef::from(&udp()).detach_filter()), "the socket option 27 of SOL_SOCKET is not simulated"),
+        (alone(move || SockRef::from(&udp()).detach_filter()), "the socket option SO_DETACH_FILTER is not simulated"),
         (alone(move || SockRef::from(&udp()).send_out_of_band(b"x").map(drop)), "sending with the flags 0x1 is not"),
     ];
     for (sim, expected) in refusals {
-        let message = failure(&sim);
+        let message = failure(&sim.with("program.program.strict = true"));
         assert!(message.contains(expected), "{message}");
     }
+}
+
+#[test]
+fn a_raw_socket_needs_privileges() {
+    let program = || say(Socket::new(Domain::IPV4, Type::RAW, None).unwrap_err().kind());
+    assert_eq!(said(&alone(program), 0), ["PermissionDenied"]);
 }

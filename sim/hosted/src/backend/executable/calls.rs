@@ -7,7 +7,7 @@ use super::node::{Node, Thread};
 use super::robust::HEAD_BYTES;
 use super::space::USABLE;
 use crate::abi::remote::Remote;
-use crate::abi::syscall::{DataCall, DescriptorCall, FutexWait, Incoming, SocketCall, Syscall, ThreadCall};
+use crate::abi::syscall::{FutexWait, Syscall, ThreadCall};
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, decode_remote, private};
 use crate::linux::Next;
@@ -75,19 +75,10 @@ impl Node {
         let memory = space.borrow().link.memory.clone();
         let unprotect = |at, len| USABLE.contains(&at) && space.borrow_mut().allow_stores(at, len);
         decode_remote(&memory, &unprotect, registers, |mut syscall| {
-            match &mut syscall {
-                Syscall::Thread(ThreadCall::Wait(FutexWait { address, .. }) | ThreadCall::Wake { address, .. }) => {
-                    *address = space.borrow().futex_key(thread.space, *address);
-                }
-                Syscall::Descriptor { operation: DescriptorCall::Read { into: Ok(into) }, .. }
-                | Syscall::Data { operation: DataCall::ReadAt { into: Ok(into), .. }, .. }
-                | Syscall::Socket { operation: SocketCall::Receive(Incoming { into: Ok(into), .. }), .. } => {
-                    // Stored runs depend on the whole buffer becoming dirty, however little of it is filled.
-                    for [start, len] in into.ranges() {
-                        unprotect(start, len);
-                    }
-                }
-                _ => {}
+            if let Syscall::Thread(ThreadCall::Wait(FutexWait { address, .. }) | ThreadCall::Wake { address, .. }) =
+                &mut syscall
+            {
+                *address = space.borrow().futex_key(thread.space, *address);
             }
             let next = self.os.attempt(call, &syscall);
             self.os.trace_call(registers, &syscall, next);
@@ -100,7 +91,7 @@ impl Node {
         let memory = self.space(thread).link.memory.clone();
         let level = table::level(number as i64);
         if !thread.context.is_native_call() {
-            return Some(lack(ENOSYS, "a 32-bit system call", "use a build for x86-64"));
+            return Some(lack(ENOSYS, "a 32-bit system call"));
         } else if let Err(error) = self.os.check_flags(registers) {
             return Some(Err(error.into()));
         }
@@ -162,7 +153,7 @@ impl Node {
             _ if has(CLONE_PIDFD) || has(CLONE_SETTLS) && thread_pointer >= USABLE.end => return errno(EINVAL),
             OF_THREAD if has(CLONE_VM) && !has(CLONE_VFORK) => self.os.spawn(None)?,
             0 => self.os.fork()?,
-            _ => return lack(EINVAL, format!("`clone` with the flags {flags:#x}"), "use plain threads and processes"),
+            _ => return lack(EINVAL, format!("`clone` with the flags {flags:#x}")),
         };
         let mut child = Thread {
             id,

@@ -40,7 +40,6 @@ use std::sync::LazyLock;
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     has_processes: true,
     has_loader: true,
-    has_full_linux: true,
     delivers_faults: true,
     preempts_anywhere: true,
     ignores_sigpipe: false,
@@ -53,7 +52,6 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     // Go's runtime would otherwise poll every 20 µs, with a fifth of all its calls.
     shortest_sleep: Duration::from_micros(250),
     polling_calls: &[SYS_sched_yield, SYS_epoll_wait, SYS_epoll_pwait, SYS_poll, SYS_ppoll, SYS_pselect6, SYS_wait4],
-    remedy: |_| "switch off the option of the program that needs it",
 };
 
 /// Says why this file cannot be a node, with the remedy.

@@ -207,8 +207,10 @@ unsafe fn attempt(port: *mut Port, call: &mut Call, registers: &Registers, sysca
         // Real time has decided what an overrun has stored, so that must not reach the disk.
         if pages().is_dirty() && call.number != private::SPIN && !os.write_back(pages().take_dirty()) {
             return Next::Retry;
+        } else if let Err(error) = os.check_flags(registers) {
+            *syscall = Syscall::Answered(Err(error));
         } else if matches!(syscall, Syscall::Other) && table::level(call.number) == Level::Mapping {
-            *syscall = Syscall::Answered(os.check_flags(registers).and_then(|()| pages().answer(os, registers)));
+            *syscall = Syscall::Answered(pages().answer(os, registers));
         } else if call.number == private::BUSY_WAIT {
             os.busy.judge_loop(|thread| endless::is_waiting(thread, GuestMemory));
         }

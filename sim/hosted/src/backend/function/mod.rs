@@ -23,7 +23,6 @@ mod wakers;
 
 pub use process::Process;
 
-use crate::abi::table::{self, Level};
 use crate::linux::capabilities::Capabilities;
 use contract::Duration;
 use std::sync::LazyLock;
@@ -31,7 +30,6 @@ use std::sync::LazyLock;
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     has_processes: false,
     has_loader: false,
-    has_full_linux: false,
     delivers_faults: false,
     preempts_anywhere: false,
     ignores_sigpipe: true,
@@ -42,7 +40,6 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     main_stack: None,
     shortest_sleep: Duration::ZERO,
     polling_calls: &[libc::SYS_sched_yield, libc::SYS_epoll_wait, libc::SYS_poll],
-    remedy,
 };
 
 /// Why this machine or this build cannot host programs, with the remedy.
@@ -62,22 +59,4 @@ pub fn check() -> Result<(), Unsupported> {
     CHECKED.clone()?;
     elf::program()?;
     trap::enable().map(drop)
-}
-
-/// Our C library does not grow, so the usual remedy is to run with the real one. That cannot supply a missing system call.
-fn remedy(name: &str) -> &'static str {
-    let is = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    if is(&["inotify", "fanotify"]) {
-        "poll the files instead, as `notify::PollWatcher` does"
-    } else if is(&["timer_"]) {
-        "use a `timerfd`, or a thread that sleeps"
-    } else if is(&["io_uring", "aio_"]) {
-        "choose the library's backend with epoll or ordinary files"
-    } else if is(&["SSL_", "OPENSSL_", "EVP_", "CRYPTO_", "dlopen"]) || name.starts_with("_Z") {
-        "run the program as an executable, or link this shared library statically, often with a feature `vendored`"
-    } else if table::numbers().any(|it| table::level(it) == Level::Refused && table::name(it) == Some(name)) {
-        crate::linux::UNLISTED
-    } else {
-        "run the program as an executable, with `Sim::executable` or a `path` in [program.ROLE]"
-    }
 }

@@ -51,7 +51,7 @@ impl Process {
         os.refused = &program.refused[..program.refused.len().min(STUBS - 1)];
         let entry = in_copy(base, start::main as *const () as usize);
         // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
-        os.threads.spawn(Some(unsafe { Start::new(entry, launch as usize, 0) }), crate::abi::MAIN_THREAD);
+        os.threads.spawn(Some(unsafe { Start::new(entry, launch as usize, 0) }), os.threads.first_number);
         let port = Box::into_raw(Box::new(Port::new(Box::into_raw(Box::new(os)))));
         Process { port, launch, memory: Some(memory), fibers: Vec::new(), hooks: None }
     }

@@ -6,7 +6,7 @@
 use super::paths::parent;
 use crate::linux::Os;
 use contract::Duration;
-use contract::internal::{Attributes, InodeId, Update};
+use contract::internal::{Attributes, Update};
 use contract::time::nanos;
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ impl Os {
 
     /// Reports an access that Linux would deny, because the mode lacks one of the bits `needed`.
     pub(super) fn note_if_forbidden(&mut self, inode: u64, needed: u32) {
-        if !self.is_minimal && self.attributes(inode).permissions.is_some_and(|mode| mode & needed != needed) {
+        if self.attributes(inode).permissions.is_some_and(|mode| mode & needed != needed) {
             self.note_ignored("a file mode that denies access");
         }
     }

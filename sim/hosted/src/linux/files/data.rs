@@ -6,7 +6,7 @@ use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
 use crate::linux::Os;
-use crate::linux::call::{Call, Reply, Stop, decline, errno, exceed};
+use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
@@ -15,7 +15,6 @@ use std::ops::Range;
 
 /// This is the largest file of ext4.
 const FILE_BYTES_MAX: u64 = (16 << 40) - 4096;
-const MINIMAL_FILE_BYTES_MAX: u64 = 1 << 30;
 /// With `O_DIRECT`, offsets, addresses and lengths are multiples of this.
 const DIRECT_BYTES: u64 = 512;
 
@@ -126,7 +125,7 @@ impl Os {
         let appends = self.descriptors[open.handle].flags & libc::O_APPEND != 0 || flags & libc::RWF_APPEND != 0;
         let start = if appends { self.outside.len(file)? } else { offset };
         self.check_alignment(open, start, from.ranges())?;
-        self.check_len(start + bytes.len() as u64)?;
+        check_len(start + bytes.len() as u64)?;
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
         }
@@ -139,16 +138,6 @@ impl Os {
             self.outside.sync_range(file, start..start + count as u64)?;
         }
         Ok(start..start + count as u64)
-    }
-
-    fn check_len(&self, len: u64) -> Result<(), Stop> {
-        if self.is_minimal && len > MINIMAL_FILE_BYTES_MAX {
-            return exceed(
-                format!("a file of {len} bytes"),
-                "configure smaller files: the limit is 1 GiB, and holes count",
-            );
-        }
-        if len > FILE_BYTES_MAX { errno(libc::EFBIG) } else { Ok(()) }
     }
 
     fn check_alignment(
@@ -249,7 +238,7 @@ impl Os {
             libc::FALLOC_FL_ZERO_RANGE => return decline(libc::EOPNOTSUPP, "the flag FALLOC_FL_ZERO_RANGE"),
             _ => return decline(libc::EOPNOTSUPP, format!("the mode {mode:#x} of `fallocate`")),
         };
-        if mode != 0 && !self.is_minimal && offset + len > self.outside.len(file)? {
+        if mode != 0 && offset + len > self.outside.len(file)? {
             self.note_ignored("reserving space beyond the end of a file");
         }
         self.outside.set_sparse(file, false)?;
@@ -266,7 +255,7 @@ impl Os {
     }
 
     fn resize_file(&mut self, file: File, inode: u64, len: u64) -> Reply {
-        self.check_len(len)?;
+        check_len(len)?;
         self.outside.truncate(file, len)?;
         self.note_modified(inode);
         Ok(0)
@@ -313,4 +302,8 @@ impl Os {
 
 fn unsigned(number: i64) -> Result<u64, Stop> {
     u64::try_from(number).or(errno(libc::EINVAL))
+}
+
+fn check_len(len: u64) -> Result<(), Stop> {
+    if len > FILE_BYTES_MAX { errno(libc::EFBIG) } else { Ok(()) }
 }

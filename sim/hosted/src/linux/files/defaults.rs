@@ -1,12 +1,18 @@
-//! The system files with fixed contents that servers read, beyond those that the minimal Linux has.
+//! The system files with fixed contents.
 
 /// The kernel settings have Linux's defaults, except where the simulator works differently.
 pub const FILES: &[(&str, &str)] = &[
+    ("etc/group", "root:x:0:\nuser:x:1000:"),
     ("etc/networks", "default 0.0.0.0\nloopback 127.0.0.0"),
+    ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns"),
+    ("etc/os-release", "NAME=\"Linux\"\nPRETTY_NAME=\"Linux\"\nID=linux\nVERSION_ID=\"1\""),
+    ("etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh"),
     (
         "etc/protocols",
         "ip 0 IP\nicmp 1 ICMP\nigmp 2 IGMP\ntcp 6 TCP\nudp 17 UDP\nipv6 41 IPv6\nipv6-icmp 58 IPv6-ICMP\nsctp 132 SCTP",
     ),
+    // Nothing answers there. A library with its own resolver finds all names in `/etc/hosts`.
+    ("etc/resolv.conf", "nameserver 127.0.0.53"),
     ("etc/services", SERVICES),
     ("etc/shells", "/bin/sh\n/bin/bash"),
     ("proc/cmdline", "root=/dev/sda rw"),
@@ -15,13 +21,18 @@ pub const FILES: &[(&str, &str)] = &[
     ("proc/sys/crypto/fips_enabled", "0"),
     ("proc/sys/fs/aio-max-nr", "65536"),
     ("proc/sys/fs/aio-nr", "0"),
+    ("proc/sys/fs/file-max", "9223372036854775807"),
     ("proc/sys/fs/file-nr", "1024\t0\t9223372036854775807"),
+    ("proc/sys/fs/nr_open", "1048576"),
     ("proc/sys/fs/pipe-max-size", "1048576"),
     ("proc/sys/kernel/cap_last_cap", "40"),
     ("proc/sys/kernel/core_pattern", "core"),
     ("proc/sys/kernel/core_uses_pid", "0"),
     ("proc/sys/kernel/domainname", "(none)"),
     ("proc/sys/kernel/ngroups_max", "65536"),
+    ("proc/sys/kernel/osrelease", "6.1.0"),
+    ("proc/sys/kernel/ostype", "Linux"),
+    ("proc/sys/kernel/pid_max", "4194304"),
     ("proc/sys/kernel/random/entropy_avail", "256"),
     ("proc/sys/kernel/random/poolsize", "256"),
     ("proc/sys/kernel/shmall", "524288"),
@@ -31,8 +42,12 @@ pub const FILES: &[(&str, &str)] = &[
     ("proc/sys/net/core/netdev_max_backlog", "1000"),
     ("proc/sys/net/core/optmem_max", "20480"),
     ("proc/sys/net/core/rmem_default", "212992"),
+    ("proc/sys/net/core/rmem_max", "212992"),
+    ("proc/sys/net/core/somaxconn", "4096"),
     ("proc/sys/net/core/wmem_default", "212992"),
+    ("proc/sys/net/core/wmem_max", "212992"),
     ("proc/sys/net/ipv4/ip_forward", "0"),
+    ("proc/sys/net/ipv4/ip_local_port_range", "32768\t60999"),
     ("proc/sys/net/ipv4/ip_unprivileged_port_start", "0"),
     ("proc/sys/net/ipv4/tcp_congestion_control", "cubic"),
     ("proc/sys/net/ipv4/tcp_fastopen", "0"),
@@ -49,12 +64,14 @@ pub const FILES: &[(&str, &str)] = &[
     ("proc/sys/vm/dirty_background_ratio", "10"),
     ("proc/sys/vm/dirty_expire_centisecs", "3000"),
     ("proc/sys/vm/dirty_ratio", "20"),
+    ("proc/sys/vm/max_map_count", "65530"),
     ("proc/sys/vm/mmap_min_addr", "65536"),
     ("proc/sys/vm/nr_hugepages", "0"),
     ("proc/sys/vm/overcommit_memory", "1"),
     ("proc/sys/vm/overcommit_ratio", "50"),
     ("proc/sys/vm/swappiness", "60"),
     ("proc/sys/vm/zone_reclaim_mode", "0"),
+    ("proc/version", "Linux version 6.1.0"),
     ("sys/devices/system/clocksource/clocksource0/current_clocksource", "kvm-clock"),
 ];
 

@@ -1,7 +1,7 @@
 //! The calls on symbolic links, and the paths of named pipes and Unix sockets.
 
 use super::encoding::to_bytes;
-use super::paths::Lookup;
+use super::paths::{Lookup, path_text};
 use super::special::Special;
 use crate::abi::memory::{Out, Sink, Text};
 use crate::abi::syscall::PathAt;
@@ -10,7 +10,7 @@ use crate::linux::call::{Reply, Stop, errno};
 
 impl Os {
     pub(super) fn make_link(&mut self, target: Text<'_>, path: PathAt<'_>) -> Reply {
-        let link = Special::Link(self.path_text(&target.to_vec()?)?);
+        let link = Special::Link(path_text(&target.to_vec()?)?);
         self.add_special(path.start, &path.text.to_vec()?, link, 0o777).map(|_| 0)
     }
 

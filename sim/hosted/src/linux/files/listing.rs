@@ -68,15 +68,9 @@ impl Os {
         if is_unmade && self.setup.capabilities.has_mounts {
             return Ok(entries);
         }
-        if self.is_minimal {
-            for last in 1..entries.len() {
-                entries.swap(last, self.outside.random.below(last + 1));
-            }
-        } else {
-            // As on ext4, a hash orders the names, so two listings of a directory agree.
-            let seed = *self.files.listing_seed.get_or_insert_with(|| self.outside.random.bits());
-            entries.sort_by_cached_key(|entry| xxh3_64_with_seed(entry.name.as_bytes(), seed));
-        }
+        // As on ext4, a hash orders the names, so two listings of a directory agree.
+        let seed = *self.files.listing_seed.get_or_insert_with(|| self.outside.random.bits());
+        entries.sort_by_cached_key(|entry| xxh3_64_with_seed(entry.name.as_bytes(), seed));
         Ok(entries)
     }
 

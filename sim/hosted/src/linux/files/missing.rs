@@ -14,8 +14,7 @@ const OPTIONAL: [&str; 4] = ["cgroup", "hugepage", "selinux", "system/node"];
 impl Os {
     /// Turns the error of an `open` into a gap, if Linux may have that file.
     pub(super) fn explain_missing(&self, path: PathAt<'_>, stop: Stop) -> Reply {
-        if !self.is_minimal
-            && matches!(stop, Stop::Errno(libc::ENOENT))
+        if matches!(stop, Stop::Errno(libc::ENOENT))
             && let Some(path) = self.unsimulated_path(path)
         {
             return decline(libc::ENOENT, format!("the file /{}", path.escape_debug()));

@@ -100,9 +100,7 @@ impl Os {
             NameCall::MakeNode { path, mode } if mode as u32 & libc::S_IFMT == libc::S_IFIFO => {
                 self.make_fifo(path, mode)
             }
-            NameCall::MakeNode { .. } => {
-                lack(libc::EPERM, "`mknod` for anything but a named pipe", "use `open` or `bind`")
-            }
+            NameCall::MakeNode { .. } => lack(libc::EPERM, "`mknod` for anything but a named pipe"),
             NameCall::MakeDirectory { path, mode } => self.make_directory(path, mode),
             NameCall::Remove { path, flags: 0 } => self.remove_file(path),
             NameCall::Remove { path, flags: libc::AT_REMOVEDIR } => self.remove_directory(path),

@@ -32,7 +32,7 @@ impl Os {
         let changes = flags & O_ACCMODE != O_RDONLY || has(O_TRUNC);
         let target = self.look_up(path, lookup)?;
         let target = if changes { self.copy_up(target)? } else { target };
-        if has(O_CREAT) && !self.is_minimal && belongs_to_kernel(&target.path) && is_provided(target.stat()?.inode) {
+        if has(O_CREAT) && belongs_to_kernel(&target.path) && is_provided(target.stat()?.inode) {
             return errno(libc::EACCES);
         }
         // An empty file must not silently take the place of a mounted one.

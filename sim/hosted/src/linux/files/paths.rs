@@ -6,7 +6,7 @@ use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
 use crate::abi::syscall::PathAt;
 use crate::linux::Os;
-use crate::linux::call::{Reply, Stop, errno, refuse};
+use crate::linux::call::{Reply, Stop, errno};
 use crate::linux::descriptors::{Dialect, Object};
 use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
@@ -105,7 +105,7 @@ impl Os {
     }
 
     pub(super) fn resolve(&mut self, start: i32, bytes: &[u8], lookup: Lookup) -> Result<Target, Stop> {
-        let text = self.path_text(bytes)?;
+        let text = path_text(bytes)?;
         let mut text = self.relocate(&text).unwrap_or(text);
         let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
         let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
@@ -262,16 +262,13 @@ impl Os {
         into.write_at(0, &text)?;
         Ok(text.len())
     }
+}
 
-    pub(super) fn path_text(&self, bytes: &[u8]) -> Result<String, Stop> {
-        if self.is_minimal && str::from_utf8(bytes).is_err() {
-            return refuse(format!("the path \"{}\", which is not UTF-8,", bytes.escape_ascii()), "use names in UTF-8");
-        }
-        match bytes.len() {
-            0 => errno(libc::ENOENT),
-            PATH_MAX.. => errno(libc::ENAMETOOLONG),
-            _ => Ok(to_text(bytes)),
-        }
+pub(super) fn path_text(bytes: &[u8]) -> Result<String, Stop> {
+    match bytes.len() {
+        0 => errno(libc::ENOENT),
+        PATH_MAX.. => errno(libc::ENAMETOOLONG),
+        _ => Ok(to_text(bytes)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The directories of processes and threads in `/proc`. The minimal Linux shows only the reader's own process.
+//! The directories of processes and threads in `/proc`.
 
 use super::provided::{Provided, Tree};
 use crate::abi::PAGE;
@@ -21,29 +21,22 @@ impl Os {
     pub(super) fn add_processes(&self, tree: &mut Tree, name: &str, wanted: &str) {
         let own = self.process().id;
         tree.link("proc/self", own.to_string());
-        if !self.is_minimal {
-            tree.link("proc/thread-self", format!("{own}/task/{}", self.threads[self.threads.current].number));
-        }
-        for process in self.processes.iter().filter(|it| it.id == own || !self.is_minimal) {
+        tree.link("proc/thread-self", format!("{own}/task/{}", self.threads[self.threads.current].number));
+        for process in self.processes.iter() {
             let directory = format!("proc/{}", process.id);
             if name.is_empty() {
                 // One entry is enough to make the directory appear.
                 tree.line(&format!("{directory}/comm"), process.program());
             } else if name.parse() == Ok(process.id) {
-                let main = self
-                    .threads
-                    .of(process.id)
-                    .min_by_key(|it| !self.is_minimal && self.threads[*it].number != process.id);
+                let main = self.threads.of(process.id).min_by_key(|it| self.threads[*it].number != process.id);
                 tree.graft(&directory, self.task_files(process, main, process.id, wanted));
-                if !self.is_minimal {
-                    tree.graft(&directory, self.further_files(process, wanted));
-                }
+                tree.graft(&directory, self.process_files(process, wanted));
             }
         }
     }
 
-    /// The entries of a process that the minimal Linux lacks.
-    fn further_files(&self, process: &Process, wanted: &str) -> Tree {
+    /// The entries that a process has and its threads do not.
+    fn process_files(&self, process: &Process, wanted: &str) -> Tree {
         let mut tree = Tree::default();
         tree.link("root", "/");
         tree.link("net", "/proc/net");
@@ -62,14 +55,14 @@ impl Os {
         match thread {
             _ if process.state != State::Living => ('Z', "zombie"),
             _ if process.is_stopped => ('T', "stopped"),
-            Some(thread) if !self.is_minimal && !self.threads.is_ready(thread) => ('S', "sleeping"),
+            Some(thread) if !self.threads.is_ready(thread) => ('S', "sleeping"),
             _ => ('R', "running"),
         }
     }
 
     /// The signals that are pending for the thread, pending for the process, blocked, ignored and handled.
     fn signal_sets(&self, process: &Process, thread: Option<ThreadId>) -> [u64; 5] {
-        let Some(thread) = thread.filter(|_| !self.is_minimal) else { return [0; _] };
+        let Some(thread) = thread else { return [0; _] };
         let with = |holds: fn(usize) -> bool| {
             process.signals.actions.iter().filter(|(_, it)| holds(it.handler)).map(|(signal, _)| bit(*signal)).sum()
         };
@@ -82,7 +75,7 @@ impl Os {
         let mut tree = Tree::default();
         let &Process { id: process, parent, group, session, ref command, ref limits, .. } = owner;
         let niceness = thread.map_or(0, |thread| self.threads[thread].niceness);
-        let name = thread.filter(|_| !self.is_minimal).map(|thread| self.thread_name(thread));
+        let name = thread.map(|thread| self.thread_name(thread));
         let name = name.unwrap_or_else(|| owner.program().chars().take(15).collect());
         let (letter, state) = self.task_state(owner, thread);
         let threads = self.threads.of(process).count();

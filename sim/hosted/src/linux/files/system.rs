@@ -12,25 +12,6 @@ use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
 use crate::outside::Random;
 use std::collections::BTreeMap;
 
-const CONSTANT: &[(&str, &str)] = &[
-    ("etc/group", "root:x:0:\nuser:x:1000:"),
-    ("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns"),
-    ("etc/os-release", "NAME=\"Linux\"\nPRETTY_NAME=\"Linux\"\nID=linux\nVERSION_ID=\"1\""),
-    ("etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh"),
-    // Nothing answers there. A library with its own resolver finds all names in `/etc/hosts`.
-    ("etc/resolv.conf", "nameserver 127.0.0.53"),
-    ("proc/sys/fs/file-max", "9223372036854775807"),
-    ("proc/sys/fs/nr_open", "1048576"),
-    ("proc/sys/kernel/osrelease", "6.1.0"),
-    ("proc/sys/kernel/ostype", "Linux"),
-    ("proc/sys/kernel/pid_max", "4194304"),
-    ("proc/sys/net/core/rmem_max", "212992"),
-    ("proc/sys/net/core/somaxconn", "4096"),
-    ("proc/sys/net/core/wmem_max", "212992"),
-    ("proc/sys/net/ipv4/ip_local_port_range", "32768\t60999"),
-    ("proc/sys/vm/max_map_count", "65530"),
-    ("proc/version", "Linux version 6.1.0"),
-];
 impl Os {
     /// The present files and links at and below `path`, and some others.
     pub(super) fn system_files(&self, path: &str) -> BTreeMap<String, Provided> {
@@ -57,11 +38,8 @@ impl Os {
             }
             _ => return tree.0,
         }
-        if !self.is_minimal {
-            self.add_server_files(&mut tree, top, second);
-        }
-        let further = if self.is_minimal { &[] } else { defaults::FILES };
-        for (path, text) in CONSTANT.iter().chain(further).filter(|(known, _)| known.starts_with(path)) {
+        self.add_kernel_files(&mut tree, top, second);
+        for (path, text) in defaults::FILES.iter().filter(|(known, _)| known.starts_with(path)) {
             tree.line(path, text);
         }
         tree.0
@@ -72,9 +50,7 @@ impl Os {
         self.files.first_read.get_or_insert(self.outside.now);
         self.files.booted = self.clock(libc::CLOCK_REALTIME).saturating_sub(self.monotonic());
         self.files.boot_id.get_or_insert(self.files.booted.as_millis() as u64);
-        if !self.is_minimal {
-            self.files.uuid_seed = self.random_word();
-        }
+        self.files.uuid_seed = self.random_word();
     }
 
     fn add_settings(&self, tree: &mut Tree) {
@@ -89,12 +65,12 @@ impl Os {
         }
         tree.link("etc/localtime", "/usr/share/zoneinfo/UTC");
         tree.line("etc/timezone", "UTC");
+        tree.link("etc/mtab", "/proc/mounts");
     }
 
-    /// Adds those variable files at and below `/top/second` that the minimal Linux lacks.
-    fn add_server_files(&self, tree: &mut Tree, top: &str, second: &str) {
+    /// Adds the files at and below `/top/second` that describe the network and the limits of the kernel.
+    fn add_kernel_files(&self, tree: &mut Tree, top: &str, second: &str) {
         match (top, second) {
-            ("etc", _) => tree.link("etc/mtab", "/proc/mounts"),
             ("proc", "" | "net") => network::add_tables(tree, &self.net.interfaces()),
             ("proc", "sys") => {
                 tree.line("proc/sys/fs/inotify/max_queued_events", watches::QUEUED_MAX);

@@ -6,7 +6,6 @@ use super::options::{Key, Options};
 use super::pair::{End, Style};
 use super::udp::Udp;
 use crate::abi::memory::{In, Out, ValueResult};
-use crate::abi::names;
 use crate::abi::syscall::{NewSocket, SocketCall};
 use crate::addresses;
 use crate::linux::Os;
@@ -68,28 +67,17 @@ impl Os {
                 into.store(&self.encoded(id, address.ok_or(Stop::Errno(libc::ENOTCONN))?))?;
             }
             SocketCall::GetOption { level, name, into } => {
-                let value =
-                    self.net.option(id, Key { level, name }).map_err(|stop| self.name_option(stop, level, name))?;
+                let value = self.net.option(id, Key { level, name })?;
                 into.store(&value[..value.len().min(into.room()?)])?;
             }
             SocketCall::SetOption { level, name, value } => {
                 let before = self.net.readiness(id);
-                let result = self.net.set_option(id, Key { level, name }, &value?.to_vec()?);
-                result.map_err(|stop| self.name_option(stop, level, name))?;
+                self.net.set_option(id, Key { level, name }, &value?.to_vec()?)?;
                 // A larger send buffer may make the socket writable. Any other edge would hide a missed wake-up.
                 self.changed.extend((self.net.readiness(id) & !before != 0).then_some(handle));
             }
         }
         Ok(0)
-    }
-
-    /// Gives a missing option its name. The minimal Linux keeps the wording that stored failures have in their signatures.
-    #[cold]
-    fn name_option(&self, mut stop: Stop, level: i32, name: i32) -> Stop {
-        if let (Stop::Gap(gap), false) = (&mut stop, self.is_minimal) {
-            gap.what = format!("the socket option {}", names::socket_option(level, name));
-        }
-        stop
     }
 
     pub(in crate::linux) fn new_socket(&mut self, operation: NewSocket<'_>) -> Reply {
@@ -112,23 +100,24 @@ impl Os {
             (libc::AF_INET | libc::AF_INET6, style, protocol) => match (style, protocol) {
                 (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Kind::Unconnected,
                 (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Udp(Udp::default()),
-                (libc::SOCK_RAW, _) => return self.deny("a raw socket", "use TCP or UDP"),
+                // No process is privileged.
+                (libc::SOCK_RAW, _) => return errno(libc::EPERM),
                 // Programs that try Multipath TCP fall back on this answer.
                 (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return decline(libc::EPROTONOSUPPORT, "Multipath TCP"),
                 _ => {
                     let what = format!("a socket of type {style} and protocol {protocol}");
                     let error = if protocol == 0 { libc::ESOCKTNOSUPPORT } else { libc::EPROTONOSUPPORT };
-                    return lack(error, what, "use TCP or UDP");
+                    return lack(error, what);
                 }
             },
             (libc::AF_UNIX, style, 0 | libc::PF_UNIX) => Kind::Pair(Box::new(End::new(unix_style(style)?))),
             (libc::AF_UNIX, ..) => return errno(libc::EPROTONOSUPPORT),
-            (libc::AF_PACKET, ..) => return self.deny("a raw socket", "use TCP or UDP"),
+            (libc::AF_PACKET, ..) => return errno(libc::EPERM),
             (libc::AF_NETLINK, style, protocol) => {
                 return self.open_netlink(style, protocol, type_and_flags & TYPE_FLAGS);
             }
             (family, ..) => {
-                return lack(libc::EAFNOSUPPORT, format!("a socket of the address family {family}"), "use TCP or UDP");
+                return lack(libc::EAFNOSUPPORT, format!("a socket of the address family {family}"));
             }
         };
         self.check_room(1)?;
@@ -146,7 +135,7 @@ impl Os {
 
     fn pipe(&mut self, into: Out<'_, i32>, flags: i32) -> Reply {
         if flags & !(libc::O_NONBLOCK | libc::O_CLOEXEC) != 0 {
-            return lack(libc::EINVAL, format!("a pipe with the flags {flags:#x}"), "use `UnixDatagram::pair`");
+            return lack(libc::EINVAL, format!("a pipe with the flags {flags:#x}"));
         }
         self.open_pair(into, [Style::PipeReader, Style::PipeWriter], flags)
     }
@@ -283,10 +272,6 @@ fn unix_style(socket_type: i32) -> Result<Style, Stop> {
     match socket_type {
         libc::SOCK_STREAM => Ok(Style::Stream),
         libc::SOCK_DGRAM => Ok(Style::Datagram),
-        _ => lack(
-            libc::ESOCKTNOSUPPORT,
-            format!("a Unix socket of type {socket_type}"),
-            "use `SOCK_STREAM` or `SOCK_DGRAM`",
-        ),
+        _ => lack(libc::ESOCKTNOSUPPORT, format!("a Unix socket of type {socket_type}")),
     }
 }

@@ -83,7 +83,7 @@ impl Control {
                 }
             }
             (SOL_SOCKET, libc::SCM_CREDENTIALS, _) => {
-                return lack(libc::EINVAL, "passing credentials", "use `SO_PEERCRED`");
+                return lack(libc::EINVAL, "passing credentials");
             }
             _ => return errno(libc::EINVAL),
         }

@@ -52,9 +52,7 @@ impl Address {
 
 impl Os {
     pub(super) fn open_netlink(&mut self, socket_type: i32, protocol: i32, flags: i32) -> Reply {
-        if self.is_minimal {
-            return decline(libc::EAFNOSUPPORT, "a netlink socket");
-        } else if !matches!(socket_type, libc::SOCK_RAW | libc::SOCK_DGRAM) {
+        if !matches!(socket_type, libc::SOCK_RAW | libc::SOCK_DGRAM) {
             return errno(libc::ESOCKTNOSUPPORT);
         } else if protocol != libc::NETLINK_ROUTE {
             return decline(libc::EPROTONOSUPPORT, format!("the netlink protocol {protocol}"));

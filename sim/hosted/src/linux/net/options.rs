@@ -98,24 +98,7 @@ fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
         | (IPPROTO_IP, libc::SO_ORIGINAL_DST) => {
             return decline(libc::ENOPROTOOPT, format!("the socket option {}", names::socket_option(level, name)));
         }
-        (SOL_SOCKET, libc::SO_BINDTODEVICE) => {
-            return lack(libc::ENOPROTOOPT, "binding to a device", "bind to its address");
-        }
-        (SOL_SOCKET, libc::SO_PASSCRED) => return lack(libc::ENOPROTOOPT, "passing credentials", "use `SO_PEERCRED`"),
-        (IPPROTO_IP, libc::IP_UNBLOCK_SOURCE..=libc::MCAST_MSFILTER) => {
-            return lack(
-                libc::ENOPROTOOPT,
-                "multicast with source filters",
-                "use `join_multicast_v4`, and check each sender",
-            );
-        }
-        _ => {
-            return lack(
-                libc::ENOPROTOOPT,
-                format!("the socket option {}", names::numbered_socket_option(level, name)),
-                "use it only if `hosted::node()` is empty, as it is outside the simulator",
-            );
-        }
+        _ => return lack(libc::ENOPROTOOPT, format!("the socket option {}", names::socket_option(level, name))),
     })
 }
 

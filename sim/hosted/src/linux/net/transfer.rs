@@ -16,10 +16,6 @@ use crate::linux::ids::{Handle, SocketId};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 
-/// Some of these change nothing here.
-const READ_FLAGS: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | libc::MSG_NOSIGNAL | libc::MSG_CMSG_CLOEXEC;
-const WRITE_FLAGS: i32 = MSG_DONTWAIT | libc::MSG_NOSIGNAL | libc::MSG_MORE | libc::MSG_EOR | libc::MSG_CONFIRM;
-
 /// The outcome of a read.
 #[derive(Default)]
 struct Received {
@@ -160,7 +156,7 @@ impl Os {
         if self.net[target.id].is_datagram() {
             return Ok(());
         }
-        lack(libc::ENOSYS, "`sendmmsg` or `recvmmsg` on a stream", "use `writev` or `readv`")
+        lack(libc::ENOSYS, "`sendmmsg` or `recvmmsg` on a stream")
     }
 
     #[inline]
@@ -181,17 +177,12 @@ impl Os {
     #[inline]
     fn read_socket(&mut self, call: &mut Call, target: Target, into: Sink<'_>, flags: i32) -> Result<Received, Stop> {
         let is_datagram = self.net[target.id].is_datagram();
-        let lacking = if self.is_minimal { !READ_FLAGS } else { libc::MSG_OOB };
-        let unknown = flags & lacking | if is_datagram { 0 } else { flags & MSG_TRUNC };
+        let unknown = flags & libc::MSG_OOB | if is_datagram { 0 } else { flags & MSG_TRUNC };
         if flags & libc::MSG_ERRQUEUE != 0 {
             // As behind a firewall that drops ICMP, the queue of errors stays empty.
             return errno(libc::EAGAIN);
         } else if unknown != 0 {
-            return lack(
-                libc::EOPNOTSUPP,
-                format!("receiving with the flags {unknown:#x}"),
-                "use ordinary reads and writes",
-            );
+            return lack(libc::EOPNOTSUPP, format!("receiving with the flags {unknown:#x}"));
         } else if is_datagram {
             return self.read_datagram(call, target, into, flags);
         }
@@ -300,13 +291,9 @@ impl Os {
     ) -> Reply {
         let Target { handle, id } = target;
         // Linux ignores the flags that mean nothing here, and programs do pass `MSG_WAITALL`.
-        let unknown = flags & if self.is_minimal { !WRITE_FLAGS } else { libc::MSG_OOB | libc::MSG_FASTOPEN };
+        let unknown = flags & (libc::MSG_OOB | libc::MSG_FASTOPEN);
         if unknown != 0 {
-            return lack(
-                libc::EOPNOTSUPP,
-                format!("sending with the flags {unknown:#x}"),
-                "use ordinary reads and writes",
-            );
+            return lack(libc::EOPNOTSUPP, format!("sending with the flags {unknown:#x}"));
         }
         let is_blocking = self.is_blocking(handle, flags);
         let outcome = match self.net[id].kind {

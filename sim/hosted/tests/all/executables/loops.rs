@@ -1,7 +1,7 @@
 //! A run with a busy thread passes only if it is the same on a machine of any speed.
 
 use super::tools::Project;
-use hosted::internal::limit_slices;
+use hosted::limit_slices;
 use runner::Exit;
 use serde_json::json;
 use std::path::PathBuf;

@@ -68,7 +68,7 @@ fn system_call(name: &str) -> Option<usize> {
         SYS_setpriority SYS_sched_setaffinity SYS_sched_getparam SYS_sched_setparam SYS_sched_getscheduler SYS_getcpu
         SYS_sched_setscheduler SYS_sched_get_priority_min SYS_sched_get_priority_max SYS_mlockall SYS_munlockall
         SYS_getgroups SYS_setgroups SYS_getresuid SYS_getresgid SYS_setuid SYS_setgid SYS_getpgrp SYS_getpgid SYS_getsid
-        SYS_setsid SYS_chroot SYS_unshare SYS_memfd_create SYS_close_range SYS_preadv2 SYS_pwritev2
+        SYS_setsid SYS_chroot SYS_unshare SYS_memfd_create SYS_close_range
         SYS_accept SYS_accept4 SYS_access SYS_bind SYS_chdir SYS_chmod SYS_clock_getres SYS_clock_gettime SYS_close
         SYS_connect SYS_copy_file_range SYS_dup SYS_dup2 SYS_dup3 SYS_epoll_create SYS_epoll_create1 SYS_epoll_ctl
         SYS_epoll_pwait SYS_epoll_wait SYS_fallocate SYS_fchdir SYS_fchmod SYS_fcntl SYS_fdatasync SYS_flock
@@ -83,7 +83,8 @@ fn system_call(name: &str) -> Option<usize> {
         SYS_time SYS_timerfd_create SYS_timerfd_settime SYS_truncate SYS_umask SYS_uname SYS_unlink SYS_unlinkat
         SYS_write SYS_writev
         SYS_chown SYS_creat SYS_fchmodat SYS_fchown SYS_fchownat SYS_lchown SYS_symlinkat SYS_sync SYS_syncfs
-        SYS_utimensat
+        SYS_utimensat SYS_inotify_init SYS_inotify_init1 SYS_inotify_add_watch SYS_inotify_rm_watch SYS_tee SYS_mknod
+        SYS_mknodat SYS_timerfd_gettime SYS_setpgid SYS_setreuid SYS_setregid SYS_setresuid SYS_setresgid
     };
     let found = all.iter().find(|(call, _)| &call.strip_suffix("64").unwrap_or(call)["SYS_".len()..] == name);
     found.map(|(_, address)| *address).or(table! { name;
@@ -101,6 +102,8 @@ fn system_call(name: &str) -> Option<usize> {
         "fstatat" => plain::<{ libc::SYS_newfstatat }>,
         "posix_fadvise" => numbered::<{ libc::SYS_fadvise64 }>,
         "pread" => plain::<{ libc::SYS_pread64 }>,
+        "preadv2" | "preadv64v2" => wrappers::flagged::<{ libc::SYS_preadv2 }>,
+        "pwritev2" | "pwritev64v2" => wrappers::flagged::<{ libc::SYS_pwritev2 }>,
         "pwrite" => plain::<{ libc::SYS_pwrite64 }>,
         "recv" => short::<{ libc::SYS_recvfrom }>,
         "send" => short::<{ libc::SYS_sendto }>,
@@ -133,6 +136,7 @@ fn function(name: &str) -> Option<usize> {
         "isatty" => wrappers::isatty,
         "malloc" => heap::malloc,
         "malloc_usable_size" => heap::malloc_usable_size,
+        "mkfifo" => wrappers::mkfifo,
         "opendir" => directories::opendir,
         "posix_fallocate" => wrappers::posix_fallocate,
         "posix_memalign" => heap::posix_memalign,

@@ -1,6 +1,6 @@
 //! The C library of a hosted process, and the start of its threads.
 //!
-//! This library is complete: mend its functions, but add none. A program that needs more runs as an executable.
+//! It has the wrappers of the simulated system calls, and little else. A program that needs more runs as an executable.
 //!
 //! This code runs inside a copy of the program, in guest mode, so each process has its own instance of every static
 //! here. Its threads take turns only at system calls, atomic instructions and waiting loops, so plain access to those

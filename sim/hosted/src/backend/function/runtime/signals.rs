@@ -1,8 +1,10 @@
 //! The C library's functions on signals. Linux reads only the first word of a `sigset_t`.
 
-use super::wrappers::{numbered, plain};
+use super::wrappers::plain;
 use super::{call, threads, with_errno};
 use crate::abi::signal::Action;
+
+const SET_BYTES: usize = size_of::<u64>();
 
 pub(super) fn function(name: &str) -> Option<usize> {
     Some(match name {
@@ -10,21 +12,40 @@ pub(super) fn function(name: &str) -> Option<usize> {
         "getitimer" => plain::<{ libc::SYS_getitimer }> as _,
         "kill" => plain::<{ libc::SYS_kill }> as _,
         "pthread_kill" => pthread_kill as _,
-        "pthread_sigmask" => numbered::<{ libc::SYS_rt_sigprocmask }> as _,
+        "pthread_sigmask" => pthread_sigmask as _,
         "raise" => raise as _,
         "setitimer" => plain::<{ libc::SYS_setitimer }> as _,
         "sigaction" => sigaction as _,
         "sigaltstack" => plain::<{ libc::SYS_sigaltstack }> as _,
         "signal" => signal as _,
+        "signalfd" => signalfd as _,
         "sigpending" => plain::<{ libc::SYS_rt_sigpending }> as _,
-        "sigprocmask" => plain::<{ libc::SYS_rt_sigprocmask }> as _,
-        "sigsuspend" => plain::<{ libc::SYS_rt_sigsuspend }> as _,
-        "sigtimedwait" => plain::<{ libc::SYS_rt_sigtimedwait }> as _,
+        "sigprocmask" => sized::<{ libc::SYS_rt_sigprocmask }, 3> as _,
+        "sigsuspend" => sized::<{ libc::SYS_rt_sigsuspend }, 1> as _,
+        "sigtimedwait" => sized::<{ libc::SYS_rt_sigtimedwait }, 3> as _,
         "sigwait" => sigwait as _,
         "sigwaitinfo" => sigwaitinfo as _,
         "tgkill" => plain::<{ libc::SYS_tgkill }> as _,
         _ => return None,
     } as usize)
+}
+
+/// A function with the first `COUNT` arguments of its system call, which also takes the size of a set.
+unsafe extern "C" fn sized<const CALL: i64, const COUNT: usize>(a: usize, b: usize, c: usize) -> isize {
+    let mut arguments = [a, b, c, 0];
+    arguments[COUNT] = SET_BYTES;
+    // SAFETY: the caller's arguments are the first of `CALL`.
+    with_errno(unsafe { call(CALL, arguments) })
+}
+
+unsafe extern "C" fn pthread_sigmask(how: usize, new: usize, old: usize) -> isize {
+    // SAFETY: each pointer is null or to a set.
+    -unsafe { call(libc::SYS_rt_sigprocmask, [how, new, old, SET_BYTES]) }
+}
+
+unsafe extern "C" fn signalfd(descriptor: usize, set: usize, flags: usize) -> isize {
+    // SAFETY: the caller passes a set.
+    with_errno(unsafe { call(libc::SYS_signalfd4, [descriptor, set, SET_BYTES, flags]) })
 }
 
 unsafe extern "C" fn sigaction(signal: usize, new: *const libc::sigaction, old: *mut libc::sigaction) -> isize {
@@ -38,7 +59,7 @@ unsafe extern "C" fn sigaction(signal: usize, new: *const libc::sigaction, old: 
             mask: (&raw const new.sa_mask).cast::<u64>().read(),
         });
         let given = action.as_ref().map_or(0, |action| std::ptr::from_ref(action) as usize);
-        let result = with_errno(call(libc::SYS_rt_sigaction, [signal, given, &raw mut before as usize]));
+        let result = with_errno(call(libc::SYS_rt_sigaction, [signal, given, &raw mut before as usize, SET_BYTES]));
         if result == 0 && !old.is_null() {
             old.write(libc::sigaction {
                 sa_sigaction: before.handler,
@@ -55,7 +76,9 @@ unsafe extern "C" fn signal(signal: usize, handler: usize) -> usize {
     let new = Action { handler, flags: libc::SA_RESTART as u64, ..Action::default() };
     let mut old = Action { handler: libc::SIG_ERR, ..new };
     // SAFETY: the call gets local variables, and the caller vouches for its handler.
-    with_errno(unsafe { call(libc::SYS_rt_sigaction, [signal, &raw const new as usize, &raw mut old as usize]) });
+    with_errno(unsafe {
+        call(libc::SYS_rt_sigaction, [signal, &raw const new as usize, &raw mut old as usize, SET_BYTES])
+    });
     old.handler
 }
 
@@ -71,13 +94,13 @@ unsafe extern "C" fn raise(signal: usize) -> isize {
 
 unsafe extern "C" fn sigwaitinfo(set: usize, info: usize) -> isize {
     // SAFETY: the caller passes a set, and null or room for the information.
-    with_errno(unsafe { call(libc::SYS_rt_sigtimedwait, [set, info]) })
+    with_errno(unsafe { call(libc::SYS_rt_sigtimedwait, [set, info, 0, SET_BYTES]) })
 }
 
 unsafe extern "C" fn sigwait(set: usize, signal: &mut std::mem::MaybeUninit<i32>) -> i32 {
     loop {
         // SAFETY: the caller passes a set.
-        match unsafe { call(libc::SYS_rt_sigtimedwait, [set]) } as i32 {
+        match unsafe { call(libc::SYS_rt_sigtimedwait, [set, 0, 0, SET_BYTES]) } as i32 {
             number @ 1.. => {
                 signal.write(number);
                 return 0;

@@ -2,7 +2,7 @@
 
 use super::call;
 use super::subscriber::IS_SEARCHING;
-use crate::abi::{MAIN_THREAD, THREAD_ID, private};
+use crate::abi::{THREAD_ID, private};
 use libc::{c_char, pthread_attr_t};
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
@@ -170,7 +170,8 @@ pub(super) unsafe extern "C" fn pthread_detach(handle: usize) -> i32 {
 /// The handle has not been joined, and its thread is not both detached and over.
 pub(super) unsafe fn id_of(handle: usize) -> Option<usize> {
     if handle == MAIN {
-        return Some(MAIN_THREAD as usize);
+        // SAFETY: the call takes no pointer.
+        return Some(unsafe { call(libc::SYS_getpid, []) } as usize);
     }
     // SAFETY: the handle or the thread still owns a reference.
     let thread = unsafe { &*(handle as *const Thread) };

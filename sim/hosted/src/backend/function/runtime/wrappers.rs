@@ -31,6 +31,18 @@ pub(super) unsafe extern "C" fn numbered<const CALL: i64>(a: usize, b: usize, c:
     -unsafe { call(CALL, [a, b, c, d]) }
 }
 
+/// `preadv2` or `pwritev2`. Linux takes a second word for the offset before the flags.
+pub(super) unsafe extern "C" fn flagged<const CALL: i64>(
+    a: usize,
+    b: usize,
+    c: usize,
+    offset: usize,
+    flags: usize,
+) -> isize {
+    // SAFETY: the caller's first three arguments are those of `CALL`.
+    with_errno(unsafe { call(CALL, [a, b, c, offset, 0, flags]) })
+}
+
 /// A function that has nothing to do in a simulated process, or nothing to find.
 pub(super) extern "C" fn zero() -> isize {
     0
@@ -58,6 +70,11 @@ pub(super) unsafe extern "C" fn refuse(stub: usize) {
 pub(super) unsafe extern "C" fn posix_fallocate(descriptor: usize, offset: usize, len: usize) -> isize {
     // SAFETY: `fallocate` takes no pointer.
     -unsafe { call(libc::SYS_fallocate, [descriptor, 0, offset, len]) }
+}
+
+pub(super) unsafe extern "C" fn mkfifo(path: usize, mode: u32) -> isize {
+    // SAFETY: the caller passes a C string.
+    with_errno(unsafe { call(libc::SYS_mknod, [path, (mode | libc::S_IFIFO) as usize]) })
 }
 
 pub(super) unsafe extern "C" fn sched_getaffinity(process: usize, size: usize, set: usize) -> isize {
