@@ -160,7 +160,7 @@ fn waits(boot: &Boot, tape: &Tape) -> Vec<Wait> {
     process.os().ask_for_stacks();
     let now = process.os().outside.now;
     process.turn(now, Input::Time, None);
-    let mut waits = std::mem::take(&mut process.os().waits);
+    let mut waits = process.os().failure.take_waits();
     // A stack is costly, and only now is it known which ones are needed.
     if !waiting.is_empty() {
         waits.extend(Tasks::describe(&watched(Tasks::with_stacks_of(&waiting)).waiting_tasks()));
@@ -235,7 +235,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Ok(unwound) => panic!("{}", unwound.caught),
             Err(payload) => resume_unwind(payload),
         },
-        (End::Succeeded | End::Failed(_), _) if os.is_terminating => {
+        (End::Succeeded | End::Failed(_), _) if os.is_terminating() => {
             return halt("stopped by SIGTERM".to_owned(), os, host);
         }
         (End::Succeeded, RoleKind::System) => {}

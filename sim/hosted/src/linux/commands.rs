@@ -92,7 +92,7 @@ impl Os {
     pub(super) fn count_unread(&mut self, handle: Handle) -> Reply {
         match self.descriptors[handle].object {
             Object::Socket(socket) => Ok(self.net.unread(socket)),
-            Object::Fifo { inode } => Ok(self.fifos[&inode].bytes.len()),
+            Object::Fifo { inode } => Ok(self.files.fifo(inode).bytes.len()),
             Object::Inotify => Ok(self.files.watchers.unread(handle)),
             Object::File(file) => self.bytes_after_offset(file),
             _ => self.ioctl(handle, libc::FIONREAD),

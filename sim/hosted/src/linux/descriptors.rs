@@ -5,6 +5,7 @@ use super::call::{Call, Reply, Stop, Wait, errno};
 use super::commands::{lack_fcntl, store_count};
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
+use super::sigio::Owners;
 use super::time::Timer;
 use crate::abi::memory::{Sink, Source};
 use crate::abi::plain::Flock;
@@ -91,6 +92,9 @@ pub struct Descriptors {
     pub opens_inheritable: bool,
     descriptions: Vec<Option<Description>>,
     vacancies: Vacancies,
+    pub(super) owners: Owners,
+    /// The descriptions of `/dev/healed`, until the faults have ended.
+    awaiting_healing: BTreeSet<Handle>,
 }
 
 /// The descriptors of a process.
@@ -165,6 +169,19 @@ impl Descriptors {
     /// `None` if it has been closed.
     pub fn peek(&self, handle: Handle) -> Option<&Description> {
         self.descriptions.get(handle.0)?.as_ref()
+    }
+
+    pub(super) fn await_healing(&mut self, handle: Handle) {
+        self.awaiting_healing.insert(handle);
+    }
+
+    pub(super) fn awaits_healing(&self) -> bool {
+        !self.awaiting_healing.is_empty()
+    }
+
+    /// Ends each `/dev/healed`, and returns their descriptions.
+    pub(super) fn heal(&mut self) -> BTreeSet<Handle> {
+        std::mem::take(&mut self.awaiting_healing)
     }
 
     /// Adds a reference to each.
@@ -309,8 +326,8 @@ impl Os {
             &mut Object::Fifo { inode } => return self.fifo_read(handle, inode, into, false),
             Object::Inotify => return self.read_events(handle, into),
             Object::Netlink => return self.netlink_read(handle, into, 0),
-            Object::Healed if self.awaiting_healing.contains(&handle) => return self.block(handle),
-            Object::Null | Object::Output | Object::Facts(..) | Object::Healed => return Ok(0),
+            Object::Healed => return if self.readiness(handle) == 0 { self.block(handle) } else { Ok(0) },
+            Object::Null | Object::Output | Object::Facts(..) => return Ok(0),
             Object::Steps(rest) => {
                 let mut rest = if rest.is_empty() && into.len() > 0 { self.step_line()? } else { std::mem::take(rest) };
                 let count = into.scatter(0, &rest)?;
@@ -438,7 +455,7 @@ impl Os {
     fn drop_reference(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
         if self.descriptors[handle].references == 0 {
-            self.owners.remove(&handle);
+            self.descriptors.owners.remove(handle);
             self.descriptors.vacancies.add(handle.0);
         }
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {
@@ -446,8 +463,8 @@ impl Os {
             Some(Object::File(file)) => self.file_close(file),
             Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
             Some(Object::Facts(dialect, unfinished)) => self.report_line(dialect, &unfinished),
-            Some(Object::Healed) => _ = self.awaiting_healing.remove(&handle),
-            Some(Object::Timer(_)) => self.timers.retain(|timer| *timer != handle),
+            Some(Object::Healed) => _ = self.descriptors.awaiting_healing.remove(&handle),
+            Some(Object::Timer(_)) => self.clock.close_timer(handle),
             Some(Object::Inotify) => _ = self.files.watchers.all.remove(&handle),
             Some(Object::Netlink) => _ = self.net.netlinks.remove(&handle),
             Some(Object::Epoll(_)) => {
@@ -465,12 +482,12 @@ impl Os {
         let readable = |holds: bool| if holds { READABLE } else { 0 };
         match &self.descriptors[handle].object {
             Object::Socket(socket) => self.net.readiness(*socket),
-            Object::Fifo { inode } => self.fifos[inode].readiness(handle),
+            Object::Fifo { inode } => self.files.fifo(*inode).readiness(handle),
             Object::Epoll(epoll) => readable(self.has_events(handle, epoll)),
             Object::Counter { value, .. } => readable(*value > 0) | if *value < COUNT_MAX { WRITABLE } else { 0 },
             Object::Timer(timer) => readable(timer.expirations > 0),
             Object::Signals { set, process } => readable(self.pending_signals(*process) & set != 0),
-            Object::Healed => readable(!self.awaiting_healing.contains(&handle)),
+            Object::Healed => readable(!self.descriptors.awaiting_healing.contains(&handle)),
             Object::Inotify => readable(self.files.watchers.has_events(handle)),
             Object::Netlink => readable(!self.net.netlinks[&handle].replies.is_empty()) | WRITABLE,
             _ => READABLE | WRITABLE,

@@ -46,8 +46,21 @@ pub struct Evidence {
     is_in_line: bool,
     /// Panics that the scenario expects, and that have yet to unwind.
     expected: u32,
-    pub is_deadlocked: bool,
+    is_deadlocked: bool,
     stacks: Vec<(ThreadId, Origin)>,
+    /// Where each thread waits, once they have shown their stacks.
+    waits: Vec<internal::Wait>,
+}
+
+impl Evidence {
+    #[inline]
+    pub(super) fn is_deadlocked(&self) -> bool {
+        self.is_deadlocked
+    }
+
+    pub fn take_waits(&mut self) -> Vec<internal::Wait> {
+        std::mem::take(&mut self.waits)
+    }
 }
 
 /// The program's own lines in a call stack, innermost first.
@@ -255,7 +268,7 @@ impl Os {
 
     /// Reports an error exit, unless the program was asked to stop. That of a client fails the run, and is not listed.
     fn report_exit(&self, status: &str, output: &str) {
-        if self.is_terminating {
+        if self.is_terminating() {
             return;
         }
         let reasons = error_lines(output);
@@ -335,9 +348,9 @@ impl Os {
         let mut place = None;
         for (thread, origin) in stacks {
             place = place.or(lines(&origin).first().map(shown));
-            self.waits.push(self.describe_wait(thread, &origin));
+            self.failure.waits.push(self.describe_wait(thread, &origin));
         }
-        let waits: Vec<String> = self.waits.iter().map(ToString::to_string).collect();
+        let waits: Vec<String> = self.failure.waits.iter().map(ToString::to_string).collect();
         let message = format!("deadlock: every thread waits for another one\n{}", waits.join("\n"));
         self.fail(
             Blame::Program,

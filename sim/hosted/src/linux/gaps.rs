@@ -66,7 +66,7 @@ impl Os {
     /// Ends the run, because a Rust function has called the C function with this stub, which our library lacks.
     #[cold]
     pub(super) fn refuse_function(&self, stub: usize) -> Reply {
-        match self.refused.get(stub) {
+        match self.diagnostics.stub_name(stub) {
             Some(name) => refuse(format!("the function `{name}`"), remedy(name)),
             None => refuse("a function of a shared library", AS_EXECUTABLE),
         }
@@ -86,7 +86,7 @@ impl Os {
         let difference = Unsimulated::new(self.process().program(), what, answer);
         self.trace_remark(format_args!("not simulated: {what}"));
         // A program may repeat the call for each request, which would crowd out the rest of a story.
-        if self.narrated_gaps.insert(difference.summary()) {
+        if self.diagnostics.note_gap(difference.summary()) {
             self.outside.narrate(format_args!("not simulated: {}", difference.summary()));
         }
         report_unsimulated(difference);

@@ -67,7 +67,7 @@ impl Os {
     /// Ends the current process. The node ends with the first one, unless that has left a daemon behind.
     pub(super) fn exit(&mut self, exit: Exit) {
         let id = self.process().id;
-        let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating;
+        let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating();
         let is_last = self.processes.living().filter(|process| !process.is_job).count() == 1;
         if self.process().is_job {
             self.jobs.note_exit(id, exit);

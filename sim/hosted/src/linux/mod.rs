@@ -8,9 +8,9 @@ pub mod call;
 pub mod capabilities;
 mod commands;
 mod descriptors;
+mod diagnostics;
 mod error_lines;
 mod failure;
-mod fifo;
 mod files;
 mod gaps;
 mod ids;
@@ -18,6 +18,7 @@ mod job_control;
 mod jobs;
 mod lifecycle;
 pub mod net;
+mod pace;
 pub mod pauses;
 mod pending;
 mod poll;
@@ -47,8 +48,7 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
-use scenario::internal::{Blame, is_traced};
-use std::collections::{BTreeMap, BTreeSet};
+use scenario::internal::Blame;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
@@ -58,18 +58,6 @@ pub use files::{encoding, mapped, mounted, robust};
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
     a long computation cannot be told from an endless one";
-/// Computing takes no virtual time, so a thread must sleep after this many consecutive calls that only poll or yield.
-const IDLE_CALLS: u32 = 256;
-const FIRST_BACKOFF: Duration = Duration::from_micros(10);
-const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
-/// A thread must sleep once a turn has had this many system calls, so that virtual time advances.
-const TURN_CALLS: u32 = 20_000;
-/// A process that reaches `TURN_CALLS` in this many turns is taken to be in an endless loop.
-const FULL_TURNS_MAX: u32 = 1_000;
-
-/// Each process is busy for one of these times after its threads have run. It sees the packets that arrive meanwhile
-/// together, and in an order that the seed chooses.
-const BUSY_MICROS: [u64; 4] = [2, 10, 50, 200];
 
 /// A thread's next step after an attempt at a call.
 #[derive(Clone, Copy)]
@@ -83,62 +71,40 @@ pub enum Next {
     Restart,
 }
 
+/// The subsystems of a node. Each owns its state, and the methods of `Os` are the operations that need several.
 pub struct Os {
     pub setup: Arc<Setup>,
     pub outside: Outside,
-    pub threads: Threads,
-    /// The names of the functions that are refused, by stub.
-    pub refused: &'static [String],
     /// Set when the program ends, until the cell takes it.
     pub end: Option<End>,
-    /// Where each thread waits, once they have shown their stacks.
-    pub waits: Vec<contract::internal::Wait>,
-    pub tasks: tasks::Tasks,
+
+    // What runs.
+    processes: process::Processes,
+    pub threads: Threads,
+    jobs: jobs::Jobs,
+    steps: steps::Workload,
+
+    // When it runs.
+    clock: time::Clock,
+    pub pace: pace::Pace,
     pub preemption: preemption::Preemption,
     pub pauses: pauses::Pauses,
     pub busy: busy_wait::BusyWaits,
-    /// Whether a planned stop has begun.
-    pub is_terminating: bool,
-    /// Whether `--strace` names this node.
-    is_traced: bool,
-    narrated_gaps: BTreeSet<String>,
-    /// The receivers of `SIGIO` are keyed by description.
-    owners: BTreeMap<Handle, sigio::Owner>,
     quirks: waiting::Quirks,
-    processes: process::Processes,
-    views: Vec<Arc<mapped::View>>,
-    /// Whether anything has ever waited for a date.
-    has_wall_deadlines: bool,
-    last_counter: u64,
+
+    // Its input and output.
     descriptors: Descriptors,
-    /// Descriptions whose readiness may have grown, until they are announced.
-    changed: Vec<Handle>,
-    timers: Vec<Handle>,
     net: net::Net,
     files: files::Files,
-    /// The open named pipes are keyed by inode.
-    fifos: BTreeMap<u64, fifo::Fifo>,
+    /// Descriptions whose readiness may have grown, until they are announced. Any subsystem adds to them.
+    changed: Vec<Handle>,
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
-    failure: failure::Evidence,
-    jobs: jobs::Jobs,
-    /// The descriptions of `/dev/healed`, until the faults have ended.
-    awaiting_healing: BTreeSet<Handle>,
-    facts_read: u64,
-    /// A step from `/dev/steps` and the process that took it, until its first fact says what it does.
-    undescribed_step: Option<(u64, u32)>,
-    step_mix: step_mix::StepMix,
-    steps_begun: u64,
-    /// Random bits that follow from the latest step alone.
-    step_label: Option<u64>,
-    idle_calls: u32,
-    turn_calls: u32,
-    full_turns: u32,
-    backoff: Duration,
-    busy_for: Duration,
-    busy_until: Time,
-    /// Whether this turn only takes a packet in.
-    is_busy: bool,
+
+    // What reports say about it.
+    pub diagnostics: diagnostics::Diagnostics,
+    pub failure: failure::Evidence,
+    pub tasks: tasks::Tasks,
 }
 
 impl Os {
@@ -151,50 +117,28 @@ impl Os {
         let quirks = waiting::Quirks::draw(Random(seeds.bits()));
         let first_id = process::draw_first_id(&mut seeds);
         threads.first_number = first_id;
-        let can_pause = setup.capabilities.has_processes;
-        let pauses =
-            pauses::Pauses::new(Random(seeds.bits()), if can_pause { outside.conditions.preemptions } else { 0 });
+        let pauses = if setup.capabilities.has_processes { outside.conditions.preemptions } else { 0 };
         let mut os = Os {
             setup: Arc::clone(setup),
-            threads,
-            preemption,
-            pauses,
-            busy: busy_wait::BusyWaits::default(),
-            is_terminating: false,
-            is_traced: false,
-            narrated_gaps: BTreeSet::new(),
-            owners: BTreeMap::new(),
-            quirks,
-            processes: process::Processes::new(setup, first_id),
-            views: Vec::new(),
-            has_wall_deadlines: false,
-            last_counter: 0,
-            refused: &[],
             end: None,
-            waits: Vec::new(),
-            tasks: tasks::Tasks::default(),
-            descriptors: Descriptors::default(),
-            changed: Vec::new(),
-            timers: Vec::new(),
-            busy_for: Duration::from_micros(BUSY_MICROS[outside.random.clone().below(BUSY_MICROS.len())]),
-            busy_until: Time::ZERO,
-            is_busy: false,
+            processes: process::Processes::new(setup, first_id),
+            threads,
+            jobs: jobs::Jobs::default(),
+            pauses: pauses::Pauses::new(Random(seeds.bits()), pauses),
+            steps: steps::Workload::new(outside.conditions, Random(seeds.bits())),
+            clock: time::Clock::default(),
+            pace: pace::Pace::draw(outside.random.clone()),
+            preemption,
+            busy: busy_wait::BusyWaits::default(),
+            quirks,
             entropy: Random(outside.random.bits()),
+            descriptors: Descriptors::default(),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
-            fifos: BTreeMap::new(),
+            changed: Vec::new(),
+            diagnostics: diagnostics::Diagnostics::default(),
             failure: failure::Evidence::default(),
-            jobs: jobs::Jobs::default(),
-            awaiting_healing: BTreeSet::new(),
-            facts_read: 0,
-            undescribed_step: None,
-            step_mix: step_mix::StepMix::new(outside.conditions, Random(seeds.bits())),
-            steps_begun: 0,
-            step_label: None,
-            idle_calls: 0,
-            turn_calls: 0,
-            full_turns: 0,
-            backoff: FIRST_BACKOFF,
+            tasks: tasks::Tasks::default(),
             outside,
         };
         os.open_standard_streams();
@@ -211,10 +155,8 @@ impl Os {
     #[inline]
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
-        self.is_traced = is_traced(&self.setup.name);
-        self.full_turns += u32::from(self.turn_calls >= TURN_CALLS && self.outside.is_simulated);
-        self.turn_calls = 0;
-        self.is_busy = now < self.busy_until && matches!(input, Input::Packet { .. });
+        self.diagnostics.begin_turn(&self.setup.name);
+        self.pace.begin_turn(now, matches!(input, Input::Packet { .. }), self.outside.is_simulated);
         match input {
             Input::Time => self.expire(),
             Input::Notice(notice) => self.take_notice(notice),
@@ -236,7 +178,7 @@ impl Os {
     /// When the process needs a turn even if no packet arrives.
     #[inline]
     pub fn due(&self) -> Option<Time> {
-        let free = self.threads.is_any_ready().then_some(self.busy_until);
+        let free = self.threads.is_any_ready().then_some(self.pace.busy_until());
         [free, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), self.jobs.due()]
             .into_iter()
             .flatten()
@@ -246,7 +188,7 @@ impl Os {
     /// The thread to run; `None` ends the turn.
     #[inline]
     pub fn next_thread(&mut self) -> Option<ThreadId> {
-        if self.end.is_some() || self.is_busy {
+        if self.end.is_some() || self.pace.is_busy() {
             return None;
         }
         let thread = loop {
@@ -272,9 +214,7 @@ impl Os {
     /// Ends a turn. Returns whether the program has ended in it.
     #[inline]
     pub fn conclude(&mut self) -> bool {
-        if self.turn_calls > 0 {
-            self.busy_until = self.outside.now + self.busy_for;
-        }
+        self.pace.end_turn(self.outside.now);
         if let Some(End::Succeeded | End::Failed(_)) = self.end {
             self.close_all();
             self.changed.clear();
@@ -284,7 +224,7 @@ impl Os {
             for process in self.processes.iter_mut() {
                 process.signals.alarm = None;
             }
-            self.views.clear();
+            self.files.forget_views();
         }
         self.end.is_some()
     }
@@ -293,20 +233,7 @@ impl Os {
     /// so it must not allocate, panic or use a thread-local variable.
     #[inline(always)]
     pub fn quick_clock(&mut self) -> Option<libc::timespec> {
-        if self.idle_calls >= IDLE_CALLS - 1 || self.turn_calls >= TURN_CALLS - 1 {
-            return None;
-        }
-        (self.idle_calls, self.turn_calls) = (self.idle_calls + 1, self.turn_calls + 1);
-        Some(call::timespec(self.monotonic()))
-    }
-
-    /// How many times the program may read a clock without a system call, before it must back off.
-    pub fn free_readings(&self) -> u32 {
-        (IDLE_CALLS - 1).saturating_sub(self.idle_calls)
-    }
-
-    pub fn count_readings(&mut self, count: u32) {
-        self.idle_calls += count;
+        if self.pace.count_quick_reading() { Some(call::timespec(self.monotonic())) } else { None }
     }
 
     /// Gives up a call that has waited, because its thread has ended or will begin it again.
@@ -326,7 +253,7 @@ impl Os {
             self.tasks.see(operation);
             return Next::Return(0);
         }
-        if self.failure.is_deadlocked {
+        if self.failure.is_deadlocked() {
             return self.show_stack();
         }
         match (syscall, call.number) {
@@ -359,7 +286,7 @@ impl Os {
                 self.settle(before);
                 // Any change of a descriptor wakes every `poll`, so waiting again is no sign of progress.
                 if !call.has_waited {
-                    (self.idle_calls, self.backoff) = (0, FIRST_BACKOFF);
+                    self.pace.note_wait();
                 }
                 self.threads.running_mut().misses = 0;
                 match self.wait_in(call, on, until) {
@@ -391,8 +318,8 @@ impl Os {
     fn check_limits(&mut self) {
         if self.outside.is_overfull() {
             self.exceed_history();
-        } else if self.full_turns >= FULL_TURNS_MAX {
-            let millions = FULL_TURNS_MAX * TURN_CALLS / 1_000_000;
+        } else if self.pace.is_endless() {
+            let millions = pace::ENDLESS_CALLS / 1_000_000;
             self.fail_as(
                 Blame::Limit,
                 format!("a process has made {millions} million system calls with hardly a pause: end the loop"),
@@ -404,9 +331,8 @@ impl Os {
     #[inline]
     fn is_quiet(&mut self, call: &Call) -> bool {
         use libc::{SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill};
-        let is_quiet = [SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill].contains(&call.number);
-        self.turn_calls += u32::from(is_quiet);
-        is_quiet && self.turn_calls < TURN_CALLS
+        [SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_sigaltstack, SYS_tkill].contains(&call.number)
+            && self.pace.count_quiet_call()
     }
 
     #[inline]
@@ -449,8 +375,7 @@ impl Os {
         let is_empty_poll = result == 0 && self.setup.capabilities.polling_calls.contains(&call.number);
         let is_miss = is_empty_poll || result == -(libc::EAGAIN as isize);
         let is_idle = is_clock || is_miss;
-        self.idle_calls = if is_idle { self.idle_calls + 1 } else { 0 };
-        self.turn_calls += 1;
+        self.pace.count_call(is_idle);
         if !is_clock && self.threads.count() > 1 {
             self.preemption.offer();
         }
@@ -458,11 +383,10 @@ impl Os {
             std::mem::take(&mut self.outside.owed)
         } else if std::mem::take(&mut self.threads.running_mut().spins) > 0 && call.number == libc::SYS_futex {
             // It was stopped with a lock, and would take that again before the thread that it has just woken.
-            LONGEST_BACKOFF
-        } else if self.idle_calls >= IDLE_CALLS || self.turn_calls >= TURN_CALLS {
-            (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
-            self.backoff
-        } else if is_miss && let Some(pause) = self.count_miss() {
+            pace::LONGEST_BACKOFF
+        } else if let Some(pause) = self.pace.back_off() {
+            pause
+        } else if is_miss && let Some(pause) = pace::count_miss(&mut self.threads.running_mut().misses) {
             pause
         } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
             // Lets the other threads see what has arrived during the disk call, before its result.
@@ -481,17 +405,6 @@ impl Os {
         };
         self.stall(pause);
         true
-    }
-
-    /// Returns a growing pause if the running thread keeps finding nothing, and never blocks.
-    ///
-    /// Calls that succeed in between do not count as progress: Erlang's poller waits by waking itself through a pipe.
-    fn count_miss(&mut self) -> Option<Duration> {
-        let misses = &mut self.threads.running_mut().misses;
-        *misses = misses.wrapping_add(1);
-        misses
-            .is_multiple_of(IDLE_CALLS)
-            .then(|| LONGEST_BACKOFF.min(FIRST_BACKOFF * 4_u32.saturating_pow(*misses / IDLE_CALLS)))
     }
 
     #[inline(always)]
@@ -521,7 +434,7 @@ impl Os {
             Syscall::Signal(operation) => self.signal_call(call, operation),
             Syscall::Process(operation) => self.process_call(operation),
             Syscall::Privilege(operation) => self.privilege_call(operation),
-            Syscall::Other if call.number == private::COUNTER => Ok(self.counter()),
+            Syscall::Other if call.number == private::COUNTER => Ok(self.clock.counter(self.monotonic())),
             Syscall::Copy(ref copy) => self.copy_call(call, copy),
             Syscall::Watch(operation) => self.watch_call(operation),
             Syscall::WriteWithFlags { descriptor, from, offset, flags } => {

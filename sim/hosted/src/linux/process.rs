@@ -172,11 +172,17 @@ pub struct Processes {
     current: usize,
     /// How many processes and programs the node has started.
     pub started: u32,
+    /// Whether a planned stop has begun.
+    is_terminating: bool,
 }
 
 impl Processes {
     pub fn new(setup: &Setup, id: u32) -> Processes {
-        Processes { all: vec![Process::new(setup, id)], current: 0, started: 1 }
+        Processes { all: vec![Process::new(setup, id)], current: 0, started: 1, is_terminating: false }
+    }
+
+    pub fn begin_termination(&mut self) {
+        self.is_terminating = true;
     }
 
     /// Adds the first process of a job, and makes it current.
@@ -250,6 +256,11 @@ impl Processes {
 }
 
 impl Os {
+    /// Whether a planned stop has begun.
+    pub fn is_terminating(&self) -> bool {
+        self.processes.is_terminating
+    }
+
     /// The current process.
     #[inline]
     pub fn process(&self) -> &Process {

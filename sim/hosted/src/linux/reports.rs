@@ -52,7 +52,7 @@ impl Os {
         if line.is_empty() {
             return;
         }
-        self.facts_read += 1;
+        let number = self.diagnostics.count_fact_line();
         let parsed = match dialect {
             Dialect::Facts => parse_fact(line).map(Some),
             Dialect::Antithesis => parse_sdk_record(line),
@@ -60,7 +60,7 @@ impl Os {
         match parsed {
             Ok(None) => {}
             Ok(Some(mark)) => {
-                if let Some((step, _)) = self.undescribed_step.take() {
+                if let Some(step) = self.steps.take_undescribed() {
                     let words = match (mark.text("action"), mark.get("input")) {
                         (Some(action), Some(input)) if mark.kind == INVOKE => format!("{action} {input}"),
                         _ => mark.to_string(),
@@ -76,9 +76,9 @@ impl Os {
                 let shown =
                     String::from_utf8_lossy(&line[..line.len().min(SHOWN_BYTES)]).replace(char::is_control, " ");
                 self.fail_here(format!(
-                    "line {} for {} is no fact: {why}\nthe line: {shown}\n\
+                    "line {number} for {} is no fact: {why}\nthe line: {shown}\n\
                      write one object on each line, such as {{\"kind\": \"log.trimmed\", \"log\": \"a\", \"until\": 7}}",
-self.facts_read, dialect.device()
+dialect.device()
                 ));
             }
         }

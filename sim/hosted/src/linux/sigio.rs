@@ -7,15 +7,27 @@ use super::ids::Handle;
 use super::signals::from_kernel;
 use super::threads::ThreadId;
 use crate::abi::memory::Out;
+use std::collections::BTreeMap;
 
-pub(super) struct Owner {
+/// The receivers of `SIGIO`, by description.
+#[derive(Debug, Default)]
+pub(super) struct Owners(BTreeMap<Handle, Owner>);
+
+impl Owners {
+    pub fn remove(&mut self, handle: Handle) {
+        self.0.remove(&handle);
+    }
+}
+
+#[derive(Debug)]
+struct Owner {
     /// The id of a process, or the negated id of a group.
     selector: i32,
     seen: Activity,
 }
 
 /// The state of a description when it was last looked at. More input counts even if it was already readable.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Activity {
     events: u32,
     unread: usize,
@@ -24,18 +36,18 @@ struct Activity {
 impl Os {
     pub(super) fn set_owner(&mut self, handle: Handle, selector: i32) -> Reply {
         if selector == 0 {
-            self.owners.remove(&handle);
+            self.descriptors.owners.remove(handle);
         } else if selector == -1 || self.selected(selector).next().is_none() {
             return errno(libc::ESRCH);
         } else {
             let seen = self.activity(handle);
-            self.owners.insert(handle, Owner { selector, seen });
+            self.descriptors.owners.0.insert(handle, Owner { selector, seen });
         }
         Ok(0)
     }
 
     pub(super) fn owner(&self, handle: Handle) -> i32 {
-        self.owners.get(&handle).map_or(0, |owner| owner.selector)
+        self.descriptors.owners.0.get(&handle).map_or(0, |owner| owner.selector)
     }
 
     /// Stores an `f_owner_ex`.
@@ -50,7 +62,7 @@ impl Os {
     /// Signals the owners of the descriptions that the last call or packet has made ready.
     #[inline]
     pub(super) fn signal_owners(&mut self) {
-        if !self.owners.is_empty() {
+        if !self.descriptors.owners.0.is_empty() {
             self.signal_each_owner();
         }
     }
@@ -58,9 +70,10 @@ impl Os {
     #[cold]
     fn signal_each_owner(&mut self) {
         let mut receivers = Vec::new();
-        for handle in Vec::from_iter(self.owners.keys().copied()) {
+        for handle in Vec::from_iter(self.descriptors.owners.0.keys().copied()) {
             let now = self.activity(handle);
-            let before = std::mem::replace(&mut self.owners.get_mut(&handle).expect("it is a key").seen, now);
+            let before =
+                std::mem::replace(&mut self.descriptors.owners.0.get_mut(&handle).expect("it is a key").seen, now);
             let has_news = now.events & !before.events != 0 || now.unread > before.unread;
             if has_news && self.descriptors[handle].flags & libc::O_ASYNC != 0 {
                 receivers.extend(self.selected(self.owner(handle)).map(|process| process.id));

@@ -239,7 +239,7 @@ impl Os {
     /// Whether a handler may yet wake threads that all wait for each other, as that of the crate ctrlc does.
     pub(super) fn expects_signal(&self) -> bool {
         self.next_alarm().is_some()
-            || self.setup.kind == RoleKind::System && !self.is_terminating && self.intercepts(libc::SIGTERM)
+            || self.setup.kind == RoleKind::System && !self.is_terminating() && self.intercepts(libc::SIGTERM)
     }
 
     /// Whether the oldest process has changed what the signal does.

@@ -1,10 +1,12 @@
 //! Answers the calls of [`steps`](crate::steps), and reads of `/dev/steps`. Only the beginning of a step lets other threads run.
 
 use super::call::{Stop, Wait};
+use super::step_mix::StepMix;
 use super::{Next, Os};
 use crate::abi::syscall::StepCall;
 use crate::outside::Random;
 use contract::Duration;
+use contract::machine::Conditions;
 use contract::step::NextStep;
 use contract::time::nanos;
 use std::collections::BTreeMap;
@@ -27,6 +29,27 @@ pub(super) struct Drawn {
     pub draws: BTreeMap<String, u64>,
 }
 
+/// How far a node has come in the steps of its workload.
+pub(super) struct Workload {
+    mix: StepMix,
+    begun: u64,
+    /// A step from `/dev/steps` and the process that took it, until its first fact says what it does.
+    undescribed: Option<(u64, u32)>,
+    /// Random bits that follow from the latest step alone.
+    label: Option<u64>,
+}
+
+impl Workload {
+    pub fn new(conditions: Conditions, random: Random) -> Workload {
+        Workload { mix: StepMix::new(conditions, random), begun: 0, undescribed: None, label: None }
+    }
+
+    /// The step that the next fact describes.
+    pub fn take_undescribed(&mut self) -> Option<u64> {
+        self.undescribed.take().map(|(step, _)| step)
+    }
+}
+
 impl Os {
     #[cold]
     pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> Next {
@@ -40,7 +63,7 @@ impl Os {
                 }
                 id
             }
-            StepCall::Label { drawn } => self.step_label.unwrap_or(drawn),
+            StepCall::Label { drawn } => self.steps.label.unwrap_or(drawn),
             StepCall::Draw { drawn, bound } => self.draw(drawn, bound),
             StepCall::Describe { words, id } => {
                 self.outside.describe_step(id, &words.to_string_lossy().unwrap_or_default());
@@ -53,10 +76,11 @@ impl Os {
     /// Begins the next step of an executable. Its line is empty if there is none.
     pub(super) fn step_line(&mut self) -> Result<Vec<u8>, Stop> {
         let reader = self.process().id;
-        self.undescribed_step.take_if(|(_, taker)| *taker == reader);
+        self.steps.undescribed.take_if(|(_, taker)| *taker == reader);
         // Rests end with the faults, so that they cannot make a run miss its deadline.
-        let rests = self.step_mix.has_rests() && self.outside.ask_machine(|machine| (!machine.is_healed()).into()) != 0;
-        let rest = if rests { self.step_mix.rest(self.outside.now) } else { Duration::ZERO };
+        let rests =
+            self.steps.mix.has_rests() && self.outside.ask_machine(|machine| (!machine.is_healed()).into()) != 0;
+        let rest = if rests { self.steps.mix.rest(self.outside.now) } else { Duration::ZERO };
         match self.wait_for_step(rest) {
             None => return Ok(Vec::new()),
             Some(wait) if !wait.is_zero() => {
@@ -65,7 +89,7 @@ impl Os {
             _ => {}
         }
         let Drawn { step, id, draws } = self.draw_step();
-        self.undescribed_step = Some((step, reader));
+        self.steps.undescribed = Some((step, reader));
         let mut line = format!("{{\"id\": {id}");
         for (name, drawn) in draws {
             line += &format!(", {}: {drawn}", serde_json::json!(name));
@@ -76,20 +100,20 @@ impl Os {
     /// Ends a step of an executable, and returns the wait for the next: `usual`, unless the scenario lists its time.
     pub(super) fn wait_for_step(&mut self, usual: Duration) -> Option<Duration> {
         let nodes = self.setup.processes.iter().filter(|process| process.role == self.setup.role).count();
-        let wait = self.time_to_step(self.steps_begun < self.setup.requests.div_ceil(nodes as u64), nanos(usual));
+        let wait = self.time_to_step(self.steps.begun < self.setup.requests.div_ceil(nodes as u64), nanos(usual));
         (wait != NONE_LEFT).then(|| Duration::from_nanos(wait))
     }
 
     pub(super) fn draw_step(&mut self) -> Drawn {
         let setup = std::sync::Arc::clone(&self.setup);
         let step = self.begin_step();
-        self.step_mix.begin_step();
+        self.steps.mix.begin_step();
         if self.reseed(step) {
             self.outside.owed += OWN_EVENT;
         }
         let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
         let draws = setup.draws().map(|(name, bound)| {
-            let drawn = self.step_mix.draw(name, *bound, &mut self.entropy);
+            let drawn = self.steps.mix.draw(name, *bound, &mut self.entropy);
             (name.clone(), self.draw(drawn, *bound))
         });
         Drawn { step, id, draws: draws.collect() }
@@ -97,7 +121,7 @@ impl Os {
 
     fn time_to_step(&mut self, has_more: bool, usual: u64) -> u64 {
         // The step that another process has just taken stays open for its description.
-        let ends_step = self.undescribed_step.is_none();
+        let ends_step = self.steps.undescribed.is_none();
         self.outside.ask_steps(|steps| {
             let Some(steps) = steps else { return if has_more { usual } else { NONE_LEFT } };
             if ends_step {
@@ -113,8 +137,8 @@ impl Os {
 
     fn begin_step(&mut self) -> u64 {
         // A real host keeps no steps, so there the ids begin again after a crash.
-        let own = self.steps_begun;
-        self.steps_begun += 1;
+        let own = self.steps.begun;
+        self.steps.begun += 1;
         self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
     }
 
@@ -132,7 +156,7 @@ impl Os {
         let mut seeds = Random(seed);
         self.outside.random = Random(seeds.bits());
         self.entropy = Random(seeds.bits());
-        self.step_label = Some(seeds.bits());
+        self.steps.label = Some(seeds.bits());
         self.preemption.begin_step(Random(seeds.bits()));
         self.quirks.random = Random(seeds.bits());
         self.threads.draw_priorities(Random(seeds.bits()));

@@ -83,7 +83,7 @@ impl Os {
     /// Adds a call to the trace, if this node is traced. A call has no result while it waits, or if it never returns.
     #[inline]
     pub fn trace_call(&mut self, registers: &Registers, syscall: &Syscall<'_>, next: Next) {
-        if self.is_traced
+        if self.diagnostics.is_traced()
             && let Some(name) = table::name(registers[0] as i64)
         {
             self.trace_remark(format_args!("{name}({}) {}", arguments(name, registers, syscall), result(name, next)));
@@ -93,7 +93,7 @@ impl Os {
     /// Adds a line about the running thread to the trace, if this node is traced.
     #[cold]
     pub fn trace_remark(&mut self, text: Arguments<'_>) {
-        if self.is_traced && !self.outside.is_replay() {
+        if self.diagnostics.is_traced() && !self.outside.is_replay() {
             let (time, thread) = (self.outside.true_time(), self.threads[self.threads.current].number);
             scenario::internal::trace(format_args!("{time} {}[{thread}] {text}", self.process().program()));
         }

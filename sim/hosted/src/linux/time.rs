@@ -27,6 +27,33 @@ pub struct Timer {
     pub expirations: u64,
 }
 
+/// What a node's clocks remember. The time itself comes from outside.
+#[derive(Default)]
+pub struct Clock {
+    /// The descriptions of the open `timerfd`s.
+    timers: Vec<Handle>,
+    has_wall_deadlines: bool,
+    last_counter: u64,
+}
+
+impl Clock {
+    /// Whether anything has ever waited for a date.
+    pub fn has_wall_deadlines(&self) -> bool {
+        self.has_wall_deadlines
+    }
+
+    pub fn close_timer(&mut self, handle: Handle) {
+        self.timers.retain(|timer| *timer != handle);
+    }
+
+    /// The time stamp counter runs at 2 GHz, and no two readings are equal.
+    pub fn counter(&mut self, monotonic: Duration) -> usize {
+        let step = 20 + Random(self.last_counter).below(64) as u64;
+        self.last_counter = nanos(monotonic).saturating_mul(2).max(self.last_counter.saturating_add(step));
+        self.last_counter as usize
+    }
+}
+
 impl Os {
     #[inline]
     pub fn clock(&mut self, clock: i32) -> Duration {
@@ -47,7 +74,7 @@ impl Os {
 
     /// When `clock` will show `reading`, unless it is set meanwhile.
     pub(super) fn when(&mut self, clock: i32, reading: Duration) -> Time {
-        self.has_wall_deadlines |= clock == libc::CLOCK_REALTIME;
+        self.clock.has_wall_deadlines |= clock == libc::CLOCK_REALTIME;
         let left = reading.saturating_sub(self.clock(clock));
         self.outside.now + left
     }
@@ -82,7 +109,7 @@ impl Os {
             TimeCall::CreateTimer { clock, flags } => {
                 let timer = Timer { clock, due: None, date: None, interval: Duration::ZERO, expirations: 0 };
                 let opened = self.open_object(Object::Timer(timer), flags | libc::O_RDWR)?;
-                self.timers.push(opened.handle);
+                self.clock.timers.push(opened.handle);
                 return Ok(opened.descriptor);
             }
             TimeCall::ReadTimer { descriptor, into } => into.write(self.timer_setting(self.handle(descriptor)?)?)?,
@@ -128,23 +155,16 @@ impl Os {
     /// Moves the timers that wait for a date, after the wall clock has jumped.
     pub(super) fn follow_wall_clock(&mut self) {
         let wall = self.clock(libc::CLOCK_REALTIME);
-        for &handle in &self.timers {
+        for &handle in &self.clock.timers {
             if let Object::Timer(Timer { due, date: Some(date), .. }) = &mut self.descriptors[handle].object {
                 *due = Some(self.outside.now + date.saturating_sub(wall));
             }
         }
     }
 
-    /// The time stamp counter runs at 2 GHz, and no two readings are equal.
-    pub(super) fn counter(&mut self) -> usize {
-        let step = 20 + Random(self.last_counter).below(64) as u64;
-        self.last_counter = nanos(self.monotonic()).saturating_mul(2).max(self.last_counter.saturating_add(step));
-        self.last_counter as usize
-    }
-
     pub(super) fn expire_timers(&mut self) {
         let now = self.outside.now;
-        for &handle in &self.timers {
+        for &handle in &self.clock.timers {
             let Object::Timer(timer) = &mut self.descriptors[handle].object else { continue };
             let Some(due) = timer.due.take_if(|due| *due <= now) else { continue };
             timer.date = None;
@@ -157,6 +177,6 @@ impl Os {
 
     pub(super) fn next_expiry(&self) -> Option<Time> {
         let due = |handle| if let Object::Timer(timer) = &self.descriptors[handle].object { timer.due } else { None };
-        self.timers.iter().copied().filter_map(due).min()
+        self.clock.timers.iter().copied().filter_map(due).min()
     }
 }

@@ -140,9 +140,9 @@ impl Os {
         match notice {
             Notice::Terminate => self.intercepts(libc::SIGTERM),
             Notice::Continued => self.outside.conditions.has_quirks && self.threads.count() > 0,
-            Notice::ClockSet => self.outside.conditions.has_quirks && self.has_wall_deadlines,
+            Notice::ClockSet => self.outside.conditions.has_quirks && self.clock.has_wall_deadlines(),
             Notice::DiskRecovered => true,
-            Notice::Healed => !self.awaiting_healing.is_empty(),
+            Notice::Healed => self.descriptors.awaits_healing(),
             Notice::FinalCheck => self.jobs.is_idle(),
             _ => false,
         }
@@ -152,7 +152,7 @@ impl Os {
     pub(super) fn take_notice(&mut self, notice: Notice) {
         match notice {
             Notice::Terminate => {
-                self.is_terminating = true;
+                self.processes.begin_termination();
                 self.signal_from_init(libc::SIGTERM);
             }
             // A pause also stands for a frozen machine, which its programs do not notice.
@@ -161,7 +161,7 @@ impl Os {
                 self.signal_from_init(libc::SIGCONT);
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
-            Notice::Healed => self.changed.extend(std::mem::take(&mut self.awaiting_healing)),
+            Notice::Healed => self.changed.extend(self.descriptors.heal()),
             Notice::FinalCheck => self.schedule_final_check(),
             Notice::ClockSet => {
                 self.follow_wall_clock();

@@ -256,7 +256,7 @@ impl Node {
         let wall = self.wall.filter(|(at, _)| *at == now).map(|(_, wall)| wall);
         let wall = wall.unwrap_or_else(|| nanos(self.os.clock(libc::CLOCK_REALTIME)));
         self.wall = Some((now, wall));
-        let readings = self.os.free_readings();
+        let readings = self.os.pace.free_readings();
         let countdown = self.take_countdown(thread);
         let monotonic = nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize;
         let clocks = Counters { monotonic, wall: wall as usize, readings: readings as usize, steps: 0 };
@@ -283,7 +283,7 @@ impl Node {
             accesses.finish(self.space(thread));
         }
         let left = slice.counters.readings as isize;
-        self.os.count_readings(readings - left.clamp(0, readings as isize) as u32);
+        self.os.pace.count_readings(readings - left.clamp(0, readings as isize) as u32);
         event
     }
 

@@ -48,7 +48,7 @@ impl Process {
             raise: unwind::_Unwind_RaiseException,
         }));
         // The last stub stands for all further functions, so it has no name.
-        os.refused = &program.refused[..program.refused.len().min(STUBS - 1)];
+        os.diagnostics.name_stubs(&program.refused[..program.refused.len().min(STUBS - 1)]);
         let entry = in_copy(base, start::main as *const () as usize);
         // SAFETY: `start::main` takes a launch and never returns, and the launch is freed only with the process.
         os.threads.spawn(Some(unsafe { Start::new(entry, launch as usize, 0) }), os.threads.first_number);

@@ -46,6 +46,13 @@ fn number(stop: impl Into<Stop>) -> Errno {
     if let Stop::Errno(number) = stop.into() { Errno(number) } else { Errno(libc::ENODEV) }
 }
 
+impl super::Files {
+    /// Drops the mappings of a program that has ended.
+    pub(in crate::linux) fn forget_views(&mut self) {
+        self.views.clear();
+    }
+}
+
 impl Os {
     /// `None` stands for zeros. `new_cache` makes an empty file in memory.
     pub fn map_file(
@@ -64,7 +71,7 @@ impl Os {
         if !self.may_read(open) || is_shared && writes && !may_write {
             return Err(Errno(libc::EACCES));
         }
-        let known = self.views.iter().find(|view| view.inode == inode).map(|view| Arc::clone(&view.cache));
+        let known = self.files.views.iter().find(|view| view.inode == inode).map(|view| Arc::clone(&view.cache));
         let is_new = known.is_none();
         let cache = known.unwrap_or_else(|| Arc::new(new_cache()));
         let view = Arc::new(View { cache, is_shared, may_write, handle: open.handle, file, inode });
@@ -75,18 +82,18 @@ impl Os {
             self.cached(|os| os.inherit_mutexes(&view)).map_err(number)?;
         }
         self.hold(&mut Call::new(libc::SYS_mmap), descriptor);
-        self.views.push(Arc::clone(&view));
+        self.files.views.push(Arc::clone(&view));
         self.outside.touched.get_or_insert_default();
         Ok(Some(view))
     }
 
     /// Closes the files that are no longer mapped.
     pub fn release_views(&mut self) {
-        while let Some(nth) = self.views.iter().position(|view| Arc::strong_count(view) == 1) {
-            let handle = self.views.remove(nth).handle;
+        while let Some(nth) = self.files.views.iter().position(|view| Arc::strong_count(view) == 1) {
+            let handle = self.files.views.remove(nth).handle;
             self.release(handle);
         }
-        if self.views.is_empty() {
+        if self.files.views.is_empty() {
             self.outside.touched = None;
         }
     }
@@ -132,9 +139,11 @@ impl Os {
         for Touched { file, change } in self.outside.touched.replace(Vec::new()).unwrap_or_default() {
             let has_file = |kind: &Kind| matches!(kind, Kind::Regular { file: open, .. } if *open == file);
             let views: Vec<_> = match self.files.open.iter().flatten().find(|open| has_file(&open.kind)) {
-                Some(open) => self.views.iter().filter(|view| view.inode == open.inode).take(1).cloned().collect(),
+                Some(open) => {
+                    self.files.views.iter().filter(|view| view.inode == open.inode).take(1).cloned().collect()
+                }
                 // `truncate` has closed its file again.
-                None => self.views.clone(),
+                None => self.files.views.clone(),
             };
             for view in views {
                 // Linux too keeps the pages that it has when a sector goes bad.

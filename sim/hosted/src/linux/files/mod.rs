@@ -8,6 +8,7 @@ mod copy;
 mod data;
 mod defaults;
 pub mod encoding;
+mod fifo;
 mod inotify;
 mod links;
 mod listing;
@@ -36,14 +37,18 @@ use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::NameCall;
 use crate::volume::Volume;
 use contract::DiskError;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 pub use paths::Location;
 
 #[derive(Default)]
 pub struct Files {
     open: Vec<Option<OpenFile>>,
+    /// The open named pipes, by inode.
+    fifos: BTreeMap<u64, fifo::Fifo>,
+    views: Vec<Arc<mapped::View>>,
     inodes: attributes::Inodes,
     locks: locks::Locks,
     mutexes: robust::Mutexes,

@@ -89,7 +89,7 @@ impl Os {
         }
         let opened = self.open_object(object, flags)?;
         if is_healed_device && self.outside.ask_machine(|machine| machine.is_healed().into()) == 0 {
-            self.awaiting_healing.insert(opened.handle);
+            self.descriptors.await_healing(opened.handle);
         }
         Ok(opened.descriptor)
     }

@@ -136,7 +136,7 @@ impl Os {
                 format!("/{}{}", location.path, if location.is_removed { " (deleted)" } else { "" })
             }
             Object::Socket(id) => format!("{}:[{}]", if self.net.is_pipe(*id) { "pipe" } else { "socket" }, id.0 + 1),
-            Object::Fifo { inode } => format!("/{}", self.fifos[inode].path),
+            Object::Fifo { inode } => format!("/{}", self.files.fifo(*inode).path),
             Object::Output => "/dev/stdout".to_owned(),
             Object::Facts(dialect, _) => dialect.device().to_owned(),
             Object::Healed => "/dev/healed".to_owned(),

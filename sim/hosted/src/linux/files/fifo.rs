@@ -1,16 +1,17 @@
 //! Named pipes, as fifo(7) describes them. Unlike the pipes of `net`, each may have any number of descriptions.
 
-use super::Os;
-use super::call::{Call, Reply, errno};
-use super::descriptors::{Object, PIPE_BYTES, READABLE, WRITABLE};
-use super::ids::Handle;
+use super::Files;
 use crate::abi::memory::{Sink, Source};
+use crate::linux::Os;
+use crate::linux::call::{Call, Reply, errno};
+use crate::linux::descriptors::{Object, PIPE_BYTES, READABLE, WRITABLE};
+use crate::linux::ids::Handle;
 use libc::{O_ACCMODE, O_NONBLOCK, O_RDONLY, O_WRONLY, PIPE_BUF};
 use std::collections::VecDeque;
 
 /// A named pipe that is open.
 #[derive(Default)]
-pub(super) struct Fifo {
+pub(in crate::linux) struct Fifo {
     pub path: String,
     pub bytes: VecDeque<u8>,
     readers: Vec<Handle>,
@@ -30,11 +31,17 @@ impl Fifo {
     }
 }
 
+impl Files {
+    pub(in crate::linux) fn fifo(&self, inode: u64) -> &Fifo {
+        &self.fifos[&inode]
+    }
+}
+
 impl Os {
     /// A call that waits for the other side already counts as a reader or writer.
-    pub(super) fn open_fifo(&mut self, call: &mut Call, inode: u64, path: String, flags: i32) -> Reply {
+    pub(in crate::linux) fn open_fifo(&mut self, call: &mut Call, inode: u64, path: String, flags: i32) -> Reply {
         let access = flags & O_ACCMODE;
-        let has_reader = self.fifos.get(&inode).is_some_and(|fifo| !fifo.readers.is_empty());
+        let has_reader = self.files.fifos.get(&inode).is_some_and(|fifo| !fifo.readers.is_empty());
         if access == O_ACCMODE {
             return errno(libc::EINVAL);
         } else if access == O_WRONLY && flags & O_NONBLOCK != 0 && !has_reader {
@@ -42,7 +49,7 @@ impl Os {
         }
         let handle = self.descriptors.describe(Object::Fifo { inode }, flags);
         call.held = Some(handle);
-        let fifo = self.fifos.entry(inode).or_insert_with(|| Fifo { path, ..Fifo::default() });
+        let fifo = self.files.fifos.entry(inode).or_insert_with(|| Fifo { path, ..Fifo::default() });
         fifo.readers.extend((access != O_WRONLY).then_some(handle));
         fifo.writers.extend((access != O_RDONLY).then_some(handle));
         if fifo.readers.is_empty() || fifo.writers.is_empty() {
@@ -53,16 +60,16 @@ impl Os {
         self.finish_opening(handle)
     }
 
-    pub(super) fn finish_opening(&mut self, handle: Handle) -> Reply {
-        let is_unmatched = self.fifos.values().any(|fifo| fifo.unmatched.contains(&handle));
+    pub(in crate::linux) fn finish_opening(&mut self, handle: Handle) -> Reply {
+        let is_unmatched = self.files.fifos.values().any(|fifo| fifo.unmatched.contains(&handle));
         if is_unmatched && self.descriptors[handle].flags & O_NONBLOCK == 0 {
             return self.block(handle);
         }
         self.duplicate(handle, 0)
     }
 
-    pub(super) fn fifo_read(&mut self, handle: Handle, inode: u64, into: Sink<'_>, is_peek: bool) -> Reply {
-        let fifo = self.fifos.get_mut(&inode).expect("it is open");
+    pub(in crate::linux) fn fifo_read(&mut self, handle: Handle, inode: u64, into: Sink<'_>, is_peek: bool) -> Reply {
+        let fifo = self.files.fifos.get_mut(&inode).expect("it is open");
         if !fifo.readers.contains(&handle) {
             return errno(libc::EBADF);
         } else if fifo.bytes.is_empty() && !fifo.writers.is_empty() && into.len() > 0 {
@@ -80,8 +87,14 @@ impl Os {
         Ok(count)
     }
 
-    pub(super) fn fifo_write(&mut self, call: &mut Call, handle: Handle, inode: u64, from: Source<'_>) -> Reply {
-        let fifo = self.fifos.get_mut(&inode).expect("it is open");
+    pub(in crate::linux) fn fifo_write(
+        &mut self,
+        call: &mut Call,
+        handle: Handle,
+        inode: u64,
+        from: Source<'_>,
+    ) -> Reply {
+        let fifo = self.files.fifos.get_mut(&inode).expect("it is open");
         let count = (from.len() - call.progress).min(PIPE_BYTES - fifo.bytes.len());
         if !fifo.writers.contains(&handle) {
             return errno(libc::EBADF);
@@ -98,13 +111,13 @@ impl Os {
         if call.progress == from.len() || may_be_short { Ok(call.progress) } else { self.block(handle) }
     }
 
-    pub(super) fn fifo_close(&mut self, handle: Handle, inode: u64) {
-        let fifo = self.fifos.get_mut(&inode).expect("it is open");
+    pub(in crate::linux) fn fifo_close(&mut self, handle: Handle, inode: u64) {
+        let fifo = self.files.fifos.get_mut(&inode).expect("it is open");
         for handles in [&mut fifo.readers, &mut fifo.writers, &mut fifo.unmatched] {
             handles.retain(|other| *other != handle);
         }
         match (&fifo.readers[..], &fifo.writers[..]) {
-            ([], []) => _ = self.fifos.remove(&inode),
+            ([], []) => _ = self.files.fifos.remove(&inode),
             ([], left) | (left, []) => self.changed.extend(left),
             _ => {}
         }
