@@ -115,7 +115,7 @@ pub mod testing {
     #[doc(inline)]
     pub use oracles::optional as optional_oracles;
     #[doc(inline)]
-    pub use runner::scenario::LoadError;
+    pub use runner::LoadError;
     #[doc(inline)]
     pub use runner::test::Test;
     #[doc(inline)]

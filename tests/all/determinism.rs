@@ -13,8 +13,8 @@ use contract::cell::{Blueprint, blueprint};
 use contract::plan::{Core, Plan, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Context, Halt, NodeId, ProcessId, Time, inbox, message};
 use kernel::{FaultKind, FaultSpec, Settings, Span, World};
-use runner::run::Keep;
 use runner::{Registry, Scenario};
+use scenario::run::Keep;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -36,7 +36,7 @@ fn fingerprint(registry: &Registry, file: &str, seed: u64) -> String {
 /// Like [`fingerprint`], without the reruns in which `run` diagnoses a failure.
 fn fingerprint_of_one_run(registry: &Registry, file: &str, seed: u64) -> String {
     let scenario = Scenario::load(&root().join(file).to_string_lossy(), registry).expect("the scenario is sound");
-    let finished = runner::run::run(&scenario, registry, seed, Keep::LITTLE).expect("the plan can be built");
+    let finished = scenario.run(registry, seed, Keep::LITTLE).expect("the plan can be built");
     format!("{:016x}", finished.verdict.fingerprint.expect("every run has a fingerprint"))
 }
 
@@ -69,7 +69,7 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
             let fingerprint = FIRST_SEEDS
                 .fingerprint(&file, seed)
                 .or_else(|| Some(format!("{:016x}", known_verdict(&file, seed)?.fingerprint?)))
-                .unwrap_or_else(|| runner::run::memoizing(seed, || fingerprint_of_one_run(&registry, &file, seed)));
+                .unwrap_or_else(|| scenario::run::memoizing(seed, || fingerprint_of_one_run(&registry, &file, seed)));
             lines.push_str(&format!("{file} {seed} {fingerprint}\n"));
         }
     }
@@ -78,11 +78,10 @@ fn fingerprints_are_those_of_other_builds_and_machines() {
 
 /// Runs ten virtual seconds with frequent faults.
 fn stormy_run(plan: Arc<Plan>, faults: Vec<FaultSpec>, seed: u64) -> World {
-    let often = |spec: FaultSpec| FaultSpec {
-        every: Span::millis(200, 1_000),
-        lasts: Span::millis(200, 600),
-        chance_ppm: (4 * spec.chance_ppm).min(200_000),
-        ..spec
+    let often = |mut spec: FaultSpec| {
+        let fault = spec.fault_mut().expect("it is no action");
+        fault.chance_ppm = (4 * fault.chance_ppm).min(200_000);
+        FaultSpec { every: Span::millis(200, 1_000), lasts: Span::millis(200, 600), ..spec }
     };
     let faults = faults.into_iter().map(often).collect();
     let mut world = World::new(plan, &Settings { faults, ..Settings::default() }, seed);

@@ -11,9 +11,9 @@ use contract::plan::{Core, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Context, Duration, Halt, ProcessId, inbox, mark, message};
 use kernel::draw::{StreamFor, stream};
 use rand_core::Rng;
-use runner::run::{self, Keep};
-use runner::verdict::Verdict;
 use runner::{Exit, Registry, Scenario};
+use scenario::Verdict;
+use scenario::run::Keep;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -118,9 +118,8 @@ struct Outcome {
 fn verdicts(scenarios: &[Scenario], registry: &Registry, order: &[usize]) -> Vec<(usize, Outcome)> {
     let one = |&number: &usize| {
         let (which, seed) = (number % scenarios.len(), (number / scenarios.len()) as u64);
-        let drawn =
-            runner::draw::draw(&scenarios[which], seed, Keep::LITTLE.trace, false).expect("the plan can be built");
-        let mut finished = run::run_with_details(&scenarios[which], registry, &drawn);
+        let drawn = scenarios[which].draw(seed, Keep::LITTLE.trace, false).expect("the plan can be built");
+        let mut finished = scenarios[which].run_with_details(registry, &drawn);
         (number, Outcome { verdict: finished.verdict, details: finished.world.take_details().digest })
     };
     order.iter().map(one).collect()

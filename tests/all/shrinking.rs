@@ -4,10 +4,10 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
 use crate::isolation::known_verdict;
-use runner::run::{self, Keep};
-use runner::scenario::write::{Comments, write};
-use runner::verdict::Verdict;
-use runner::{Scenario, draw, liveness, shrink};
+use runner::Scenario;
+use scenario::run::Keep;
+use scenario::{Verdict, run};
+use search::shrink;
 use std::path::Path;
 
 /// Seeds of each scenario whose draws are compared. The first of them is also run; `STORMPROOF_RUNS` asks for more.
@@ -28,16 +28,16 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
         for nth in 0..=SEEDS.max(runs) {
             // Another test has run seed 0 already. The other seeds are spread over all 64 bits.
             let seed = if nth == 0 { 0 } else { (index << 20 | nth).wrapping_mul(0x9e37_79b9_7f4a_7c15) };
-            let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).unwrap();
-            let text = write(&shrink::explicit(&scenario, &drawn), &Comments::default());
+            let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).unwrap();
+            let text = shrink::explicit(&scenario, &drawn).text();
             let written = Scenario::parse(file, &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
-            let again = draw::draw(&written, written.seed.unwrap(), Keep::LITTLE.trace, false).unwrap();
+            let again = written.draw(written.seed.unwrap(), Keep::LITTLE.trace, false).unwrap();
             assert_eq!((&again.knobs, again.safety), (&drawn.knobs, drawn.safety), "{text}");
-            assert_eq!(liveness::draw(&written, &again), liveness::draw(&scenario, &drawn), "{text}");
+            assert_eq!(written.draw_checks(&again), scenario.draw_checks(&drawn), "{text}");
             if nth < runs {
                 let known = known_verdict(file, seed).cloned();
-                let before = known.unwrap_or_else(|| run::run_drawn(&scenario, &registry, &drawn).verdict);
-                let after = run::memoizing(seed, || run::run_drawn(&written, &registry, &again)).verdict;
+                let before = known.unwrap_or_else(|| scenario.run_drawn(&registry, &drawn).verdict);
+                let after = run::memoizing(seed, || written.run_drawn(&registry, &again)).verdict;
                 assert_eq!(Verdict { hash: before.hash, ..after }, before, "{text}");
                 failures += u32::from(before.failed());
             }
@@ -57,13 +57,13 @@ fn each_baseline_fails_by_its_oracle_and_passes_without_its_defect() {
         seen += 1;
         let scenario = Scenario::parse(path.to_str().unwrap(), &text, &registry).unwrap();
         let seed = scenario.seed.unwrap();
-        let (size, verdict) = shrink::measure(&scenario, &registry, seed).unwrap();
+        let verdict = scenario.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         assert_eq!(verdict.oracle.as_deref(), Some(defect.oracle), "{}: {:?}", defect.id, verdict.signature);
-        assert!(size.events < 100, "{} is small: {size:?}", defect.id);
+        assert!(verdict.events < 100, "{} is small: {} events", defect.id, verdict.events);
         let lines: Vec<&str> =
             text.lines().filter(|line| !line.starts_with("defect") && !line.starts_with("caught_by")).collect();
         let control = Scenario::parse(path.to_str().unwrap(), &lines.join("\n"), &registry).unwrap();
-        let (_, verdict) = shrink::measure(&control, &registry, seed).unwrap();
+        let verdict = control.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         assert!(!verdict.failed(), "{} fails without its defect: {:?}", defect.id, verdict.signature);
     }
     assert!(seen >= 5, "the folder of reproductions was not found");

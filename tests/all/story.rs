@@ -6,13 +6,13 @@
 use component::oracle::Violation;
 use component::{Ask, Call, Client, Ctx, Driver, Judge, Service, To, judge};
 use contract::{Duration, Halt, Observed};
+use explain::{Report, Story};
 use journal::Log;
 use oracles::convergence::Convergence;
-use runner::draw::draw;
-use runner::explain::{Report, Story};
-use runner::run::{self, Keep};
-use runner::shrink::{self, Options, Shrunk};
 use runner::{Registry, Scenario};
+use scenario::run::Keep;
+use search::shrink;
+use search::shrink::{Options, Shrunk};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -193,7 +193,7 @@ fn a_stall_shows_the_timer_that_did_nothing_for_the_awaited_key() {
     let registry = Registry::of(delaying::roles(), [judge::<AwaitsSeven>()]);
     let text = adding(&[1, 2, 7, 3, 4, 5, 6], "").replace("knobs.counter.is_wrong = true", "");
     let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
-    let drawn = draw(&scenario, 1, Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(1, Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(&scenario, &registry, &drawn);
     let screen = Story::new(&report, &scenario, &registry, &drawn).screen(&report);
     let idle = screen.iter().position(|line| line.contains("wakes for timer Reply { key: 7 }"));
@@ -257,7 +257,7 @@ fn with_lookalike() -> (Scenario, Registry) {
 #[test]
 fn a_view_has_the_open_requests_apart_from_the_state() {
     let (scenario, registry) = with_lookalike();
-    let mut engine = run::checked(&scenario, &registry, &draw(&scenario, 1, 1, false).unwrap());
+    let mut engine = scenario.checked_engine(&registry, &scenario.draw(1, 1, false).unwrap());
     engine.run_to(contract::Time(500_000_000));
     let adder = kernel::internal::cell(engine.world(), contract::ProcessId(1)).unwrap();
     let view = adder.view(contract::internal::Style::Pretty);
@@ -266,7 +266,7 @@ fn a_view_has_the_open_requests_apart_from_the_state() {
 
 fn story_of_the_lookalike() -> String {
     let (scenario, registry) = with_lookalike();
-    let drawn = draw(&scenario, 1, Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(1, Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(&scenario, &registry, &drawn);
     Story::new(&report, &scenario, &registry, &drawn).lines(&report).join("\n")
 }
@@ -310,7 +310,7 @@ fn shrunk() -> Shrunk {
 }
 
 fn told(scenario: &Scenario) -> (Report, Story) {
-    let drawn = draw(scenario, scenario.seed.unwrap_or(1), Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(scenario.seed.unwrap_or(1), Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(scenario, &registry(), &drawn);
     let story = Story::new(&report, scenario, &registry(), &drawn);
     (report, story)
@@ -329,20 +329,20 @@ fn requests_are_removed_from_the_middle_and_the_rest_is_listed_in_words() {
     assert_eq!(comments, ["Add { key: 3 }", "Add { key: 7 }", "Add { key: 3 }"], "{}", shrunk.text);
     assert!(shrunk.minimal && shrunk.before.operations > 10 && shrunk.after.events < shrunk.before.events);
     let fixed = parse(&shrunk.text.replace("is_wrong = true", "is_wrong = false"));
-    assert!(!run::run(&fixed, &registry(), 1, Keep::LITTLE).unwrap().verdict.failed());
+    assert!(!fixed.run(&registry(), 1, Keep::LITTLE).unwrap().verdict.failed());
 }
 
 #[test]
 fn the_recorded_steps_give_the_same_run() {
     let scenario = parse(&text("", "[[fault]]\nkind = \"loss\"").replace("= true", "= false"));
     for seed in 0..20 {
-        let mut engine = run::checked(&scenario, &registry(), &draw(&scenario, seed, 1, false).unwrap());
+        let mut engine = scenario.checked_engine(&registry(), &scenario.draw(seed, 1, false).unwrap());
         engine.world_mut().record_steps();
         engine.run_out();
         let mut listed = scenario.clone();
         listed.set_steps(Some(engine.world().taken_steps()));
         assert_eq!(listed.steps().unwrap().len(), 200);
-        let fingerprint = |it| run::run(it, &registry(), seed, Keep::LITTLE).unwrap().verdict.fingerprint;
+        let fingerprint = |it: &Scenario| it.run(&registry(), seed, Keep::LITTLE).unwrap().verdict.fingerprint;
         assert_eq!([fingerprint(&listed), fingerprint(&scenario)], [Some(engine.world().fingerprint()); 2], "{seed}");
     }
 }
@@ -416,7 +416,7 @@ fn a_sound_build_names_the_first_event_that_differs() {
     let (report, mut story) = told(&parse(&file));
     let against = |text: &str| {
         let scenario = parse(text);
-        story.transcript(&report).divergence(&scenario, &registry(), &draw(&scenario, 1, 1, false).unwrap())
+        story.transcript(&report).divergence(&scenario, &registry(), &scenario.draw(1, 1, false).unwrap())
     };
     assert_eq!(against(&file), None);
     let divergence = against(&file.replace("= true", "= false")).unwrap();

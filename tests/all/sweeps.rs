@@ -16,14 +16,14 @@ pub static FIRST_SEEDS: LazyLock<Sweep> = LazyLock::new(|| Sweep::of(&files("sce
 
 /// A sweep in which no run failed.
 pub struct Sweep {
-    pub results: Vec<RunResult>,
+    pub results: Vec<Verdict>,
     /// What each scenario lacks in order to pass, such as a fault that never fired.
     complaints: BTreeMap<String, Vec<Value>>,
 }
 
 /// A line of `results.jsonl`.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
-pub struct RunResult {
+pub struct Verdict {
     pub seed: u64,
     scenario: String,
     fingerprint: String,
@@ -51,7 +51,7 @@ impl Sweep {
             complaints.insert(swept["scenario"].as_str().expect("a path").to_owned(), why);
         }
         assert_eq!(complaints.len(), files.len());
-        let parse = |line: &str| RunResult { line: line.to_owned(), ..serde_json::from_str(line).expect("a result") };
+        let parse = |line: &str| Verdict { line: line.to_owned(), ..serde_json::from_str(line).expect("a result") };
         Sweep { results: results.lines().map(parse).collect(), complaints }
     }
 

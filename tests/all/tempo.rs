@@ -9,11 +9,10 @@ use contract::time::nanos;
 use contract::{Duration, Halt, limit, mark};
 use kernel::Span;
 use oracles::convergence::Convergence;
-use runner::draw::{Drawn, draw};
-use runner::run::{self, Keep};
-use runner::scenario::write::{Comments, write};
-use runner::verdict::Verdict;
-use runner::{Console, Exit, Registry, Scenario, shrink};
+use runner::{Console, Exit, Registry, Scenario};
+use scenario::run::Keep;
+use scenario::{Drawn, Verdict, run};
+use search::shrink;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -112,11 +111,11 @@ fn error(head: &str, rest: &str) -> String {
 }
 
 fn drawn(scenario: &Scenario) -> Vec<Drawn> {
-    (0..400).map(|seed| draw(scenario, seed, 16, false).unwrap()).collect()
+    (0..400).map(|seed| scenario.draw(seed, 16, false).unwrap()).collect()
 }
 
 fn verdict(scenario: &Scenario, seed: u64) -> Verdict {
-    run::run(scenario, &registry(), seed, Keep::LITTLE).unwrap().verdict
+    scenario.run(&registry(), seed, Keep::LITTLE).unwrap().verdict
 }
 
 /// What a sweep of 200 seeds prints, and its JSON object for the scenario.
@@ -179,10 +178,10 @@ fn what_the_file_fixes_stays_fixed() {
     for drawn in drawn(&scenario) {
         let [loss, partition, clog] = &drawn.settings.faults[..] else { panic!("three faults") };
         assert_eq!((loss.every, loss.lasts), (Span::millis(3_000, 3_000), Span::millis(40_000, 40_000)));
-        assert!(loss.peers == scenario.faults[0].peers && loss.limit <= 2);
+        assert!(loss.fault().unwrap().peers == scenario.faults[0].others() && loss.limit <= 2);
         assert!(partition.every.least == Duration::from_secs(2) && partition.every.most <= Duration::from_secs(8));
-        assert!(clog.every == Span::millis(1_000, 9_000) && clog.peers.is_empty());
-        assert!(drawn.settings.faults.iter().all(|fault| fault.operations().is_none()));
+        assert!(clog.every == Span::millis(1_000, 9_000) && clog.fault().unwrap().peers.is_empty());
+        assert!(drawn.settings.faults.iter().all(|spec| spec.fault().unwrap().operations.is_none()));
         ends.insert(partition.every.most);
     }
     assert_eq!(ends.len(), 4, "each tempo takes its own part of the range");
@@ -210,7 +209,8 @@ fn many_faults_are_brief_ones() {
 #[test]
 fn a_network_fault_parts_its_target_from_each_role_in_some_seeds() {
     let scenario = scenario("nodes = { echo = 2, idle = 1 }", "[[fault]]\nkind = \"partition\"\n");
-    let peers = |drawn: &Drawn| drawn.settings.faults[0].peers.iter().map(|node| node.0).collect::<Vec<_>>();
+    let peers =
+        |drawn: &Drawn| drawn.settings.faults[0].fault().unwrap().peers.iter().map(|node| node.0).collect::<Vec<_>>();
     let all: BTreeSet<Vec<u32>> = drawn(&scenario).iter().map(peers).collect();
     assert_eq!(all, BTreeSet::from([vec![], vec![0, 1], vec![2], vec![3]]));
 }
@@ -231,7 +231,7 @@ fn seeds_draw_nodes_and_requests_from_their_ranges() {
     assert_eq!(sizes, BTreeSet::from([3, 4, 5]));
     let requests: BTreeSet<u64> = (0..60).map(|seed| verdict(&scenario, seed).coverage["history.invoke"]).collect();
     assert!(requests.len() > 10 && requests.iter().all(|count| (5..=40).contains(count)), "{requests:?}");
-    let written = write(&scenario, &Comments::default());
+    let written = scenario.text();
     assert!(written.contains("echo = \"1..3\"") && written.contains("requests = \"5..40\""), "{written}");
 }
 
@@ -252,7 +252,7 @@ fn the_written_out_draws_of_a_seed_give_the_same_run() {
     let budget = "[budget]\ndamage = { echo = 1 }\nafter_bootstrap = true";
     let scenario = scenario(head, &format!("{CRASH}{faults}{budget}"));
     for drawn in drawn(&scenario).iter().take(100) {
-        let text = write(&shrink::explicit(&scenario, drawn), &Comments::default());
+        let text = shrink::explicit(&scenario, drawn).text();
         let again = Scenario::parse("a.toml", &text, &registry()).unwrap_or_else(|it| panic!("{}", it.render(false)));
         assert_eq!(verdict(&again, drawn.seed).fingerprint, verdict(&scenario, drawn.seed).fingerprint, "{text}");
     }

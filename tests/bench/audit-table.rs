@@ -9,8 +9,6 @@
 use atproto::fact::Fact;
 use component::Facts;
 use runner::Scenario;
-use runner::draw::draw;
-use runner::engine::Engine;
 use std::collections::{BTreeMap, BTreeSet};
 
 const SCENARIO: &str = "scenarios/fast/atproto_main.toml";
@@ -42,8 +40,8 @@ fn main() -> Result<(), String> {
     for faults in ["with", "without"] {
         let mut table = Table::default();
         for seed in first..first + runs {
-            let drawn = draw(&scenario, seed, 0, false).map_err(|error| format!("{error:?}"))?;
-            let run = Engine::new(&scenario, &drawn, &registry).recording().run();
+            let drawn = scenario.draw(seed, 0, false).map_err(|error| format!("{error:?}"))?;
+            let run = scenario.engine(&drawn, &registry).recording().run();
             table.add(run.history.iter().filter_map(|seen| Fact::read(&seen.mark)?.ok()));
         }
         println!("\n{runs} runs of {SCENARIO} {faults} faults, from seed {first}");

@@ -4,9 +4,10 @@
 //! Arguments, all optional: the first seed (0), the seconds for each search (3), and the ids of some defects.
 
 use anyhow::{anyhow, bail, ensure};
-use runner::run::{self, Keep};
-use runner::shrink::{self, Options, Shrunk};
 use runner::{DefectInfo, Registry, Scenario};
+use scenario::run::Keep;
+use search::shrink;
+use search::shrink::{Options, Shrunk};
 use std::error::Error;
 use std::time::Duration;
 
@@ -49,7 +50,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Prints a line for each of the defect's first failing seeds, and returns the files that are right.
 fn reproduce(defect: &DefectInfo, registry: &Registry, first: u64, options: &Options) -> Result<Vec<Shrunk>, String> {
     let scenario = Scenario::load(defect.scenario, registry).map_err(|error| format!("{error:?}"))?;
-    let fails = |seed: &u64| run::run(&scenario, registry, *seed, Keep::LITTLE).is_ok_and(|it| it.verdict.failed());
+    let fails = |seed: &u64| scenario.run(registry, *seed, Keep::LITTLE).is_ok_and(|it| it.verdict.failed());
     let mut right = Vec::new();
     for seed in (first..first + SEEDS).filter(fails).take(WANTED) {
         print!("{} seed {seed}: ", defect.id);
@@ -79,11 +80,13 @@ fn reproduce(defect: &DefectInfo, registry: &Registry, first: u64, options: &Opt
 fn check(origin: &Scenario, shrunk: &Shrunk, registry: &Registry) -> anyhow::Result<()> {
     let mut small =
         Scenario::parse("small.toml", &shrunk.text, registry).map_err(|errors| anyhow!(errors.render(false)))?;
-    if let Some(fault) = small.faults.iter().find(|fault| origin.faults.iter().all(|asked| asked.kind != fault.kind)) {
-        bail!("the scenario does not ask for {}", fault.kind.name());
+    if let Some(fault) =
+        small.faults.iter().find(|fault| origin.faults.iter().all(|asked| asked.name() != fault.name()))
+    {
+        bail!("the scenario does not ask for {}", fault.name());
     }
     let signature = |scenario: &Scenario| {
-        let finished = run::run(scenario, registry, scenario.seed.unwrap_or_default(), Keep::LITTLE);
+        let finished = scenario.run(registry, scenario.seed.unwrap_or_default(), Keep::LITTLE);
         finished.map(|it| it.verdict.signature).map_err(|error| anyhow!("{error}"))
     };
     ensure!(signature(&small)?.as_ref() == Some(&shrunk.signature), "it does not show the failure");

@@ -10,7 +10,7 @@ fn every_fault_that_real_machines_support_is_planned() {
     let scenario = runner::Scenario::load(&path.display().to_string(), &scenarios::registry()).unwrap();
     let mut planned = BTreeSet::new();
     for seed in 0..2 {
-        let schedule = stormproof::real::faults::plan(&runner::draw::draw(&scenario, seed, 0, false).unwrap());
+        let schedule = stormproof::real::faults::plan(&scenario.draw(seed, 0, false).unwrap());
         assert!(
             schedule.skipped.iter().all(|skipped| drive::SUPPORTED.iter().all(|kind| !skipped.0.starts_with(kind)))
         );

@@ -12,7 +12,8 @@ use contract::calls::Retry;
 use contract::{Blob, Disk, Duration, Wall, codec};
 use host::storage::DirStorage;
 use journal::Log;
-use runner::sweep::reach::{self, Share};
+use search::sweep::reach;
+use search::sweep::reach::Share;
 use serde::de::DeserializeOwned;
 use std::fs;
 

@@ -9,7 +9,6 @@
 #![cfg(all(feature = "real", feature = "planted"))]
 
 mod actors;
-mod adapters;
 mod files;
 mod formats;
 mod http;

@@ -2,8 +2,8 @@
 
 use super::sandbox::Sandbox;
 use super::{FIXTURES, FOURTH, THIRD, check, transcript};
-use runner::run::{self, Keep};
 use runner::{Registry, Scenario};
+use scenario::run::Keep;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::process::Command;
@@ -47,6 +47,6 @@ fn registry() -> Registry {
 fn a_shrunk_file_of_a_hosted_function_replays() {
     let registry = registry();
     let scenario = Scenario::load(&format!("{FIXTURES}/{THIRD}/hosted/unsynced.toml"), &registry).unwrap();
-    let verdict = run::run(&scenario, &registry, scenario.saved_seed().unwrap(), Keep::of(false)).unwrap().verdict;
+    let verdict = scenario.run(&registry, scenario.saved_seed().unwrap(), Keep::of(false)).unwrap().verdict;
     assert_eq!(verdict.signature, scenario.expect.signature);
 }

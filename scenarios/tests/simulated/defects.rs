@@ -7,8 +7,8 @@
 #![cfg(feature = "planted")]
 
 use crate::program::{root, run};
-use runner::run::Keep;
 use runner::{DefectInfo, Registry, Scenario};
+use scenario::run::Keep;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ fn every_planted_defect_is_caught_by_its_oracle() {
 
 fn is_caught(defect: &DefectInfo, seed: u64, registry: &Registry) -> bool {
     let scenario = Scenario::load(root().join(defect.scenario).to_str().unwrap(), registry).unwrap();
-    let verdict = runner::run::run(&scenario, registry, seed, Keep::LITTLE).unwrap().verdict;
+    let verdict = scenario.run(registry, seed, Keep::LITTLE).unwrap().verdict;
     verdict.failed() && verdict.oracle.as_deref() == Some(defect.oracle)
 }
 

@@ -11,7 +11,7 @@ use dss::testing::crash_points::StoreFiles;
 use edge::testing::crash_points::{BacklogFiles, BufferFiles, LedgerFiles};
 use journal::crash_points::LogFiles;
 use kernel::Profile;
-use runner::exhaust::{Options, Report, explore};
+use scenario::exhaust::{Options, Report, explore};
 use workspace::testing::crash_points as shared;
 
 /// Above the default, because a torn append whose repair is itself interrupted leads to many states.
@@ -22,7 +22,8 @@ fn run<P: FileProtocol>(protocol: &P, profile: Profile, length: usize) -> Report
 }
 
 fn assert_right<P: FileProtocol>(protocol: &P) {
-    for (word, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let word = profile.name();
         // The command tries three operations. Two keep this test quick.
         let report = run(protocol, profile, 2);
         assert_eq!(report.failure, None, "{word}");
@@ -55,7 +56,8 @@ fn the_buffers_files_are_right_under_every_profile() {
 
 #[test]
 fn the_backlogs_files_are_right_under_every_profile() {
-    for (word, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let word = profile.name();
         // It takes three operations to remove a file of the backlog.
         let report = run(&BacklogFiles::default(), profile, 3);
         assert_eq!((report.failure, report.counts.omitted), (None, 0), "{word}");

@@ -1,8 +1,9 @@
 //! `explain` names a wrong value by repairing it, and a missing call among recent changes. Tracees start this program again.
 
-use runner::explain::{Report, Tracee, story, twin};
-use runner::run::{self, Keep};
-use runner::{Scenario, draw};
+use explain::locate::tracee;
+use explain::{Report, Tracee, story};
+use runner::Scenario;
+use scenario::run::Keep;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::hint::black_box;
@@ -177,12 +178,12 @@ fn check<D: Registered>(changes: &[Range<u32>], comment: &str, why: &str) {
                 [expect]\noracles = ['gapless', 'convergence']";
     let registry = D::registry();
     let scenario = Scenario::parse("test.toml", text, &registry).unwrap_or_else(|error| panic!("{error}"));
-    let drawn = |seed| draw::draw(&scenario, seed, Keep::ALL.trace, true).unwrap();
-    if twin::is_asked() {
-        twin::be(&scenario, &registry, &drawn(std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
+    let drawn = |seed| scenario.draw(seed, Keep::ALL.trace, true).unwrap();
+    if tracee::is_asked() {
+        tracee::act(&scenario, &registry, &drawn(std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
         std::process::exit(0);
     }
-    let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let fails = |seed: &u64| scenario.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
     let seed = (0..100).find(fails).expect("the bug is found");
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulated/slips.rs").canonicalize().unwrap();
     let tracee = Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed.to_string())).unwrap();

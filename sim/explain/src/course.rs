@@ -6,10 +6,9 @@
 
 use crate::nearest::quiet;
 use contract::Time;
-use scenario::Registry;
 use scenario::engine::{End, Engine, Phase};
-use scenario::internal::{Model, RunSetup};
 use scenario::liveness::Check;
+use scenario::{Drawn, Registry, Scenario};
 
 /// How many events are kept after a stall has set in, to show what repeats.
 const TAIL: u64 = 500;
@@ -26,14 +25,14 @@ pub(crate) struct Course {
 
 impl Course {
     /// Covers every event.
-    pub fn whole(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Course {
+    pub fn whole(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
         let mut end = scenario.checked_engine(registry, &quiet(drawn));
         end.run_out();
         Course { last: end.world().events(), end }
     }
 
     /// Covers a stall only until shortly after its onset: when the first oracle begins to wait for what the verdict names.
-    pub fn abridged(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Course {
+    pub fn abridged(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
         let whole = Course::whole(scenario, registry, drawn);
         let is_stall = *whole.end.phase() == Phase::Over(End::NotConverged);
         let Some(healed) = whole.end.healed().filter(|_| is_stall).map(|world| world.events()) else { return whole };
@@ -49,9 +48,9 @@ impl Course {
 
     /// Covers the events up to `last` of the run, or of the healed copy that is made at `copied_at`.
     pub fn until(
-        scenario: &Model,
+        scenario: &Scenario,
         registry: &Registry,
-        drawn: &RunSetup,
+        drawn: &Drawn,
         copied_at: Option<Time>,
         last: u64,
     ) -> Course {

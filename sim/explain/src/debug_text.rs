@@ -13,7 +13,6 @@ pub(crate) const DEPTH_MAX: usize = 24;
 pub const PRETTY_DEPTH_MAX: usize = 128;
 
 /// A struct, tuple, list, set or map.
-/// Internal.
 pub struct Compound<'t> {
     /// The name of the type or variant; empty for a collection or a plain tuple.
     pub name: &'t str,
@@ -21,7 +20,6 @@ pub struct Compound<'t> {
     pub items: Vec<&'t str>,
 }
 
-/// Internal.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Bracket {
     Round,

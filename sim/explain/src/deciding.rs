@@ -12,9 +12,8 @@ use crate::significance::Share;
 use contract::Time;
 use kernel::What;
 use scenario::engine::{End, Engine, Phase};
-use scenario::internal::{Model, RunSetup};
 use scenario::liveness::Check;
-use scenario::{Registry, parallel};
+use scenario::{Scenario, parallel};
 use std::mem::{Discriminant, discriminant};
 
 /// Events that all forks together should handle. After a tenth of them, only the deciding event is narrowed down.
@@ -126,14 +125,8 @@ impl Prober<'_> {
 }
 
 impl Curve {
-    /// Measures it for a run that fails; `None` if its forks take far too long.
-    pub(crate) fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Option<Curve> {
-        let start = scenario.checked_engine(registry, &crate::nearest::quiet(drawn));
-        Curve::along(scenario, &Course::abridged(scenario, registry, drawn), &start, drawn.seed)
-    }
-
-    /// The same for a known course. `start` is the run before its first event.
-    pub(crate) fn along(scenario: &Model, course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
+    /// Measures it for a run that fails; `None` if its forks take far too long. `start` is the run before its first event.
+    pub(crate) fn along(scenario: &Scenario, course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
         let end = &course.end;
         let all = course.end.world().events();
         let safety_end = end.healed_at().unwrap_or(end.world().now());

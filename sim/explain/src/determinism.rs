@@ -3,25 +3,20 @@
 //! Two of the runs are drawn separately. The third is copied from the first at intervals and must behave the same,
 //! because forks, stepping back and liveness checks rely on copies.
 
-pub use crate::compat::difference;
-
 use crate::{difference, record};
 use contract::Time;
 use contract::plan::{Plan, PlanError};
 use kernel::{Details, TraceLine, World};
-use scenario::Registry;
 use scenario::engine::{Engine, Phase};
-use scenario::internal::Model;
 use scenario::places::Symbols;
 use scenario::run::Keep;
 use scenario::units::counted;
 use scenario::verdict::hex;
+use scenario::{Registry, Scenario};
 
 /// Describes the first difference between two runs of one seed, one sentence per line; `None` if there is none.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn rerun_difference(scenario: &Model, registry: &Registry, seed: u64) -> Result<Option<Vec<String>>, PlanError> {
+pub fn rerun_difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Option<Vec<String>>, PlanError> {
     // No event texts: copying them would get slower as the run grows. Digests already tell payloads apart.
     let keep = Keep { trace: 64, narrate: false };
     let start = || Ok(scenario.checked_engine(registry, &scenario.draw(seed, keep.trace, keep.narrate)?));
@@ -86,7 +81,7 @@ const OUTSIDE: &str = "the real time, a static or thread-local variable, random 
                        HashMap or HashSet";
 
 /// Records two more runs, and says where in the code they part, and what the usual reasons for that are.
-fn reasons(scenario: &Model, registry: &Registry, seed: u64) -> Result<Vec<String>, PlanError> {
+fn reasons(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Vec<String>, PlanError> {
     let drawn = scenario.draw(seed, Keep::ALL.trace, true)?;
     let one = record::with_notes(scenario, registry, &drawn);
     let other = record::with_notes(scenario, registry, &drawn);

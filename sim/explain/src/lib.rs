@@ -11,7 +11,6 @@
 
 pub mod causes;
 pub mod changes;
-mod compat;
 mod course;
 pub mod debug;
 #[doc(hidden)]
@@ -38,8 +37,6 @@ mod touched;
 mod wire;
 
 pub use causes::{Near, Slice};
-#[doc(hidden)]
-pub use compat::{spectrum, spots, suspects, twin};
 pub use locate::Spot;
 pub use locate::tracee::{Tracee, Twin};
 pub use model::Run;

@@ -6,9 +6,8 @@ use contract::Protocol;
 use contract::plan::{Plan, ProcessPlan};
 use contract::timer::Alarm;
 use kernel::{FaultKind, What};
-use scenario::Exit;
 use scenario::file::procedure::Procedure;
-use scenario::verdict::Verdict;
+use scenario::{Exit, Verdict};
 
 /// The tag of a hosted program's timer. It has only one, for all of its sleeps and timeouts.
 pub(crate) const WAKE_UP: u32 = Alarm::NEXT_JOB - 1;

@@ -1,16 +1,13 @@
 //! Finds the nearest run that passes. It first tries the same seed with single faults removed, then without one kind of
 //! fault, then without any, and finally other seeds.
 
-pub use crate::compat::{Nearest, find};
-
 use crate::causes::Slice;
 use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
-use scenario::Registry;
 use scenario::engine::Engine;
-use scenario::internal::{Model, RunSetup};
 use scenario::run::Keep;
+use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -52,28 +49,26 @@ pub enum Change {
 }
 
 /// A passing run and how to reproduce it.
-pub(crate) struct NearestRun {
+pub(crate) struct Nearest {
     /// The input that produces it.
-    pub drawn: RunSetup,
+    pub drawn: Drawn,
     /// How that differs from the failing run's input.
     pub change: Change,
     /// A description that completes "the nearest passing run is ...".
     pub words: String,
     /// The run when it is over.
     pub end: Engine,
-    /// How many runs were tried.
-    pub tried: u64,
 }
 
 /// Searches for the nearest passing run and calls `tick` for each try. If there is none, the error says why.
 pub(crate) fn search(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
+    drawn: &Drawn,
     run: &Run,
     slice: &Slice,
     mut tick: impl FnMut(u64),
-) -> Result<NearestRun, String> {
+) -> Result<Nearest, String> {
     let mut tried = 0;
     let mut events = 0;
     let mut failures: BTreeMap<String, u64> = BTreeMap::new();
@@ -99,7 +94,7 @@ pub(crate) fn search(
             if matches!(change, Change::Seed(_)) && !failures.is_empty() {
                 words += &format!(" ({})", most(&failures, run));
             }
-            return Ok(NearestRun { drawn: changed, change, words, end, tried });
+            return Ok(Nearest { drawn: changed, change, words, end });
         }
         *failures.entry(verdict.signature.clone().unwrap_or_default()).or_default() += 1;
     }
@@ -122,7 +117,7 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
 }
 
 /// The same run, for when only its verdict is needed.
-pub(crate) fn quiet(drawn: &RunSetup) -> RunSetup {
+pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
     let mut quiet = drawn.clone();
     quiet.settings.trace_capacity = Keep::LITTLE.trace;
     quiet.settings.narrate = false;
@@ -130,7 +125,7 @@ pub(crate) fn quiet(drawn: &RunSetup) -> RunSetup {
 }
 
 /// What to try: the smallest change first; among equals, those in the causal cone first, then the latest.
-fn candidates(drawn: &RunSetup, run: &Run, slice: &Slice) -> Vec<Change> {
+fn candidates(drawn: &Drawn, run: &Run, slice: &Slice) -> Vec<Change> {
     let mut found = messages(run, slice);
     let mut windows: Vec<_> = run.windows.iter().collect();
     windows.sort_by_key(|window| std::cmp::Reverse((slice.holds(window.event), window.from)));
@@ -164,9 +159,9 @@ fn messages(run: &Run, slice: &Slice) -> Vec<Change> {
 }
 
 /// The input of the changed run; `None` if no plan can be built for the other seed.
-fn apply(scenario: &Model, drawn: &RunSetup, run: &Run, change: &Change) -> Option<RunSetup> {
+fn apply(scenario: &Scenario, drawn: &Drawn, run: &Run, change: &Change) -> Option<Drawn> {
     let mut changed = drawn.clone();
-    let faults = &mut changed.slots;
+    let faults = &mut changed.settings.faults;
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().filter(|event| event.met.iter().any(|it| run.windows[*it].slot == *slot));
@@ -190,8 +185,8 @@ fn apply(scenario: &Model, drawn: &RunSetup, run: &Run, change: &Change) -> Opti
     Some(changed)
 }
 
-fn words(change: &Change, drawn: &RunSetup, run: &Run) -> String {
-    let kind = |slot: &usize| drawn.slots[*slot].name();
+fn words(change: &Change, drawn: &Drawn, run: &Run) -> String {
+    let kind = |slot: &usize| drawn.settings.faults[*slot].name();
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().find(|it| it.message.as_ref().is_some_and(|it| it.identity == *identity));

@@ -36,7 +36,7 @@ pub fn html(report: &Report) -> String {
 /// Renders the page with a story on its first screen.
 pub fn html_with_story(report: &Report, story: &Story) -> String {
     let mut data = data(report);
-    data["replay"] = story.result(report).replay().into();
+    data["replay"] = report.failing.verdict.replay().into();
     data["story"] = story.page_data(report);
     data["blame"] = json!(story.blame().map(|blame| json!({ "label": blame.label(), "culprit": blame.culprit() })));
     render(report, &data)

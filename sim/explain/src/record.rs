@@ -1,17 +1,13 @@
 //! Repeats a run with notes and builds its model for a report.
 
-pub use crate::compat::record;
-
 use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
 use crate::{changes, nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
-use kernel::internal::Slot;
-use kernel::{Happening, Note, What, World};
-use scenario::internal::{Model, RunSetup};
-use scenario::{Registry, legible};
+use kernel::{FaultKind, FaultSpec, Happening, Note, What, World};
+use scenario::{Drawn, Registry, Scenario, legible};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
@@ -20,12 +16,12 @@ pub const EVENTS_MAX: usize = 100_000;
 pub(crate) const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.
-pub(crate) fn with_notes(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Run {
+pub(crate) fn with_notes(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     along(&Course::whole(scenario, registry, drawn), scenario, registry, drawn)
 }
 
 /// Records the events of a course.
-pub(crate) fn along(course: &Course, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Run {
+pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let quiet = nearest::quiet(drawn);
     let mut drawn = drawn.clone();
     drawn.settings.trace_capacity = EVENTS_MAX;
@@ -43,7 +39,7 @@ pub(crate) fn along(course: &Course, scenario: &Model, registry: &Registry, draw
     let verdict = scenario.finish(drawn.seed, course.end.clone().run()).verdict;
     let world = engine.world();
     let plan = world.plan();
-    let mut taken = Taken { run: empty(verdict.into(), plan, healed, world.now()), kinds: BTreeMap::new() };
+    let mut taken = Taken { run: empty(verdict, plan, healed, world.now()), kinds: BTreeMap::new() };
     for happening in world.happenings() {
         taken.event(&happening);
     }
@@ -62,7 +58,7 @@ pub(crate) fn along(course: &Course, scenario: &Model, registry: &Registry, draw
     run
 }
 
-fn empty(verdict: scenario::verdict::Verdict, plan: &Plan, healed: Option<u64>, end: Time) -> Run {
+fn empty(verdict: scenario::Verdict, plan: &Plan, healed: Option<u64>, end: Time) -> Run {
     let process = |it: &ProcessPlan| {
         let node = it.node.0 as usize;
         Process { name: it.name.clone(), node, client: plan.nodes[node].kind == RoleKind::Workload }
@@ -158,7 +154,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Pairs the beginning of each fault with its end.
-fn windows(run: &mut Run, drawn: &RunSetup, world: &World, core: &BTreeSet<NodeId>) {
+fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>) {
     let limit = run.healed.unwrap_or(run.end);
     let mut open: BTreeMap<u32, usize> = BTreeMap::new();
     for (at, happening) in world.happenings().enumerate() {
@@ -178,14 +174,14 @@ fn windows(run: &mut Run, drawn: &RunSetup, world: &World, core: &BTreeSet<NodeI
             }
             continue;
         }
-        let spec = &drawn.slots[slot as usize];
+        let spec = &drawn.settings.faults[slot as usize];
         run.events[at].text.extend(spec.detail());
         let affected = happening.notes.iter().find_map(|note| match note {
             Note::Struck(nodes) => Some(nodes.iter().map(|node| node.0 as usize).collect()),
             _ => None,
         });
         let nodes = affected.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
-        let kind = spec.released_kind();
+        let kind = spec.fault().map_or(FaultKind::ProcessCrash, |fault| fault.kind);
         let from = happening.at.0;
         let to = limit.max(happening.at.0);
         open.insert(slot, run.windows.len());
@@ -198,12 +194,12 @@ fn windows(run: &mut Run, drawn: &RunSetup, world: &World, core: &BTreeSet<NodeI
             run.windows[window].to = run.end;
         }
     }
-    number(&mut run.windows, &drawn.slots);
+    number(&mut run.windows, &drawn.settings.faults);
 }
 
 /// Numbers the windows for display: by occurrence within their slot, or across slots if several have the same kind of
 /// fault.
-fn number(windows: &mut [Window], faults: &[Slot]) {
+fn number(windows: &mut [Window], faults: &[FaultSpec]) {
     let name = |window: &Window| faults[window.slot].name();
     let mut slots: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
     for window in windows.iter() {

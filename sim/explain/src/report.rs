@@ -14,8 +14,8 @@ use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
 use scenario::engine::Engine;
-use scenario::internal::{Blame, DiskNeeds, Model, RunResult, RunSetup};
-use scenario::{Exit, Registry};
+use scenario::internal::{Blame, DiskNeeds};
+use scenario::{Drawn, Exit, Registry, Scenario};
 
 /// An explained run.
 pub struct Report {
@@ -57,10 +57,8 @@ pub struct Passing {
 
 impl Report {
     /// Runs `drawn` and, if it fails, searches for the nearest run that passes. Calls `tick` for each try.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of_run(scenario: &Model, registry: &Registry, drawn: &RunSetup, mut tick: impl FnMut(u64)) -> Report {
+    pub fn new(scenario: &Scenario, registry: &Registry, drawn: &Drawn, mut tick: impl FnMut(u64)) -> Report {
         let (mut report, blame) = Report::with_blame(scenario, registry, drawn);
         let Report { failing, slice, .. } = &report;
         if !failing.verdict.failed() {
@@ -89,14 +87,10 @@ impl Report {
 
     /// Adds to the facts what the failure needs from its disk. Call it after the story is made, which ranks its steps
     /// by the oracle's facts.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn diagnose_disk(&mut self, scenario: &Model, registry: &Registry) -> Option<DiskNeeds> {
-        let mut result = RunResult::from(&self.failing.verdict);
-        scenario.diagnose_disk(registry, &mut result, None, &Engine::run);
-        self.failing.verdict.facts.clone_from(&result.facts);
-        result.disk
+    pub fn diagnose_disk(&mut self, scenario: &Scenario, registry: &Registry) -> Option<DiskNeeds> {
+        scenario.diagnose_disk(registry, &mut self.failing.verdict, None, &Engine::run);
+        self.failing.verdict.disk.clone()
     }
 
     /// Adds the places in the code that experiments on `tracee` set apart, or why there are none.
@@ -114,10 +108,8 @@ impl Report {
     }
 
     /// Adds the event that decides a failure, and what it changed.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn with_deciding_event(mut self, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
+    pub fn with_deciding_event(mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
         if !self.failing.verdict.failed() {
             return self;
         }
@@ -133,14 +125,12 @@ impl Report {
     }
 
     /// Runs `drawn` without searching for a run to compare with.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of_run_alone(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Report {
+    pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
         Report::with_blame(scenario, registry, drawn).0
     }
 
-    fn with_blame(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> (Report, Option<Blame>) {
+    fn with_blame(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> (Report, Option<Blame>) {
         let course = Course::abridged(scenario, registry, drawn);
         let failing = record::along(&course, scenario, registry, drawn);
         let blame = course.end.blame();

@@ -3,8 +3,6 @@
 //!
 //! A client that received wrong data did nothing wrong, so the process that sent the data is reported instead.
 
-pub use crate::compat::sites;
-
 use crate::causes::Slice;
 use crate::changes;
 use crate::course::Course;
@@ -14,9 +12,8 @@ use contract::ProcessId;
 use contract::internal::Style;
 use kernel::What;
 use scenario::engine::Engine;
-use scenario::internal::{Model, RunSetup};
 use scenario::places::{Place, Symbols};
-use scenario::{Registry, legible};
+use scenario::{Drawn, Registry, Scenario, legible};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
@@ -40,9 +37,9 @@ pub struct Site {
 
 /// The sites of a run's evidence, latest event first. Empty if the verdict points at no event.
 pub(crate) fn of_evidence(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
+    drawn: &Drawn,
     run: &Run,
     slice: &Slice,
 ) -> Vec<Site> {

@@ -4,8 +4,7 @@
 use crate::course::Course;
 use crate::model::{Deed, Run};
 use kernel::{FaultKind, What, World};
-use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::{Drawn, Registry, Scenario};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -17,7 +16,7 @@ pub struct Touch {
 }
 
 /// The effects of a run's faults on anything but messages, in order.
-pub(crate) fn touches(course: &Course, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Vec<Touch> {
+pub(crate) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
     let mut engine = scenario.checked_engine(registry, drawn);
     let mut found = Vec::new();
     let mut decided = 0;
@@ -33,7 +32,7 @@ pub(crate) fn touches(course: &Course, scenario: &Model, registry: &Registry, dr
             counts.iter().zip(&mut known).enumerate().filter(|(_, (it, known))| it.fired > **known)
         {
             // A late copy is decided on when the message is sent, but counted when the copy arrives.
-            let late = drawn.slots.get(slot).is_some_and(|fault| fault.injects(FaultKind::LateReplay));
+            let late = drawn.settings.faults.get(slot).is_some_and(|fault| fault.injects(FaultKind::LateReplay));
             let of_messages = decisions[decided..].iter().filter(|it| it.message && !late && it.slot as usize == slot);
             if count.fired > *known + of_messages.count() as u64 && world.events() >= first {
                 found.push(Touch { events: first..=world.events(), slot });

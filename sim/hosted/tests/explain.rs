@@ -7,10 +7,11 @@
 use component::oracle::Violation;
 use component::{Judge, facts};
 use contract::Observed;
+use explain::locate::tracee;
+use explain::locate::tracee::Variant;
+use explain::{Report, Tracee, story};
 use hosted::Sim;
-use runner::explain::twin::{self, Variant};
-use runner::explain::{Report, Tracee, story};
-use scenario::draw::{self, Drawn};
+use scenario::Drawn;
 use scenario::{Registry, Scenario, run};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -84,8 +85,8 @@ fn count() {
 fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
     let (registry, scenario) = parse(sim);
     let fails = |seed: &u64| {
-        let ended = run::checked(&scenario, &registry, &drawn(&scenario, *seed)).run();
-        run::finished(&scenario, *seed, ended).verdict.signature.is_some_and(|it| it.starts_with(invariant))
+        let ended = scenario.checked_engine(&registry, &drawn(&scenario, *seed)).run();
+        scenario.finish(*seed, ended).verdict.signature.is_some_and(|it| it.starts_with(invariant))
     };
     let seed = LazyCell::new(|| (0..200).find(fails).expect("the bug is found"));
     let tracee = tracee(&scenario, &registry, || *seed);
@@ -101,8 +102,8 @@ fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
 
 /// The traced process of the running test. In that process, this carries out the orders and does not return.
 fn tracee(scenario: &Scenario, registry: &Registry, seed: impl FnOnce() -> u64) -> Tracee {
-    if twin::is_asked() {
-        twin::be(scenario, registry, &drawn(scenario, std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
+    if tracee::is_asked() {
+        tracee::act(scenario, registry, &drawn(scenario, std::env::var(SEED).unwrap().parse().unwrap())).unwrap();
         std::process::exit(0);
     }
     Tracee::of_test(std::thread::current().name().unwrap(), (SEED, seed().to_string())).unwrap().untimed()
@@ -126,7 +127,7 @@ fn parse(sim: &Sim) -> (Registry, Scenario) {
 }
 
 fn drawn(scenario: &Scenario, seed: u64) -> Drawn {
-    draw::draw(scenario, seed, run::Keep::ALL.trace, true).unwrap()
+    scenario.draw(seed, run::Keep::ALL.trace, true).unwrap()
 }
 
 fn shop<F, R>(server: F) -> Sim

@@ -4,8 +4,7 @@
 //! be off, jump, freeze or repeat a second. Each such error belongs to the fault slot that caused it.
 
 use crate::draw::within;
-use crate::fault::FaultKind;
-use crate::slot::Fault;
+use crate::fault::{Fault, FaultKind};
 use contract::time::nanos;
 use contract::{Time, Wall};
 use rand_core::Rng;
@@ -271,10 +270,6 @@ mod tests {
         assert_eq!(clock.monotonic(800_000), Time(1_000_000));
     }
 
-    fn spec(kind: FaultKind) -> crate::FaultSpec {
-        kind.usual(Vec::new())
-    }
-
     fn rng(stream: u64) -> impl Rng {
         crate::draw::stream(1, crate::draw::StreamFor::Fault, stream)
     }
@@ -282,7 +277,7 @@ mod tests {
     #[test]
     fn a_frozen_clock_shows_one_date_and_is_right_when_it_goes_again() {
         let mut clock = Clock::default();
-        let frozen = clock.draw_error(&spec(FaultKind::ClockFreeze), 500, 1_000, &mut rng(1));
+        let frozen = clock.error_of(&FaultKind::ClockFreeze.usual_fault(), 500, 1_000, &mut rng(1));
         clock.falsify(3, frozen);
         clock.falsify(4, Error::Offset(77));
         assert_eq!([clock.wall(500), clock.wall(1_400)], [Wall(WALL_EPOCH + 500); 2]);
@@ -309,7 +304,8 @@ mod tests {
     fn a_repeated_second_is_shown_twice_from_a_full_second_on() {
         let repeats = |stream: &u64| {
             let mut clock = Clock::default();
-            let error = clock.draw_error(&spec(FaultKind::LeapSecond), 1_700_000_000, 5_000_000_000, &mut rng(*stream));
+            let error =
+                clock.error_of(&FaultKind::LeapSecond.usual_fault(), 1_700_000_000, 5_000_000_000, &mut rng(*stream));
             clock.falsify(0, error);
             clock.wall(1_999_999_999) == Wall(WALL_EPOCH + 1_999_999_999)
                 && clock.wall(2_000_000_000) == Wall(WALL_EPOCH + SECOND)
@@ -325,7 +321,7 @@ mod tests {
         let mut seen = [0; 3];
         for stream in 0..400 {
             let mut clock = Clock::default();
-            let error = clock.draw_error(&spec(FaultKind::ClockJump), 7, 2_000_000_000, &mut rng(stream));
+            let error = clock.error_of(&FaultKind::ClockJump.usual_fault(), 7, 2_000_000_000, &mut rng(stream));
             clock.falsify(0, error);
             let (first, last) = (clock.wall(7).0, clock.wall(2_000_000_007).0);
             match OVERFLOWS.iter().position(|overflow| first < overflow * SECOND && last >= overflow * SECOND) {

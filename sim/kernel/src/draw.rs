@@ -94,13 +94,6 @@ pub enum Purpose {
     DiskTime = 3,
     /// Whether a choice site is active in this run, or fires now.
     Choice = 7,
-    /// The first of the fault slots; slot k is this plus k.
-    Slot = 16,
-}
-
-/// Further purposes, which the released [`Purpose`] cannot gain.
-#[derive(Clone, Copy)]
-pub(crate) enum Topic {
     /// Whether a limit is lowered in this run, and how far.
     Limit = 8,
     /// How many operations an occurrence waits for.
@@ -109,6 +102,8 @@ pub(crate) enum Topic {
     Haste = 10,
     /// The seed of a program's own choices in a step.
     Step = 11,
+    /// The first of the fault slots; slot k is this plus k.
+    Slot = 16,
 }
 
 /// All randomness of one seed: the keyed hash and the streams.
@@ -144,11 +139,6 @@ impl Draw {
     #[inline]
     pub fn bits(&self, about: Identity, purpose: Purpose) -> u64 {
         self.bits_for(about, purpose as u64)
-    }
-
-    /// 64 random bits about a key, for `topic`.
-    pub(crate) fn topic_bits(&self, key: u64, topic: Topic) -> u64 {
-        self.bits_for(Identity(key), topic as u64)
     }
 
     /// 64 random bits about the event, for a fault slot.

@@ -35,7 +35,6 @@ impl EffectKind {
 }
 
 /// One of the next effects of a process, just before which it crashes.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NextEffect {
     /// Only effects of this kind count.

@@ -47,7 +47,7 @@ struct SlotState {
     counts_from: u64,
     /// The nodes that the current occurrence affects.
     active: Vec<NodeId>,
-    /// Waits for a mark of a target: see [`crate::FaultSpec::after`].
+    /// Waits for a mark of a target: see [`crate::Fault::after`].
     armed: bool,
     /// The process whose mark it waited for, until the occurrence begins.
     pending_trigger: Option<ProcessId>,

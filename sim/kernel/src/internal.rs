@@ -1,10 +1,8 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
-pub use crate::compat::slots_of;
 pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
 pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
 pub use crate::disk::discarded::{Discarded, Exposure};
-pub use crate::disk::profile::DiskProfile;
 pub use crate::disk::weakness::{Weakness, Weaknesses};
 pub use crate::effect::NextEffect;
 pub use crate::narration::{Narrated, describe_notice};
@@ -13,14 +11,11 @@ pub use crate::server_starts::{
     back_off_restarts, backdate, disk_template, restart_loops, set_disk_templates, shut_down,
 };
 pub use crate::servers::DiskTemplates;
-pub use crate::slot::{Fault, Slot, SlotKind};
 pub use crate::view::{cell, last_events_in_brief};
 
-use crate::{Decision, Settings, World};
+use crate::{Decision, World};
 use contract::ProcessId;
 use contract::machine::Notice;
-use contract::plan::Plan;
-use std::sync::Arc;
 
 /// Labels and changes what the power losses of a run discard. Call it before the first event.
 pub fn begin_disk_experiment(world: &mut World, experiment: DiskExperiment) {
@@ -66,9 +61,4 @@ pub fn request_final_check(world: &mut World, process: ProcessId) {
 /// Drops the crashes that still wait for an effect, which healing would carry out.
 pub fn cancel_pending_crashes(world: &mut World) {
     world.cancel_pending_crashes();
-}
-
-/// Like [`World::new`], with typed slots in place of `settings.faults`.
-pub fn world_with_slots(plan: Arc<Plan>, settings: &Settings, slots: Vec<Slot>, seed: u64) -> World {
-    World::with_slots(plan, settings, slots, seed)
 }

@@ -15,7 +15,6 @@
 //! | why a seed repeats its run | `draw.rs` |
 
 pub mod clock;
-mod compat;
 mod details;
 pub mod disk;
 mod disk_calls;
@@ -50,7 +49,6 @@ mod sending;
 mod server_starts;
 mod servers;
 pub mod settings;
-mod slot;
 mod span;
 mod steps;
 mod syscall;
@@ -67,13 +65,14 @@ pub mod world;
 pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0");
 
 pub use details::{Detail, Details};
+pub use disk::profile::Profile;
 pub use effect::{Effect, EffectKind};
-pub use fault::{Family, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope};
+pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
 pub use note::{DiskNote, Finder, Note, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
-pub use settings::{DiskSettings, NetworkSettings, Profile, Settings, Span};
+pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
 #[doc(hidden)]
 pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};

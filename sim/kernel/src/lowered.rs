@@ -1,6 +1,6 @@
 //! Lowers some of the limits that actors declare with `limit!`.
 
-use crate::draw::{Draw, Topic, fold, name_hash, within};
+use crate::draw::{Draw, Identity, Purpose, fold, name_hash, within};
 
 /// A lowered limit is at most `2^n` times its least value.
 const OCTAVES: u64 = 6;
@@ -48,7 +48,7 @@ impl Lowered {
     /// Lowers half of the limits. All octaves above `least` are equally likely, and one of them is `least` itself.
     fn draw_value(&mut self, name: &str, least: u64, usual: u64) -> Option<Lowering> {
         let key = fold(u64::from(name_hash(constant(name))) | 1 << 32, usual | 1 << 63);
-        let bits = self.draw.topic_bits(key, Topic::Limit);
+        let bits = self.draw.bits(Identity(key), Purpose::Limit);
         if least >= usual || bits.is_multiple_of(2) {
             return None;
         }

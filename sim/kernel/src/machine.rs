@@ -26,6 +26,7 @@ impl World {
         let seed = self.conditions.seed;
         self.conditions = conditions;
         self.conditions.seed = seed;
+        self.conditions.disk.linux = self.settings.disk.profile.linux();
         for node in self.nodes.iter_mut() {
             node.disk.set_guarantees(conditions.disk);
         }

@@ -38,9 +38,11 @@ impl World {
             return false;
         }
         let slot = self.faults.add_slot();
-        let after = FaultSpec::encode_after(spec.variant(), None).map(Arc::from);
-        let once = FaultSpec { limit: 1, after, occurrences: None, ..spec };
-        Arc::make_mut(&mut self.slots).push(once.to_slot(slot));
+        let mut once = FaultSpec { limit: 1, occurrences: None, ..spec };
+        if let Some(fault) = once.fault_mut() {
+            (fault.after, fault.operations) = (None, None);
+        }
+        Arc::make_mut(&mut self.slots).push(once);
         self.begin_occurrence(slot);
         true
     }

@@ -3,7 +3,7 @@
 
 use crate::disk::change::Change;
 use crate::event::{Event, Message};
-use crate::slot::Slot;
+use crate::fault::FaultSpec;
 use crate::world::World;
 use contract::{NodeId, ProcessId, Time, Wall};
 
@@ -107,7 +107,7 @@ impl World {
     /// The active faults: the name of the kind, and the nodes affected.
     pub fn in_force(&self) -> Vec<(&'static str, Vec<NodeId>)> {
         let slots = self.faults.active().zip(self.slots.iter()).filter(|(victims, _)| !victims.is_empty());
-        let name = |slot: &Slot| slot.fault().map_or("operator", |fault| fault.kind.name());
+        let name = |slot: &FaultSpec| slot.fault().map_or("operator", |fault| fault.kind.name());
         slots.map(|(victims, slot)| (name(slot), victims.to_vec())).collect()
     }
 }

@@ -35,13 +35,6 @@ type Day = [u32; 16];
 /// Slots that fit into the line itself.
 const NAMED: usize = 15;
 
-/// An event that can be brought into the CPU cache before it is handled.
-#[deprecated(since = "0.1.2", note = "a queue no longer needs this of its events")]
-pub trait Touch {
-    /// Reads part of it.
-    fn touch(&self);
-}
-
 /// When an event is due, and the next slot in its list.
 #[derive(Clone, Copy, Debug)]
 struct Date {

@@ -1,5 +1,6 @@
 //! What a run depends on besides its plan and its seed.
 
+use crate::disk::profile::Profile;
 use crate::fault::FaultSpec;
 use crate::note::Finder;
 pub use crate::span::Span;
@@ -34,44 +35,6 @@ pub struct DiskSettings {
     pub dir_sync: bool,
 }
 
-/// Which file system a disk imitates when the power fails. Under every profile, a sync makes earlier
-/// changes of its file or directory durable, and any other change may be lost. [`Profile::PosixMin`] allows
-/// every state that another profile allows, so code that is correct under it is correct under all of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Profile {
-    /// The weakest guarantees of POSIX and the measured file systems. Any subset of the changes
-    /// survives, and any subset of their 512-byte sectors, with garbage in some. Sizes can
-    /// survive without data, and directory changes in any order.
-    #[default]
-    PosixMin,
-    /// ext4 in its default mode. Directory changes of the whole file system survive in order, as a prefix, and
-    /// syncing one makes the earlier ones durable too; a rename between two directories is one change. A file's
-    /// size never survives without its data. Changes of the size survive in order, the last one perhaps only up
-    /// to the end of a page. Only data that is overwritten in place is torn, by sector and with garbage. A
-    /// rename over an existing file also makes the renamed file's earlier data durable (`auto_da_alloc`).
-    Ext4Ordered,
-    /// ext4 with `noauto_da_alloc`: like [`Profile::Ext4Ordered`], but a rename may survive while the renamed
-    /// file is still empty.
-    Ext4Noauto,
-    /// btrfs: copy on write, so that a page of 4,096 bytes survives as it was at one moment and never holds
-    /// garbage. Sizes behave as with ext4. Directory changes survive in any order, each rename as one.
-    BtrfsLike,
-    /// Changes of the whole disk survive in order, as a prefix, and nothing is torn. A sync makes
-    /// everything durable up to the last change of the file or directory that it syncs.
-    Strict,
-}
-
-impl Profile {
-    /// Every profile, with its name in scenario files.
-    pub const ALL: [(&'static str, Profile); 5] = [
-        ("posix-min", Profile::PosixMin),
-        ("ext4-ordered", Profile::Ext4Ordered),
-        ("ext4-noauto", Profile::Ext4Noauto),
-        ("btrfs-like", Profile::BtrfsLike),
-        ("strict", Profile::Strict),
-    ];
-}
-
 /// The settings of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Settings {
@@ -85,7 +48,7 @@ pub struct Settings {
     pub pid_max: u32,
     /// Time from the end of a process to its next start by its supervisor.
     pub restart: Span,
-    /// The faults. A fault's index is its slot, which keys its random draws.
+    /// The faults and the operator's actions, by slot.
     pub faults: Vec<FaultSpec>,
     /// Whether `Context::choose` may return `true`.
     pub choices: bool,
@@ -128,12 +91,5 @@ impl Default for Settings {
             narrate: false,
             finder: Finder::default(),
         }
-    }
-}
-
-impl Settings {
-    /// The key of a fault slot's random draws.
-    pub fn fault_key(&self, slot: usize) -> u32 {
-        self.faults[slot].key.unwrap_or(slot as u32)
     }
 }

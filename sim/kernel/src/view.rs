@@ -70,8 +70,6 @@ impl World {
     }
 
     /// Like [`World::read_file`], up to `most` bytes. A sparse file may be larger than any memory.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn read_file_start(&self, node: NodeId, path: &str, most: usize) -> Option<Vec<u8>> {
         let disk = &self.nodes.get(node.0 as usize)?.disk;

@@ -8,6 +8,7 @@ use crate::details::{self, Details};
 use crate::draw::{Draw, Identity, Purpose, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
+use crate::fault::FaultSpec;
 use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::lowered::Lowered;
@@ -20,7 +21,6 @@ use crate::process::{Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
 use crate::servers::Servers;
 use crate::settings::Settings;
-use crate::slot::Slot;
 use crate::steps::StepState;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
@@ -52,7 +52,7 @@ pub struct World {
     pub(crate) plan: Arc<Plan>,
     /// Its `faults` are empty: see `slots`.
     pub(crate) settings: Arc<Settings>,
-    pub(crate) slots: Arc<Vec<Slot>>,
+    pub(crate) slots: Arc<Vec<FaultSpec>>,
     pub(crate) draw: Draw,
     /// True virtual time in nanoseconds. Actors see only the clocks of their nodes.
     pub(crate) now: u64,
@@ -92,10 +92,6 @@ pub struct World {
 impl World {
     /// A cluster that is about to boot.
     pub fn new(plan: Arc<Plan>, settings: &Settings, seed: u64) -> World {
-        World::with_slots(plan, settings, crate::compat::slots_of(&settings.faults), seed)
-    }
-
-    pub(crate) fn with_slots(plan: Arc<Plan>, settings: &Settings, slots: Vec<Slot>, seed: u64) -> World {
         let draw = Draw::new(seed);
         let mut world = World {
             draw,
@@ -106,7 +102,7 @@ impl World {
             streams: vec![draw.stream(StreamFor::Process, 0); plan.processes.len()],
             topology: Topology::of(&plan),
             net: Net::new(&settings.network),
-            faults: FaultState::new(slots.len()),
+            faults: FaultState::new(settings.faults.len()),
             operator: None,
             limits: HostLimits::default(),
             lowered: None,
@@ -132,7 +128,7 @@ impl World {
                 expected_panic: settings.expected_panic.clone(),
                 ..*settings
             }),
-            slots: Arc::new(slots),
+            slots: Arc::new(settings.faults.clone()),
             plan,
         };
         world.conditions.seed = seed;
@@ -148,6 +144,11 @@ impl World {
     /// The cluster plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// The key of a slot's random draws.
+    pub(crate) fn fault_key(&self, slot: usize) -> u32 {
+        self.slots[slot].key_in(slot)
     }
 
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {

@@ -3,7 +3,7 @@
 pub use crate::cli::omitted::Omitted;
 pub use crate::examples::write_examples;
 pub use crate::judge::{JUDGE_ABOUT, is_history, judge_command, judge_history, oracles_named};
-pub use scenario::internal::{Model, RunSetup, Tested};
+pub use scenario::internal::Tested;
 pub use scenario::token::quoted_for_shell;
 
 use crate::{Console, Exit, Registry, cli};

@@ -3,7 +3,8 @@
 //! A program registers its roles, oracles and planted defects in a [`Registry`] and passes it to [`main`] together with
 //! its arguments. The runner itself depends on no component and no host.
 //!
-//! The work is done by the crates `scenario`, `explain` and `search`, whose modules are re-exported here.
+//! The work is done by the crates `scenario`, `explain` and `search`. The types of theirs that this crate's
+//! interface names are re-exported here.
 
 pub mod cli;
 mod console;
@@ -16,22 +17,11 @@ mod real;
 mod show;
 pub mod test;
 
-/// Explains why a run failed, by its causes and by comparison with the nearest run that passes.
-pub mod explain {
-    pub use ::explain::{Near, Passing, Report, Run, Site, Slice, Spot, Story, Tracee, Twin};
-    pub use ::explain::{causes, changes, deciding, difference, faults, model, nearest, page, perfetto};
-    pub use ::explain::{locate, record, report, sites, story};
-    #[doc(hidden)]
-    pub use ::explain::{spectrum, spots, suspects, twin};
-    pub use ::scenario::places;
-}
-
-pub use ::explain::{debug, recording};
-pub use ::scenario::{DefectInfo, Exit, Extra, Judge, Registry, Scenario};
-pub use ::scenario::{draw, engine, exhaust, explore, file as scenario, liveness, run, units, verdict};
 pub use console::Console;
 pub use real::{Engine, Inputs, RealJob, RealReport, RealWorld};
-pub use search::{shrink, sweep};
+pub use scenario::file::LoadError;
+pub use scenario::{DefectInfo, Drawn, Exit, Extra, Judge, Registry, Scenario};
+pub use search::sweep::queue;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

@@ -8,12 +8,9 @@ use crate::console::Console;
 use contract::time::{Duration, nanos};
 use contract::{Observed, ProcessId};
 use kernel::{FaultCount, FaultKind};
-use scenario::draw::Drawn;
 use scenario::engine::End;
-use scenario::internal::{Model, RunResult};
 use scenario::panics::Caught;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Judge, Registry, Scenario};
+use scenario::{Drawn, Exit, Judge, Registry, Scenario, Verdict};
 use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -129,7 +126,7 @@ pub(crate) fn without_credentials(url: &str) -> String {
 }
 
 /// Builds the verdict of a real run, like that of a simulated one.
-pub(crate) fn verdict(scenario: &Model, seed: u64, judge: &mut Judge, report: &RealReport) -> RunResult {
+pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report: &RealReport) -> Verdict {
     if report.converged {
         judge.finish();
     }
@@ -149,5 +146,5 @@ pub(crate) fn verdict(scenario: &Model, seed: u64, judge: &mut Judge, report: &R
         faults: report.faults.clone(),
         ..Verdict::default()
     };
-    RunResult::judged(measured, scenario, seed, &end, judge)
+    Verdict::judged(measured, scenario, seed, &end, judge)
 }

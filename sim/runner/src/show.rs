@@ -6,18 +6,17 @@ use contract::knobs::{Knob, Knobs};
 use contract::mark::Name;
 use contract::time::nanos;
 use explain::determinism;
-use kernel::internal::Slot;
-use kernel::{FaultCount, FaultKind, TraceLine};
-use scenario::Exit;
+use kernel::{FaultCount, FaultKind, FaultSpec, TraceLine};
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
-use scenario::internal::{Blame, FaultEntry, Model, NodeGroup, RunResult, RunSetup};
+use scenario::internal::{Blame, FaultEntry, NodeGroup};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::hex;
+use scenario::{Drawn, Exit, Scenario, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
-pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracles: &[&str]) {
+pub fn plan(console: &mut Console<'_>, scenario: &Scenario, drawn: &Drawn, oracles: &[&str]) {
     let scenario = &*scenario.sized(drawn.seed);
     console.row("scenario", format!("{}  {}", scenario.path, scenario.title));
     console.row("seed", drawn.seed);
@@ -31,7 +30,7 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
     if let Some(tempo) = scenario.tempo(drawn.seed).filter(|_| !scenario.faults.is_empty()) {
         console.row("tempo", tempo.name);
     }
-    for (slot, spec) in drawn.slots.iter().enumerate() {
+    for (slot, spec) in drawn.settings.faults.iter().enumerate() {
         let line = fault_line(scenario, &scenario.faults[slot], spec, drawn.present[slot]);
         console.row(if slot == 0 { "faults" } else { "" }, line);
     }
@@ -55,14 +54,14 @@ pub fn plan(console: &mut Console<'_>, scenario: &Model, drawn: &RunSetup, oracl
 }
 
 /// The main properties of machines, disks and links, and all that differ from their defaults.
-fn hardware_line(scenario: &Model, setup: &RunSetup) -> String {
+fn hardware_line(scenario: &Scenario, setup: &Drawn) -> String {
     /// Keys that are shown even at their default.
     const ALWAYS: [&str; 6] = ["latency", "local", "read", "write", "sync", "profile"];
-    let mut drawn = Model::default();
+    let mut drawn = Scenario::default();
     drawn.hardware = Hardware::of(&setup.settings);
-    drawn.set_profile(scenario.drawn_profile(setup));
+    drawn.set_profile(setup.settings.disk.profile);
     let mut items = Vec::new();
-    for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Model::default().hardware_rows()) {
+    for ((key, value), (_, usually)) in drawn.hardware_rows().into_iter().zip(Scenario::default().hardware_rows()) {
         let Some((value, usually)) = value.zip(usually) else { continue };
         let who = if scenario.hardware.said.contains(key)
             || (key == "profile" && !scenario.swarm.capacities)
@@ -80,7 +79,7 @@ fn hardware_line(scenario: &Model, setup: &RunSetup) -> String {
 }
 
 /// For each role, the knobs that are not at their default; marks those that the seed drew.
-fn knob_lines(scenario: &Model, drawn: &RunSetup) -> Vec<String> {
+fn knob_lines(scenario: &Scenario, drawn: &Drawn) -> Vec<String> {
     let line = |(group, knobs): (&NodeGroup, &Knobs)| {
         let turned = |knob: &&Knob| group.set.contains_key(knob.name) || knobs.get(knob.name) != knob.default;
         let show = |knob: &Knob| {
@@ -95,7 +94,7 @@ fn knob_lines(scenario: &Model, drawn: &RunSetup) -> Vec<String> {
 }
 
 /// A fault with the values that the seed drew, as in a scenario file.
-fn fault_line(scenario: &Model, ask: &FaultEntry, spec: &Slot, present: bool) -> String {
+fn fault_line(scenario: &Scenario, ask: &FaultEntry, spec: &FaultSpec, present: bool) -> String {
     let name = spec.name();
     if !present {
         return format!("{name:<18} left out by this seed");
@@ -106,7 +105,7 @@ fn fault_line(scenario: &Model, ask: &FaultEntry, spec: &Slot, present: bool) ->
 }
 
 /// Prints the result of a run. The replay command is printed separately, as the last line.
-pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLine]) {
+pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     end(console, "", verdict);
     for warning in &verdict.warnings {
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
@@ -140,7 +139,7 @@ pub fn verdict(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLin
 }
 
 /// Prints how a run ended, which oracle found the failure, and the facts.
-pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
+pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
     let tone = verdict.blame.map_or(if verdict.excused { Tone::Doubtful } else { tone(verdict.exit) }, blame_tone);
     let word = console.paint(tone, verdict.headline());
     let oracle = verdict.oracle.as_deref().map_or(String::new(), |oracle| format!("  by {oracle}"));
@@ -152,7 +151,7 @@ pub fn end(console: &mut Console<'_>, indent: &str, verdict: &RunResult) {
 }
 
 /// Prints the events that show the failure. If there are none, or after a panic, also prints the last events.
-fn evidence(console: &mut Console<'_>, verdict: &RunResult, trace: &[TraceLine]) {
+fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     if !verdict.failed() || trace.is_empty() {
         return;
     }

@@ -24,16 +24,15 @@ use contract::time::Duration;
 use explain::Tracee;
 use explain::locate::tracee;
 use scenario::file::LoadError;
-use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use scenario::token::quoted_for_shell;
 use scenario::units::counted;
-use scenario::{Exit, Registry, program, units};
+use scenario::{Exit, Registry, Scenario, Verdict, program, units};
 use search::internal::{Detail, Digest};
 use search::shrink;
-use search::sweep::findings::{self, FirstFailure};
+use search::sweep::findings::{self, Finding};
 use search::sweep::tally::Tally;
-use search::sweep::{self, Listener, Options};
+use search::sweep::{self, Options, Watcher};
 use std::error::Error;
 use std::io::Write;
 use std::ops::Range;
@@ -47,7 +46,7 @@ const SCENARIO: &str = "STORMPROOF_SCENARIO";
 pub struct Test<'r> {
     registry: &'r Registry,
     /// An error is reported only when the test runs, because a variable may name another scenario.
-    scenario: Result<Model, LoadError>,
+    scenario: Result<Scenario, LoadError>,
     seeds: Option<Range<u64>>,
     time: Option<Duration>,
     shrink_time: Duration,
@@ -56,15 +55,15 @@ pub struct Test<'r> {
 impl<'r> Test<'r> {
     /// Tests a scenario file. Cargo runs tests in the folder of their package.
     pub fn file(registry: &'r Registry, path: &str) -> Test<'r> {
-        Test::new(registry, Model::load(path, registry))
+        Test::new(registry, Scenario::load(path, registry))
     }
 
     /// Tests a scenario given as text, in the format of scenario files.
     pub fn text(registry: &'r Registry, text: &str) -> Test<'r> {
-        Test::new(registry, Model::parse("scenario.toml", text, registry).map_err(LoadError::from))
+        Test::new(registry, Scenario::parse("scenario.toml", text, registry).map_err(LoadError::from))
     }
 
-    fn new(registry: &'r Registry, scenario: Result<Model, LoadError>) -> Test<'r> {
+    fn new(registry: &'r Registry, scenario: Result<Scenario, LoadError>) -> Test<'r> {
         Test { registry, scenario, seeds: None, time: None, shrink_time: Duration::from_secs(20) }
     }
 
@@ -103,7 +102,7 @@ impl<'r> Test<'r> {
     fn outcome(self) -> Result<(), Box<dyn Error>> {
         let Test { registry, scenario, seeds, time, shrink_time } = self;
         let (scenario, written) = match std::env::var(SCENARIO) {
-            Ok(path) => (Model::load(&path, registry), scenario.ok()),
+            Ok(path) => (Scenario::load(&path, registry), scenario.ok()),
             Err(_) => (scenario, None),
         };
         let scenario = scenario?;
@@ -128,7 +127,7 @@ impl<'r> Test<'r> {
         };
         let scenarios = [scenario];
         let tallies =
-            sweep::run_all(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
+            sweep::sweep(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
         let (exit, why) = tallies[0].outcome();
         println!("{}", tallies[0].summary());
         for line in Digest::of(&tallies[0]).tested().lines() {
@@ -154,7 +153,7 @@ impl<'r> Test<'r> {
 
 /// Shrinks the failure and writes its folder; returns what to print.
 fn explain(
-    failure: &FirstFailure<'_>,
+    failure: &Finding<'_>,
     registry: &Registry,
     options: &shrink::Options,
 ) -> Result<Vec<String>, Box<dyn Error>> {
@@ -231,8 +230,8 @@ fn warn_if_unoptimised() {
 /// The test prints only the end.
 struct Silent;
 
-impl Listener for Silent {
-    fn finished(&mut self, _: usize, _: &Model, _: &RunResult) -> std::io::Result<()> {
+impl Watcher for Silent {
+    fn finished(&mut self, _: usize, _: &Scenario, _: &Verdict) -> std::io::Result<()> {
         Ok(())
     }
     fn tick(&mut self, _: u64, _: Option<u64>, _: u64) {}

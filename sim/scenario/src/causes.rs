@@ -1,7 +1,7 @@
 //! Tells the oracle `alarms` which faults have begun in a simulated world. They do not become marks, so that histories
 //! and counts of marks show only what processes did.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use contract::Time;
 use kernel::{Family, FaultKind, Settings, World};
 use oracles::alarms::{Alarms, Harm};
@@ -18,7 +18,7 @@ pub(crate) struct Causes {
 }
 
 impl Causes {
-    pub(crate) fn new(scenario: &Model) -> Causes {
+    pub(crate) fn new(scenario: &Scenario) -> Causes {
         let hardware = &scenario.hardware;
         let roomy = Settings::default().disk;
         let can_fill = hardware.capacity.least < roomy.capacity || hardware.inodes.least < roomy.inodes;

@@ -9,14 +9,14 @@
 
 use crate::blame::Blame;
 use crate::disk_needs::DiskNeeds;
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::engine::{Ended, Engine};
-use crate::file::{Fork, Model};
+use crate::file::{Fork, Scenario};
 use crate::node_logs::is_output_shown;
 use crate::registry::Registry;
-use crate::result::{FinishedRun, RunResult};
-use crate::run::Keep;
+use crate::run::{Finished, Keep};
 use crate::system_calls::trace;
+use crate::verdict::Verdict;
 use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses, begin_disk_experiment, used_weaknesses};
 
 /// The result of an experiment.
@@ -25,13 +25,13 @@ enum Rerun {
     FailureIsGone,
 }
 
-impl Model {
+impl Scenario {
     /// Adds to the result of a failing run what it needs from its disk. `run` takes each rerun to its end.
     /// `used` saves one rerun, if the run has labelled its own power losses.
     pub fn diagnose_disk(
         &self,
         registry: &Registry,
-        verdict: &mut RunResult,
+        verdict: &mut Verdict,
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) {
@@ -44,7 +44,7 @@ impl Model {
     fn disk_needs(
         &self,
         registry: &Registry,
-        failure: &RunResult,
+        failure: &Verdict,
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<DiskNeeds> {
@@ -69,7 +69,7 @@ impl Model {
             control.forks.push(Fork { at, seed: !failure.seed });
             !matches!(control.rerun(registry, &drawn, failure, failing, run), Some(Rerun::Fails(_)))
         });
-        Some(DiskNeeds::new(self.drawn_profile(&drawn), needs, may_be_timing))
+        Some(DiskNeeds::new(drawn.settings.disk.profile, needs, may_be_timing))
     }
 
     /// Whether any of its faults can discard unsynced changes.
@@ -80,8 +80,8 @@ impl Model {
     fn rerun(
         &self,
         registry: &Registry,
-        drawn: &RunSetup,
-        failure: &RunResult,
+        drawn: &Drawn,
+        failure: &Verdict,
         experiment: DiskExperiment,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<Rerun> {
@@ -91,7 +91,7 @@ impl Model {
         let mut engine = self.checked_engine(registry, drawn);
         engine.explains = false;
         begin_disk_experiment(engine.world_mut(), experiment);
-        let FinishedRun { verdict, world, .. } = self.finish(drawn.seed, run(engine));
+        let Finished { verdict, world, .. } = self.finish(drawn.seed, run(engine));
         // One missing sync shows as a damaged entry or as a missing one, so any complaint of the same oracle counts.
         let is_alike = (verdict.exit, &verdict.oracle) == (failure.exit, &failure.oracle)
             && (verdict.oracle.is_some() || verdict.signature == failure.signature);

@@ -1,14 +1,14 @@
 //! The weaknesses of its disk that a failure needs, as reports show them. `disk_diagnosis` finds them.
 
 use contract::internal::LinuxFs;
-use kernel::internal::{DiskProfile, UsedWeaknesses, Weakness};
+use kernel::Profile;
+use kernel::internal::{UsedWeaknesses, Weakness};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A line of text names at most this many paths.
 const PATHS_SHOWN: usize = 2;
 
 /// What a failing run needs from its disk.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskNeeds {
     /// The name of the run's own profile.
@@ -29,7 +29,7 @@ struct Need {
 }
 
 impl DiskNeeds {
-    pub(crate) fn new(profile: DiskProfile, needed: UsedWeaknesses, may_be_timing: bool) -> DiskNeeds {
+    pub(crate) fn new(profile: Profile, needed: UsedWeaknesses, may_be_timing: bool) -> DiskNeeds {
         let has_all = |linux: &LinuxFs| needed.keys().all(|weakness| weakness.file_systems().contains(linux));
         let file_systems = LinuxFs::ALL.into_iter().filter(has_all).collect();
         let needs =

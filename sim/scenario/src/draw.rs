@@ -17,17 +17,14 @@ pub(crate) use knobs::{FarKnob, far_knob};
 #[doc(hidden)]
 pub use tempo::Tempo;
 
-pub use crate::compat::draw::*;
-
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::file::settings::HostOptions;
-use crate::file::{FaultEntry, Hardware, Model};
+use crate::file::{FaultEntry, Hardware, Scenario};
 use crate::units::{Bounds, rounded};
 use contract::knobs::Knobs;
 use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
-use kernel::internal::Slot;
-use kernel::{FaultKind, HostLimits, Settings, Span};
+use kernel::{FaultKind, FaultSpec, HostLimits, Settings, Span};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -35,21 +32,21 @@ use std::sync::Arc;
 /// A seed halves or doubles the usual times of a fault up to this often.
 const FAULT_OCTAVES: u64 = 2;
 
-impl Model {
+impl Scenario {
     /// Makes all decisions of one seed. Fails only if the file's own knobs give no plan, or a set-up command fails.
-    pub fn draw(&self, seed: u64, trace_capacity: usize, narrate: bool) -> Result<RunSetup, PlanError> {
+    pub fn draw(&self, seed: u64, trace_capacity: usize, narrate: bool) -> Result<Drawn, PlanError> {
         let scenario = &*self.sized(seed);
         let draws = Draws { seed };
         let tempo = scenario.tempo(seed);
         let mut present = draw_presence(scenario, draws, tempo);
-        let slots = draw_faults(scenario, draws, tempo, &mut present);
+        let faults = draw_faults(scenario, draws, tempo, &mut present);
         let Hardware { network, disk, zones, pid_max, codec_sample, .. } = hardware::draw(scenario, draws);
         let settings = Settings {
             finder: Default::default(),
             network,
             disk,
             restart: scenario.limits.restart,
-            faults: Vec::new(),
+            faults,
             zones,
             pid_max,
             choices: scenario.swarm.choices && draws.one_in("choices", 2),
@@ -70,7 +67,7 @@ impl Model {
         };
         scenario.prepare(&knobs)?;
         let safety = draw_safety(scenario, draws, tempo);
-        Ok(RunSetup { seed, plan: Arc::new(plan), slots, settings, safety, knobs, present, refused })
+        Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
     }
 
     /// The keys of `[host]`, each with the one value that a seed draws from its span.
@@ -88,14 +85,14 @@ impl Model {
         self.draws_limits() && Draws { seed }.one_in("limits", 2)
     }
 
-    /// Whether copies of a seed's run check liveness. The scenario must be [sized](Model::sized).
+    /// Whether copies of a seed's run check liveness. The scenario must be [sized](Scenario::sized).
     pub fn makes_copies(&self, seed: u64) -> bool {
         self.swarm.liveness && self.tempo(seed).is_none_or(|it| it.makes_copies(self, Draws { seed }))
     }
 }
 
 /// The limits of the hosts in a seed's run.
-pub(crate) fn host_limits(scenario: &Model, seed: u64) -> HostLimits {
+pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
     let HostOptions { message_bytes, mailbox } = scenario.draw_host(seed);
     let mut limits = HostLimits::default();
     limits.message_bytes = message_bytes.map_or(limits.message_bytes, |drawn| drawn.least as usize);
@@ -159,14 +156,14 @@ pub fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
 }
 
 /// Names a fault in the keys of decisions: its kind and its index among the faults of that kind.
-fn fault_key(scenario: &Model, slot: usize) -> String {
+fn fault_key(scenario: &Scenario, slot: usize) -> String {
     let name = scenario.faults[slot].name();
     let nth = scenario.faults[..slot].iter().filter(|fault| fault.name() == name).count();
     format!("fault/{name}/{nth}")
 }
 
 /// Decides which faults occur. Scripted faults always do.
-fn draw_presence(scenario: &Model, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
+fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
     let count = scenario.faults.len();
     if !scenario.swarm.faults {
         return vec![true; count];
@@ -185,7 +182,7 @@ fn draw_presence(scenario: &Model, draws: Draws, tempo: Option<Tempo>) -> Vec<bo
 }
 
 /// An absent fault keeps its slot, with a limit of zero, because the kernel's random choices are keyed by slot.
-fn draw_faults(scenario: &Model, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<Slot> {
+fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<FaultSpec> {
     let mut active = 0;
     for (ask, exists) in scenario.faults.iter().zip(&*present) {
         active += u64::from(*exists && tempo::follows_tempo(ask) && !ask.is_disabled());
@@ -215,7 +212,7 @@ fn draw_faults(scenario: &Model, draws: Draws, tempo: Option<Tempo>, present: &m
 }
 
 /// Varies a fault's usual frequency, duration and severity.
-fn varied(mut spec: Slot, rng: &mut ChaCha8Rng) -> Slot {
+fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
     spec.every = stretched(rng, spec.every, FAULT_OCTAVES);
     spec.lasts = stretched(rng, spec.lasts, FAULT_OCTAVES);
     let Some(fault) = spec.fault_mut() else { return spec };
@@ -250,7 +247,7 @@ fn ending_at(span: Span, most: u64) -> Span {
 }
 
 /// Replaces drawn values with those that the scenario file sets.
-fn written(ask: &FaultEntry, spec: &mut Slot) {
+fn written(ask: &FaultEntry, spec: &mut FaultSpec) {
     spec.scope = ask.scope;
     spec.every = ask.every.unwrap_or(spec.every);
     spec.lasts = ask.lasts.unwrap_or(spec.lasts);
@@ -263,7 +260,7 @@ fn written(ask: &FaultEntry, spec: &mut Slot) {
 }
 
 /// Some seeds heal the system early, so that it must converge from the middle of its faults.
-fn draw_safety(scenario: &Model, draws: Draws, tempo: Option<Tempo>) -> Duration {
+fn draw_safety(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Duration {
     let whole = nanos(scenario.limits.safety);
     let is_early = tempo.map_or_else(|| draws.one_in("safety/early", 4), |tempo| tempo.heals_early(draws));
     if !scenario.swarm.safety || !is_early {
@@ -298,7 +295,7 @@ mod tests {
     fn drawn_times_stay_within_what_is_stated_for_them() {
         let mut rng = Draws { seed: 4 }.stream("reach");
         for _ in 0..500 {
-            for usual in FaultKind::ALL.map(|kind| Slot::usual(kind, Vec::new(), 0)) {
+            for usual in FaultKind::ALL.map(|kind| kind.usual(Vec::new())) {
                 let drawn = varied(usual.clone(), &mut rng);
                 assert!(drawn.every.least >= stretch_of(usual.every).least, "{drawn:?}");
                 assert!(drawn.lasts.most <= stretch_of(usual.lasts).most, "{drawn:?}");

@@ -15,8 +15,8 @@ mod servers;
 mod steps;
 
 use crate::draw;
-use crate::draw::setup::RunSetup;
-use crate::file::{Fork, Model};
+use crate::draw::setup::Drawn;
+use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
 use crate::liveness::{AT_THE_END, Check};
 use crate::operator;
@@ -42,7 +42,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A run in progress.
 #[derive(Clone)]
 pub struct Engine {
-    scenario: Arc<Model>,
+    scenario: Arc<Scenario>,
     world: World,
     /// The oracles and what they have seen.
     pub judge: Judge,
@@ -152,7 +152,7 @@ pub struct Ended {
 
 impl Engine {
     /// A run that is about to start. It has no liveness checks on copies.
-    pub(crate) fn of(scenario: &Model, drawn: &RunSetup, registry: &Registry) -> Engine {
+    pub(crate) fn of(scenario: &Scenario, drawn: &Drawn, registry: &Registry) -> Engine {
         let scenario = Arc::new(scenario.sized(drawn.seed).into_owned());
         let mut world = drawn.world();
         world.set_limits(draw::host_limits(&scenario, drawn.seed));
@@ -165,7 +165,7 @@ impl Engine {
         if scenario.options.swarm.threads == Some(false) {
             world.simplify_threads();
         }
-        world.set_conditions(scenario.drawn_conditions(drawn));
+        world.set_conditions(scenario.conditions());
         if let Some(date) = scenario.date() {
             world.set_date(date);
         }
@@ -541,9 +541,9 @@ impl Engine {
     }
 }
 
-impl Model {
+impl Scenario {
     /// A run that is about to start. It has no liveness checks on copies.
-    pub fn engine(&self, drawn: &RunSetup, registry: &Registry) -> Engine {
+    pub fn engine(&self, drawn: &Drawn, registry: &Registry) -> Engine {
         Engine::of(self, drawn, registry)
     }
 }

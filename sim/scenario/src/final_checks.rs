@@ -2,7 +2,7 @@
 //!
 //! A worker may still be catching up, so an incomplete result counts only once `limits.liveness` is over.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::node_logs::node_of;
 use contract::internal::Main;
 use contract::plan::Plan;
@@ -54,7 +54,7 @@ impl Checker {
 }
 
 impl FinalChecks {
-    pub fn new(scenario: &Model, plan: &Plan) -> FinalChecks {
+    pub fn new(scenario: &Scenario, plan: &Plan) -> FinalChecks {
         let mut checks = FinalChecks::default();
         for (group, executable) in scenario.groups.iter().filter_map(|group| Some((group, group.executable()?))) {
             let application = &executable.application;

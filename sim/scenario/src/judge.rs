@@ -3,7 +3,7 @@
 //! Simulated and real runs use the same judge.
 
 use crate::causes::Causes;
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::final_checks::FinalChecks;
 use crate::host_files::{self, HostFiles};
 use crate::node_logs::NodeLogs;
@@ -62,7 +62,7 @@ pub struct Judge {
     pub(crate) error_exits: Vec<ErrorExit>,
     /// Why a handler was unwound, if that ended the run.
     pub(crate) interruption: Option<Interruption>,
-    /// See [`RunResult::unexplained_stall`](crate::result::RunResult::unexplained_stall).
+    /// See [`Verdict::unexplained_stall`](crate::result::Verdict::unexplained_stall).
     pub(crate) unexplained_stall: Option<String>,
     /// The last output of its programs.
     pub(crate) logs: NodeLogs,
@@ -102,7 +102,7 @@ struct Kind {
 
 impl Judge {
     /// Uses the oracles that the scenario names, or the registered ones if it names none.
-    pub(crate) fn of(scenario: &Model, plan: &Plan, registry: &Registry) -> Judge {
+    pub(crate) fn of(scenario: &Scenario, plan: &Plan, registry: &Registry) -> Judge {
         let named = !scenario.expect.oracles.is_empty();
         let mut kinds = if named {
             registry.known_oracles().filter(|kind| scenario.expect.oracles.contains(&kind.name)).copied().collect()
@@ -266,16 +266,12 @@ impl Judge {
     }
 
     /// The clients that have not reported that they are done.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn unfinished_clients(&self) -> impl Iterator<Item = ProcessId> {
         self.clients.difference(&self.done).copied()
     }
 
     /// Whether some client is done, and the others have reported something, but no work.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn are_only_watchers_left(&self) -> bool {
         !self.clients.is_disjoint(&self.done) && self.working.is_empty() && self.silent.is_empty()
@@ -297,8 +293,6 @@ impl Judge {
     }
 
     /// What a healed run should still wait for, although no oracle demands it.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn outstanding(&self) -> Option<String> {
         if !self.working.is_empty() {
@@ -378,7 +372,7 @@ impl Judge {
     }
 }
 
-impl Model {
+impl Scenario {
     /// The oracles for one run of this scenario.
     pub fn judge(&self, plan: &Plan, registry: &Registry) -> Judge {
         Judge::of(self, plan, registry)

@@ -5,13 +5,10 @@
 //!
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
-//!
-//! The crates `explain`, `search` and `runner` use the typed model in `internal`. The public functions convert to it.
 
 mod blame;
 mod causes;
 mod child_time;
-mod compat;
 #[doc(hidden)]
 pub mod diagnostic;
 mod disk_diagnosis;
@@ -51,7 +48,6 @@ pub mod program;
 #[doc(hidden)]
 pub mod registry;
 mod rehearsal;
-mod result;
 pub mod run;
 mod running;
 #[doc(hidden)]
@@ -75,7 +71,10 @@ pub mod verdict;
 #[doc(hidden)]
 pub mod work;
 
+pub use draw::setup::Drawn;
 pub use exit::Exit;
 pub use file::Scenario;
 pub use judge::Judge;
 pub use registry::{DefectInfo, Extra, Registry};
+pub use run::Finished;
+pub use verdict::Verdict;

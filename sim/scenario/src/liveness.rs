@@ -9,11 +9,9 @@
 //! chosen at random, starting with those that have an active fault. If the core would then have too few nodes with
 //! intact data, damaged nodes are left out instead.
 
-pub use crate::compat::liveness::*;
-
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::draw::{Draws, below};
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::units::counted;
 use contract::time::nanos;
 use contract::{NodeId, Time};
@@ -32,11 +30,11 @@ pub struct Check {
     pub core: BTreeSet<NodeId>,
 }
 
-impl Model {
+impl Scenario {
     /// The liveness checks of a seed in time order: up to two during the safety phase, and one at its end unless that core is the
     /// whole system, which the run itself checks. Leaving nodes broken is a fault too, so no check comes before the
     /// scenario's own faults may begin.
-    pub fn draw_checks(&self, drawn: &RunSetup) -> Vec<Check> {
+    pub fn draw_checks(&self, drawn: &Drawn) -> Vec<Check> {
         let scenario = &*self.sized(drawn.seed);
         if !scenario.makes_copies(drawn.seed) || drawn.safety < scenario.quiet() {
             return Vec::new();
@@ -112,7 +110,7 @@ impl Model {
 }
 
 /// Draws nodes of each role, at least as many as it needs.
-fn draw_core(scenario: &Model, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
+fn draw_core(scenario: &Scenario, rng: &mut ChaCha8Rng) -> BTreeSet<NodeId> {
     let mut core = BTreeSet::new();
     for (group, mut nodes) in scenario.members() {
         let least = group.role.core.of(group.count);

@@ -48,8 +48,6 @@ impl Caught {
 }
 
 /// Why a handler was unwound. The code that detects the problem chooses the variant.
-///
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Interruption {
@@ -62,8 +60,6 @@ pub enum Interruption {
 }
 
 /// The payload of a panic whose reason is known.
-///
-/// Internal.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Unwound {

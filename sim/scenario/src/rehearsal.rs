@@ -1,17 +1,15 @@
 //! Tries an application once without faults, so that a wrong command does not look like a thousand bugs.
 
 use crate::engine::{Alarm, End};
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::node_logs::node_of;
 use crate::registry::Registry;
-use crate::result::FinishedRun;
-use crate::run::Keep;
+use crate::run::{Finished, Keep};
 use contract::ProcessId;
 use contract::plan::PlanError;
 use kernel::internal::restart_loops;
 
 /// The result of a run without faults. The lines say what went wrong.
-/// Internal.
 pub enum Rehearsal {
     /// The run passes.
     Passed,
@@ -21,7 +19,7 @@ pub enum Rehearsal {
     Broken(Vec<String>),
 }
 
-impl Model {
+impl Scenario {
     /// Runs the scenario without faults, and with nothing drawn that could be unusual.
     pub fn rehearse(&self, registry: &Registry, alarm: Option<Alarm>) -> Result<Rehearsal, PlanError> {
         let mut calm = self.fault_free();
@@ -45,7 +43,7 @@ impl Model {
 }
 
 /// Names what has not started, or has never worked.
-fn causes(FinishedRun { verdict, world, judge }: &FinishedRun, end: &End) -> Vec<String> {
+fn causes(Finished { verdict, world, judge }: &Finished, end: &End) -> Vec<String> {
     let name = |process: ProcessId| &node_of(world.plan(), process).name;
     let count = |kind: &str| verdict.coverage.get(kind).copied().unwrap_or(0);
     let missing = judge.logs.missing_files().map(|process| {

@@ -1,15 +1,12 @@
 //! Runs one seed of a scenario in the simulator.
 
-pub use crate::compat::run::*;
-
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::engine::{End, Ended, Engine};
 use crate::exit::Exit;
-use crate::file::{FaultEntry, Model};
+use crate::file::{FaultEntry, Scenario};
 use crate::judge::Judge;
 use crate::node_logs::node_of;
 use crate::registry::Registry;
-use crate::result::{FinishedRun, RunResult};
 use crate::units::{show_nanos, show_span};
 use crate::verdict::Verdict;
 use contract::Time;
@@ -51,34 +48,44 @@ impl Keep {
     }
 }
 
-impl Model {
+/// A finished run.
+pub struct Finished {
+    /// The result.
+    pub verdict: Verdict,
+    /// The final state of the world.
+    pub world: World,
+    /// The oracles and what they have seen.
+    pub judge: Judge,
+}
+
+impl Scenario {
     /// Draws and runs one seed. Fails only if the scenario's own plan cannot be built.
-    pub fn run(&self, registry: &Registry, seed: u64, keep: Keep) -> Result<FinishedRun, PlanError> {
+    pub fn run(&self, registry: &Registry, seed: u64, keep: Keep) -> Result<Finished, PlanError> {
         let drawn = self.draw(seed, keep.trace, keep.narrate)?;
         Ok(self.run_drawn(registry, &drawn))
     }
 
     /// Runs drawn settings, with liveness checks.
-    pub fn run_drawn(&self, registry: &Registry, drawn: &RunSetup) -> FinishedRun {
+    pub fn run_drawn(&self, registry: &Registry, drawn: &Drawn) -> Finished {
         self.finish(drawn.seed, self.checked_engine(registry, drawn).run())
     }
 
-    /// Like [`Model::run_drawn`], for a run that is compared with another: see [`World::keep_details`].
-    pub fn run_with_details(&self, registry: &Registry, drawn: &RunSetup) -> FinishedRun {
+    /// Like [`Scenario::run_drawn`], for a run that is compared with another: see [`World::keep_details`].
+    pub fn run_with_details(&self, registry: &Registry, drawn: &Drawn) -> Finished {
         let mut engine = self.checked_engine(registry, drawn);
         engine.world_mut().keep_details();
         self.finish(drawn.seed, engine.run())
     }
 
     /// Prepares a run of drawn settings, with liveness checks.
-    pub fn checked_engine(&self, registry: &Registry, drawn: &RunSetup) -> Engine {
+    pub fn checked_engine(&self, registry: &Registry, drawn: &Drawn) -> Engine {
         let mut engine = self.engine(drawn, registry);
         engine.checks = self.draw_checks(drawn).into();
         engine
     }
 
     /// Builds the verdict of a run that has ended.
-    pub fn finish(&self, seed: u64, ended: Ended) -> FinishedRun {
+    pub fn finish(&self, seed: u64, ended: Ended) -> Finished {
         let Ended { world, judge, end, setting, healed_at, waits, warnings, .. } = ended;
         let measured = Verdict {
             virtual_time: world.now().0,
@@ -88,7 +95,7 @@ impl Model {
             faults: world.fault_counts(),
             ..Verdict::default()
         };
-        let mut verdict = RunResult::judged(measured, self, seed, &end, &judge).named(world.plan());
+        let mut verdict = Verdict::judged(measured, self, seed, &end, &judge).named(world.plan());
         // A crash may have undone the marks of some operations that the world has counted.
         let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
         // Readers of the coverage rely on every entry having been seen.
@@ -129,11 +136,11 @@ impl Model {
         }
         verdict.excuses.clone_from(&warnings);
         verdict.warnings.splice(0..0, warnings);
-        FinishedRun { verdict, world, judge }
+        Finished { verdict, world, judge }
     }
 }
 
-fn why_unrepeatable(scenario: &Model, world: &World, judge: &Judge) -> Option<String> {
+fn why_unrepeatable(scenario: &Scenario, world: &World, judge: &Judge) -> Option<String> {
     let is_declared = |role| {
         let program = scenario.groups.iter().find(|it| it.role.name == role).and_then(|it| it.program.as_ref());
         program.is_some_and(|it| it.options.busy_waits == Some(true))
@@ -165,7 +172,7 @@ fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> b
 }
 
 /// Names the scripted faults that missed, unless the counts of their kind show that already.
-fn missed_faults(scenario: &Model, world: &World) -> Vec<String> {
+fn missed_faults(scenario: &Scenario, world: &World) -> Vec<String> {
     if scenario.holds_faults() && world.is_bootstrapping() && !scenario.faults.is_empty() {
         return vec![NEVER_SERVED.to_owned()];
     }
@@ -183,8 +190,8 @@ fn missed_faults(scenario: &Model, world: &World) -> Vec<String> {
     scenario.scripted_faults().filter_map(missed).collect()
 }
 
-/// See [`RunResult::idle_faults`].
-fn idle_faults(scenario: &Model, world: &World) -> Vec<usize> {
+/// See [`Verdict::idle_faults`].
+fn idle_faults(scenario: &Scenario, world: &World) -> Vec<usize> {
     let kinds = scenario.faults.iter().map(FaultEntry::fault_kind);
     let is_shared = |kind| kinds.clone().filter(|other| *other == Some(kind)).nth(1).is_some();
     let idle = kinds.clone().zip(world.slot_counts()).enumerate().filter(|(_, (_, count))| count.fired == 0);
@@ -192,7 +199,7 @@ fn idle_faults(scenario: &Model, world: &World) -> Vec<usize> {
 }
 
 /// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.
-fn time_limit(scenario: &Model, world: &World) -> Option<String> {
+fn time_limit(scenario: &Scenario, world: &World) -> Option<String> {
     let has_programs = world.plan().processes.iter().any(|process| process.blueprint.initial_files().is_some());
     let limit = show_nanos(nanos(scenario.limits.liveness));
     let sentence =

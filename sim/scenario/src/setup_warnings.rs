@@ -1,6 +1,6 @@
 //! Warns of mistakes in the set-up of executables, with which a run passes but checks less than its author thinks.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::tested::{Sameness, unread};
 use contract::plan::Plan;
 use contract::{Duration, Observed, Time};
@@ -48,7 +48,7 @@ impl Starts {
 }
 
 impl SetupWarnings {
-    pub fn new(scenario: &Model, plan: &Plan) -> SetupWarnings {
+    pub fn new(scenario: &Scenario, plan: &Plan) -> SetupWarnings {
         let names = plan.processes.iter().map(|process| plan.nodes[process.node.0 as usize].name.clone()).collect();
         SetupWarnings {
             names,

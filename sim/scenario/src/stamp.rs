@@ -3,9 +3,8 @@
 //! There is one simulator, and no run depends on this number. It only tells which defaults a stored run had, and whether
 //! a correction of the simulator can explain that it ends differently now.
 
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use kernel::Profile;
-use kernel::internal::DiskProfile;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -52,7 +51,7 @@ pub(crate) struct Migration {
     pub by_token: Option<Stamp>,
 }
 
-impl Model {
+impl Scenario {
     /// The version of the simulator that stored this scenario's run; the current one if it stores none.
     pub fn stamp(&self) -> Stamp {
         // A file that is `like` another cannot have a stamp of its own.
@@ -91,7 +90,7 @@ impl Model {
     /// States the defaults that have changed since that version, wherever the scenario leaves them open.
     fn state_defaults_of(&mut self, stamp: Stamp) {
         if stamp < Stamp::EXT4 && self.defaults_to_linux() {
-            self.set_profile(DiskProfile::Abstract(Profile::PosixMin));
+            self.set_profile(Profile::PosixMin);
             self.migration.settings.push("disk.profile = \"posix-min\"");
         }
         let lacked_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
@@ -136,7 +135,7 @@ impl Model {
     }
 
     /// Whether both have the same settings, whichever simulator stored them.
-    pub fn has_settings_of(&self, other: &Model) -> bool {
+    pub fn has_settings_of(&self, other: &Scenario) -> bool {
         self.restamped_text() == other.restamped_text()
     }
 

@@ -2,11 +2,11 @@
 
 use crate::blame::Blame;
 use crate::exit::Exit;
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::program;
-use crate::result::RunResult;
 use crate::stamp::Stamp;
 use crate::token::{Token, quoted_for_shell};
+use crate::verdict::Verdict;
 
 /// How many seeds the suggested sweep has.
 const NEARBY_SEEDS: u64 = 100;
@@ -35,7 +35,7 @@ impl StoredRun {
     }
 
     /// The run of a scenario's own seed.
-    pub fn of_file(scenario: &Model) -> StoredRun {
+    pub fn of_file(scenario: &Scenario) -> StoredRun {
         let settings = scenario.migration.settings.iter().map(|setting| format!("`{setting}`"));
         StoredRun {
             stamp: if scenario.stores_a_run() { scenario.stamp() } else { Stamp::CURRENT },
@@ -49,7 +49,7 @@ impl StoredRun {
 
     /// Says that the simulator has been corrected, and what to do. Empty unless an earlier simulator stored this run,
     /// and `now` is that run with another end.
-    pub fn notice(&self, now: &RunResult) -> Vec<String> {
+    pub fn notice(&self, now: &Verdict) -> Vec<String> {
         let was_stopped = now.is_late() || now.blame == Some(Blame::Machine);
         let is_comparable = self.stamp < Stamp::CURRENT && now.seed == self.seed && !was_stopped;
         let Some(difference) = self.difference(now).filter(|_| is_comparable) else { return Vec::new() };
@@ -69,7 +69,7 @@ impl StoredRun {
         lines
     }
 
-    fn difference(&self, now: &RunResult) -> Option<String> {
+    fn difference(&self, now: &Verdict) -> Option<String> {
         let missed = self.reached.iter().find(|mark| !now.coverage.contains_key(mark.as_str()));
         let difference = match (self.signature, now.signature.as_deref().map(Token::digest), missed) {
             (Some(before), Some(now), _) if before != now => "it fails in another way",

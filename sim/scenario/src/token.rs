@@ -6,7 +6,7 @@
 //!
 //! Stored tokens may also begin with `SP1` or `SP2`. Those have no `behaviour`, and only `SP2` has `files`.
 
-use crate::file::{Fork, Model, Strategy, fork};
+use crate::file::{Fork, Scenario, Strategy, fork};
 use crate::registry::Registry;
 use crate::stamp::Stamp;
 use clap::ValueEnum;
@@ -107,7 +107,7 @@ impl Token {
     }
 
     /// The token of a run that has not ended, and so has no fingerprint.
-    pub fn unfinished(scenario: &Model, seed: u64, signature: &str) -> Token {
+    pub fn unfinished(scenario: &Scenario, seed: u64, signature: &str) -> Token {
         Token {
             path: scenario.path.clone(),
             hash: scenario.hash as u32,
@@ -132,7 +132,7 @@ impl Token {
     }
 
     /// The scenario of this token's run: that of its `file`, with the token's strategy and forks and the defaults of its time.
-    pub fn scenario(&self, file: &Model, registry: &Registry) -> Result<Model, String> {
+    pub fn scenario(&self, file: &Scenario, registry: &Registry) -> Result<Scenario, String> {
         let mut stored = file.clone();
         stored.migrate_from(self.stamp);
         let explored = stored.explored_again(registry, self.seed, self.strategy, self.aim.as_deref(), &self.forks);

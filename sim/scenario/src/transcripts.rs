@@ -1,15 +1,15 @@
 //! Repeats a run to get the whole log of each node: what its programs printed, its facts, and its starts and exits.
 
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::engine::Ended;
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::host_files;
 use crate::registry::Registry;
 use contract::{Observed, ProcessId, Time};
 
-impl Model {
+impl Scenario {
     /// Runs drawn settings, and also returns the log of each node.
-    pub fn run_with_logs(&self, registry: &Registry, drawn: &RunSetup) -> (Ended, Vec<String>) {
+    pub fn run_with_logs(&self, registry: &Registry, drawn: &Drawn) -> (Ended, Vec<String>) {
         let mut engine = self.checked_engine(registry, drawn).recording();
         engine.explains = false;
         let processes = || (0..).map(ProcessId).zip(&drawn.plan.processes);

@@ -4,7 +4,7 @@
 //! not build, or fails in another way, says nothing: the search goes around it.
 
 use crate::checkout::{self, Built, Checkout, git};
-use scenario::internal::Model;
+use scenario::Scenario;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -53,14 +53,12 @@ impl Search {
     }
 
     /// Builds and tries commits until the first that fails is known, or cannot be told. Fails if git does.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn narrow_down(
         &mut self,
         commits: &[Commit],
         checkout: &Checkout,
-        scenario: &Model,
+        scenario: &Scenario,
         seeds: Range<u64>,
         tell: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), String> {

@@ -5,11 +5,9 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
-pub use crate::compat::divergence;
-
 use explain::story::{Divergence, Transcript};
+use scenario::Scenario;
 use scenario::file::Strategy;
-use scenario::internal::Model;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -90,17 +88,15 @@ fn hunks(diff: &[String], root: &Path) -> Changes {
 }
 
 /// Repeats a run at `commit`, and finds the first event that differs from the transcript.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn divergence_at(
-    scenario: &Model,
+    scenario: &Scenario,
     seed: u64,
     commit: &str,
     cargo: &[String],
     transcript: &Transcript,
 ) -> Result<Option<Divergence>, String> {
-    let checkout = Checkout::for_scenario(scenario, cargo)?;
+    let checkout = Checkout::open(scenario, cargo)?;
     checkout.switch(commit)?;
     let built = checkout.build()?;
     let file = built.scenario.with_file_name("transcript.json");
@@ -167,7 +163,7 @@ fn complaint(output: &Output) -> String {
 
 /// Older commits understand a file best as it is written. But a path in it would lead nowhere, it lacks a token's
 /// strategy, aim and forks, and they would refuse a later stamp than their own.
-fn text_of(scenario: &Model) -> Result<String, String> {
+fn text_of(scenario: &Scenario) -> Result<String, String> {
     let is_changed = scenario.strategy != Strategy::Uniform || scenario.aim.is_some() || !scenario.forks.is_empty();
     if !is_changed && !scenario.needs_other_files() && scenario.options.top.behaviour.is_none() {
         return Ok(input::source(&scenario.path)?);
@@ -181,10 +177,8 @@ fn text_of(scenario: &Model) -> Result<String, String> {
 
 impl Checkout {
     /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn for_scenario(scenario: &Model, cargo: &[String]) -> Result<Checkout, String> {
+    pub fn open(scenario: &Scenario, cargo: &[String]) -> Result<Checkout, String> {
         let folder = scratch()?.join("commits");
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
@@ -268,7 +262,7 @@ impl Inputs {
 mod tests {
     #[test]
     fn another_build_gets_the_aim_of_a_token_and_no_key_that_it_lacks() {
-        let mut aimed = super::Model::default().aimed(0, "log.acked");
+        let mut aimed = super::Scenario::default().aimed(0, "log.acked");
         let plain = aimed.text();
         aimed.seed = Some(4);
         aimed.set_current_stamp();

@@ -2,26 +2,18 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
-pub use crate::compat::detect;
-
-pub use crate::compat::pairs;
-
-pub use crate::compat::Case;
 use crate::shrink;
-use crate::sweep::{Options, error::Error, recipe::SeedRunner};
+use crate::sweep::{Options, error::Error, recipe::Recipe};
 use scenario::draw::{Draws, below};
 use scenario::file::Strategy;
-use scenario::internal::{Model, RunResult};
 use scenario::verdict::seconds;
-use scenario::{DefectInfo, Exit, Registry, parallel};
+use scenario::{DefectInfo, Exit, Registry, Scenario, Verdict, parallel};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// A defect, and a scenario that plants it.
-///
-/// Internal.
-pub type DefectCase = (DefectInfo, Model);
+pub type Case = (DefectInfo, Scenario);
 
 /// What is searched for, and how.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -63,17 +55,15 @@ pub struct Detection {
 
 /// The first failure of a range, and what it took to find it.
 struct Hit {
-    verdict: RunResult,
+    verdict: Verdict,
     seeds: u64,
     processor_time: Duration,
 }
 
 impl Search {
     /// A search for the defect that `scenario` plants, in so many ranges of `budget` seeds.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of(scenario: &Model, strategy: Strategy, ranges: u64, budget: u64) -> Search {
+    pub fn of(scenario: &Scenario, strategy: Strategy, ranges: u64, budget: u64) -> Search {
         Search {
             defect: scenario.expect.defect.unwrap_or_default().to_owned(),
             partner: scenario.expect.partner.map(str::to_owned),
@@ -95,14 +85,12 @@ impl Detection {
 }
 
 /// Up to `count` random cases with a second defect of the same roles, which could hide the first.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn draw_pairs(cases: &[DefectCase], count: usize) -> Vec<DefectCase> {
+pub fn draw_pairs(cases: &[Case], count: usize) -> Vec<Case> {
     let mut pairs = Vec::new();
     for (defect, scenario) in cases {
         let has = |role: &str| scenario.groups.iter().any(|group| group.role.name == role);
-        let fits = |other: &Model| other.groups.iter().all(|group| has(group.role.name));
+        let fits = |other: &Scenario| other.groups.iter().all(|group| has(group.role.name));
         let partners = cases.iter().filter(|(partner, other)| partner.id != defect.id && fits(other));
         pairs.extend(partners.map(|(partner, _)| (defect, scenario, partner.id)));
     }
@@ -118,12 +106,10 @@ pub fn draw_pairs(cases: &[DefectCase], count: usize) -> Vec<DefectCase> {
 }
 
 /// Searches on `jobs` threads. With `shrink`, also shrinks the first failure of uniform seeds for at most that long.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn search_ranges(
     search: Search,
-    scenario: &Model,
+    scenario: &Scenario,
     strategy: Strategy,
     registry: &Registry,
     shrink: Option<Duration>,
@@ -131,7 +117,7 @@ pub fn search_ranges(
 ) -> Result<Detection, String> {
     let strategy = Some(strategy).filter(|it| *it != Strategy::Uniform);
     let options = Options { strategy, recheck: 0, run_limit: Duration::ZERO, ..Options::default() };
-    let recipe = SeedRunner::new(scenario.clone(), registry, &options)?;
+    let recipe = Recipe::new(scenario.clone(), registry, &options)?;
     let mut searched = Vec::new();
     let range = |range| first_failure(&recipe, range * search.budget, search.budget);
     parallel::in_order(jobs, 0..search.ranges, range, |found| {
@@ -170,8 +156,8 @@ pub fn search_ranges(
     if let (Some(hit), Some(_), None) = (hits.first(), shrink, strategy) {
         let begun = Instant::now();
         let options = shrink::Options::new(shrink, jobs);
-        let shrunk = shrink::reduce(&false.into(), scenario, registry, hit.verdict.seed, &options, &mut |_| {})
-            .map_err(|it| it.why)?;
+        let shrunk =
+            shrink::shrink(scenario, registry, hit.verdict.seed, &options, &mut |_| {}).map_err(|it| it.why)?;
         found.shrunk_events = Some(shrunk.after.events);
         found.shrunk_faults = Some(shrunk.after.occurrences);
         found.shrunk_nodes = Some(shrunk.after.nodes);
@@ -188,7 +174,7 @@ struct Searched {
     panics: u64,
 }
 
-fn first_failure(recipe: &SeedRunner<'_>, start: u64, budget: u64) -> Result<Searched, Error> {
+fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<Searched, Error> {
     let begun = Instant::now();
     let worked = trail::processor_time();
     let mut panics = 0;

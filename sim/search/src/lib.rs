@@ -10,7 +10,6 @@ pub mod bisect;
 pub mod checkout;
 #[doc(hidden)]
 pub mod compare;
-mod compat;
 #[doc(hidden)]
 pub mod crash_points;
 #[doc(hidden)]

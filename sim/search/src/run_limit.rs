@@ -5,9 +5,8 @@
 use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
 use kernel::internal::used_weaknesses;
-use scenario::Registry;
 use scenario::engine::{Alarm, End, Ended, Engine};
-use scenario::internal::{FinishedRun, Model};
+use scenario::{Finished, Registry, Scenario};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
@@ -42,7 +41,7 @@ impl RunLimit {
 
     /// Calls `work` with the alarm for a run that starts now. If a handler never returns, the process names `what` and
     /// exits with code 3, once the time of `runs` runs is up.
-    pub fn watch<T>(&self, scenario: &Model, runs: u32, what: &str, work: impl FnOnce(Option<Alarm>) -> T) -> T {
+    pub fn watch<T>(&self, scenario: &Scenario, runs: u32, what: &str, work: impl FnOnce(Option<Alarm>) -> T) -> T {
         let guard = (!self.limit.is_zero())
             .then(|| self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path)));
         let own = guard.as_ref().map(|guard| alarm(self.limit, guard));
@@ -51,7 +50,7 @@ impl RunLimit {
     }
 
     /// Takes a run to its end, or gives it up.
-    pub(crate) fn run(&self, scenario: &Model, what: &str, mut engine: Engine) -> Ended {
+    pub(crate) fn run(&self, scenario: &Scenario, what: &str, mut engine: Engine) -> Ended {
         let ended = self.watch(scenario, 2, what, |alarm| {
             engine.alarm = alarm;
             engine.run()
@@ -66,7 +65,7 @@ impl RunLimit {
     }
 
     /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
-    pub fn diagnose_disk(&self, scenario: &Model, registry: &Registry, run: &mut FinishedRun) {
+    pub fn diagnose_disk(&self, scenario: &Scenario, registry: &Registry, run: &mut Finished) {
         let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
         scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|engine| {
             self.run(scenario, &what, engine)

@@ -6,8 +6,8 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a stuck run shows only in real time")]
 
 use contract::time::Duration;
-use scenario::internal::{Blame, ChildTime, Model, RunResult};
-use scenario::{Exit, parallel};
+use scenario::internal::{Blame, ChildTime};
+use scenario::{Exit, Scenario, Verdict, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -95,7 +95,7 @@ impl Watchdog {
     }
 
     /// Gives this thread the time of so many runs.
-    pub(crate) fn watch(&self, scenario: &Model, runs: u32, description: String) -> Guard<'_> {
+    pub(crate) fn watch(&self, scenario: &Scenario, runs: u32, description: String) -> Guard<'_> {
         let thread = Thread::current();
         let job = Job {
             thread: Arc::clone(&thread),
@@ -112,7 +112,7 @@ impl Watchdog {
     }
 
     /// Keeps a failure for the last message, because a stuck sweep prints no report.
-    pub(crate) fn note_failure(&self, verdict: &RunResult) {
+    pub(crate) fn note_failure(&self, verdict: &Verdict) {
         let failures = &mut lock(&self.state).failures;
         if failures.len() < FAILURES_MAX {
             let signature = verdict.signature.as_deref().unwrap_or_default();

@@ -7,10 +7,10 @@ use contract::plan::Plan;
 use contract::time::{Duration, nanos};
 use contract::{NodeId, ProcessId};
 use host::{Injection, LinkFault, MachineFault, NodeFault, Outage, Planned, Skipped, drive};
-use kernel::{FaultKind, FaultSpec, Span, World};
+use kernel::{Fault, FaultKind, FaultSpec, Span};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
-use runner::draw::Drawn;
+use runner::Drawn;
 use std::collections::BTreeSet;
 
 /// The most injections of one slot in a run.
@@ -18,10 +18,8 @@ const OCCURRENCES_MAX: usize = 100_000;
 /// A reset waits for the next write. A quiet link writes a heartbeat within this time.
 const RESET_WAIT: Duration = Duration::from_secs(1);
 
-pub use Storm as Schedule;
-
-/// The faults planned for one run. New code calls it [`Schedule`].
-pub struct Storm {
+/// The faults planned for one run.
+pub struct Schedule {
     /// In slot order; the cluster sorts them by time.
     pub strikes: Vec<Planned>,
     /// The nodes whose disks will be filled.
@@ -33,41 +31,45 @@ pub struct Storm {
 /// Plans the faults for one seed.
 pub fn plan(drawn: &Drawn) -> Schedule {
     let mut schedule = Schedule { strikes: Vec::new(), small_disks: BTreeSet::new(), skipped: Vec::new() };
-    let world = World::new(drawn.plan.clone(), &drawn.settings, drawn.seed);
+    let world = drawn.world();
     for (slot, spec) in drawn.settings.faults.iter().enumerate().filter(|(slot, _)| drawn.present[*slot]) {
-        if let Err(skipped) = check_support(spec) {
-            if !schedule.skipped.contains(&skipped) {
-                schedule.skipped.push(skipped);
+        let fault = match supported(spec) {
+            Ok(fault) => fault,
+            Err(skipped) => {
+                if !schedule.skipped.contains(&skipped) {
+                    schedule.skipped.push(skipped);
+                }
+                continue;
             }
-            continue;
-        }
-        if spec.kind == FaultKind::DiskFull {
+        };
+        if fault.kind == FaultKind::DiskFull {
             schedule.small_disks.extend(&spec.targets);
         }
         let rng = &mut stream(drawn.seed, slot);
         for (at, lasts, nodes) in world.schedule(slot).take(OCCURRENCES_MAX).take_while(|(at, ..)| *at < drawn.safety) {
-            let injections = nodes.into_iter().filter_map(|node| injection(spec, node, lasts, &drawn.plan, rng));
+            let injections = nodes.into_iter().filter_map(|node| injection(fault, node, lasts, &drawn.plan, rng));
             schedule.strikes.extend(injections.map(|injection| Planned { at, strike: injection }));
         }
     }
     schedule
 }
 
-fn check_support(spec: &FaultSpec) -> Result<(), Skipped> {
-    if spec.action().is_some() {
+/// The fault of a slot, if real machines can suffer it.
+fn supported(spec: &FaultSpec) -> Result<&Fault, Skipped> {
+    let Some(fault) = spec.fault() else {
         return Err(Skipped("the operator acts only in the simulator; each command runs once".to_owned()));
-    }
-    if let Some(variant) = spec.variant() {
+    };
+    if let Some(variant) = fault.variant {
         return Err(Skipped(format!(
             "the variant `{}` of {} exists only in the simulator",
             variant.name(),
             spec.name()
         )));
     }
-    drive::supports(spec.kind.name())
+    drive::supports(fault.kind.name()).map(|()| fault)
 }
 
-fn injection(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Injection> {
+fn injection(spec: &Fault, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Injection> {
     match spec.kind {
         FaultKind::ProcessCrash => {
             let processes: Vec<ProcessId> = plan.on_node(node).collect();
@@ -83,7 +85,7 @@ fn injection(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: 
     }
 }
 
-fn machine_faults(spec: &FaultSpec, rng: &mut ChaCha8Rng) -> Vec<MachineFault> {
+fn machine_faults(spec: &Fault, rng: &mut ChaCha8Rng) -> Vec<MachineFault> {
     let (chance, span) = (f64::from(spec.chance_ppm) / 1e6, (spec.amount.least, spec.amount.most));
     let sign = if below(rng, 2) == 0 { -1 } else { 1 };
     match spec.kind {
@@ -105,7 +107,7 @@ fn machine_faults(spec: &FaultSpec, rng: &mut ChaCha8Rng) -> Vec<MachineFault> {
 }
 
 /// A fault in the links of `node`, with the same peers and directions as in the simulator.
-fn outage(spec: &FaultSpec, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Outage> {
+fn outage(spec: &Fault, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Outage> {
     let chance = f64::from(spec.chance_ppm) / 1e6;
     let span = (spec.amount.least, spec.amount.most);
     let fault = match spec.kind {

@@ -26,7 +26,7 @@ use host::engine::{Engines, Replaced, StandIn};
 use host::gateway::access::redacted;
 use host::{Assignment, Cluster, ClusterConfig, ClusterError, ExitStatus, Limits, ProcessConfig, run_process};
 use kernel::{FaultCount, FaultKind};
-use runner::sweep::queue::WorkQueue;
+use runner::queue::WorkQueue;
 use runner::{Console, Exit, Inputs, Judge, RealJob, RealReport, RealWorld, Registry};
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -2,7 +2,7 @@
 
 use contract::time::Duration;
 use host::gateway::nats::{self, Queue, Task};
-use runner::sweep::queue::{Keep, Lease, Posted, WorkQueue};
+use runner::queue::{Keep, Lease, Posted, WorkQueue};
 use std::sync::Arc;
 
 /// A queue of seed ranges.

@@ -33,12 +33,12 @@ fn a_full_disk_gives_back_the_bytes_that_are_deleted() {
 fn a_node_that_needs_space_to_start_is_found_shrunk_and_explained() {
     let actions = "operator = [{ action = 'fill_disk', permanent = true }, { action = 'stop' }, { action = 'backup' }]";
     let (scenario, registry) = (parse(&format!("{BASE}{actions}")), registry());
-    let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let fails = |seed: &u64| scenario.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
     let options = shrink::Options { effort: 1, ..shrink::Options::new(None, 1) };
     let text = shrink::shrink(&scenario, &registry, (0..50).find(fails).unwrap(), &options, &mut |_| {}).unwrap().text;
     let shrunk = parse(&text);
     assert!(shrunk.faults.len() <= 2 && text.contains("permanent = true"), "{text}");
-    let drawn = draw(&shrunk, shrunk.seed.unwrap(), 0, false).unwrap();
+    let drawn = shrunk.draw(shrunk.seed.unwrap(), 0, false).unwrap();
     let story = explain::story::text(&explain::Report::new(&shrunk, &registry, &drawn, |_| {}));
     assert!(story.contains("fill_disk #1") && !story.contains("process_crash"), "{story}");
 }

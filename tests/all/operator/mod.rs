@@ -7,13 +7,11 @@ mod mishaps;
 mod system;
 
 use contract::{Observed, ProcessId};
-use runner::draw::draw;
-use runner::engine::Phase;
-use runner::run::{self, Keep};
-use runner::scenario::Scenario;
-use runner::scenario::write::{Comments, write};
-use runner::verdict::Verdict;
-use runner::{Exit, Registry, explain, shrink};
+use runner::{Exit, Registry};
+use scenario::engine::Phase;
+use scenario::run::Keep;
+use scenario::{Scenario, Verdict};
+use search::shrink;
 
 const BASE: &str = r#"
 title = "operator"
@@ -58,8 +56,8 @@ struct Run {
 impl Run {
     fn of(text: &str) -> Run {
         let scenario = parse(text);
-        let ended = run::checked(&scenario, &registry(), &draw(&scenario, 1, 0, false).unwrap()).recording().run();
-        Run { marks: ended.history.clone(), verdict: run::finished(&scenario, 1, ended).verdict }
+        let ended = scenario.checked_engine(&registry(), &scenario.draw(1, 0, false).unwrap()).recording().run();
+        Run { marks: ended.history.clone(), verdict: scenario.finish(1, ended).verdict }
     }
 
     fn passing(rest: &str) -> Run {
@@ -148,11 +146,11 @@ fn healing_finishes_the_current_step_only() {
 fn a_run_is_the_same_when_it_is_stepped_or_written_out() {
     let (scenario, registry) = (parse(&format!("{BASE}{EVERYTHING}")), registry());
     for seed in 0..60 {
-        let drawn = draw(&scenario, seed, 0, false).unwrap();
-        let verdict = run::run_drawn(&scenario, &registry, &drawn).verdict;
+        let drawn = scenario.draw(seed, 0, false).unwrap();
+        let verdict = scenario.run_drawn(&registry, &drawn).verdict;
         assert!(!verdict.failed() || verdict.facts[0].contains("the cache is too large"), "{:?}", verdict.facts);
-        let written = parse(&write(&shrink::explicit(&scenario, &drawn), &Comments::default()));
-        let mut engine = run::checked(&written, &registry, &draw(&written, seed, 0, false).unwrap());
+        let written = parse(&shrink::explicit(&scenario, &drawn).text());
+        let mut engine = written.checked_engine(&registry, &written.draw(seed, 0, false).unwrap());
         while !matches!(engine.phase(), Phase::Over(_)) {
             engine.step();
         }
@@ -163,13 +161,13 @@ fn a_run_is_the_same_when_it_is_stepped_or_written_out() {
 #[test]
 fn a_failure_shrinks_to_one_action_and_one_knob_and_is_explained() {
     let (scenario, registry) = (parse(&format!("{BASE}{EVERYTHING}")), registry());
-    let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let fails = |seed: &u64| scenario.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
     let options = shrink::Options { effort: 1, ..shrink::Options::new(None, 1) };
     let text = shrink::shrink(&scenario, &registry, (0..200).find(fails).unwrap(), &options, &mut |_| {}).unwrap().text;
     let shrunk = parse(&text);
     assert_eq!(shrunk.faults.len(), 1, "{text}");
     assert!(text.contains("set = { store.cache = \"1..9\" }\nat = ") && text.contains("on_demand = true"), "{text}");
-    let drawn = draw(&shrunk, shrunk.seed.unwrap(), 0, false).unwrap();
+    let drawn = shrunk.draw(shrunk.seed.unwrap(), 0, false).unwrap();
     let story = explain::story::text(&explain::Report::new(&shrunk, &registry, &drawn, |_| {}));
     assert!(story.contains("reconfigure #1 on store-0 store-1") && story.contains("knob=\"cache\""), "{story}");
     assert!(!story.contains("process_crash"), "{story}");

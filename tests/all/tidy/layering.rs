@@ -73,7 +73,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         folder: "sim/hosted",
         may_know: &["component", "contract", "kernel", "oracles", "probe", "runner", "scenario"],
-        tests_may_know: &[],
+        tests_may_know: &["explain", "search"],
         real: true,
     },
     Layer { folder: "sim/net", may_know: &["contract", "input"], tests_may_know: &[], real: true },

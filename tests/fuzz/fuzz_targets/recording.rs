@@ -2,8 +2,8 @@
 #![no_main]
 
 use contract::codec::write_record;
+use explain::recording::{MAGIC, Recording};
 use libfuzzer_sys::fuzz_target;
-use runner::recording::{MAGIC, Recording};
 
 fuzz_target!(|bytes: &[u8]| {
     check(bytes);

@@ -67,7 +67,7 @@ fn cases() -> Vec<Case> {
             continue; // Actors look no names up.
         }
         let mut case = Case { name: variant.name(), ..alone(variant.kind()) };
-        case.faults[0].set_variant(variant);
+        case.faults[0].fault_mut().expect("it is no action").variant = Some(variant);
         cases.push(case);
     }
     cases.push(case("all", steady::kinds(), &disks));

@@ -1,5 +1,6 @@
 //! Experiments with clock faults.
 
+use super::run::injected;
 use super::{Experiment, Run, Shown, usual};
 use kernel::{FaultKind, Span};
 
@@ -66,7 +67,7 @@ fn clock_skew() -> Shown {
 }
 
 fn clock_drift() -> Shown {
-    let run = Run::of(FaultKind::ClockDrift, 16, |spec| spec.chance_ppm = 200_000);
+    let run = Run::of(FaultKind::ClockDrift, 16, |spec| injected(spec).chance_ppm = 200_000);
     let rounds = readings(&run, 0);
     assert!(rounds.windows(2).all(|pair| pair[1].mono >= pair[0].mono), "readings never go back");
     // The clock's speed over ten rounds, in thousandths of true time.

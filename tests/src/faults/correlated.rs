@@ -1,6 +1,7 @@
 //! Experiments with faults that hit several nodes at once, and with faults that wait for a mark.
 
 use super::clock::readings;
+use super::run::injected;
 use super::{Experiment, Run, Shown};
 use contract::NodeId;
 use kernel::{FaultKind, FaultSpec, Scope, Span};
@@ -113,7 +114,7 @@ fn restart_loop() -> Shown {
         35,
         |spec| {
             (spec.every, spec.lasts) = (Span::millis(0, 300), Span::millis(50, 200));
-            spec.after = Some("system.boot".into());
+            injected(spec).after = Some("system.boot".into());
         },
         // Another fault has to restart the node occasionally. Otherwise a crash loop that has ended never starts again.
         |settings| {
@@ -132,7 +133,7 @@ fn restart_loop() -> Shown {
 }
 
 fn cut_after_a_mark() -> Shown {
-    let run = Run::of(FaultKind::Partition, 36, |spec| spec.after = Some("probe.round".into()));
+    let run = Run::of(FaultKind::Partition, 36, |spec| injected(spec).after = Some("probe.round".into()));
     let rounds: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
     let since = |injection: &u64| {
         rounds.iter().rev().find(|round| *round < injection).map_or(u64::MAX, |round| injection - round)

@@ -1,6 +1,7 @@
 //! Experiments with faults that destroy durable data, and with what each file-system profile keeps of unsynced data.
 
 use super::keeper::{self, BLOCKS_FILE, LOG, judge_block, judge_log};
+use super::run::injected;
 use super::storage::{keepers, keepers_that_lose_power};
 use super::{Experiment, Run, Shown, usual};
 use contract::NodeId;
@@ -39,7 +40,7 @@ fn bad_blocks(run: &Run, node: u32) -> usize {
 }
 
 fn bit_rot() -> Shown {
-    let run = keepers(FaultKind::BitRot, 1, |spec| spec.chance_ppm = 800_000);
+    let run = keepers(FaultKind::BitRot, 1, |spec| injected(spec).chance_ppm = 800_000);
     assert_eq!(run.marks(0, "probe.error").count(), 0, "rotten bytes are read without an error");
     let (records, log) = (bad(&run, "record"), run.world.read_file(NodeId(0), LOG).unwrap_or_default());
     let (_, _, wrong) = judge_log(&log);
@@ -49,7 +50,7 @@ fn bit_rot() -> Shown {
 }
 
 fn latent_error() -> Shown {
-    let run = keepers(FaultKind::LatentError, 2, |spec| spec.chance_ppm = 800_000);
+    let run = keepers(FaultKind::LatentError, 2, |spec| injected(spec).chance_ppm = 800_000);
     let errors = run.errors("read");
     assert!(!errors.is_empty() && errors.iter().all(|error| error.contains("EIO")), "{errors:?}");
     assert_eq!(run.marks(0, "probe.error").count(), errors.len(), "only reads fail");
@@ -60,7 +61,7 @@ fn latent_error() -> Shown {
 }
 
 fn misdirected_write() -> Shown {
-    let run = keepers(FaultKind::MisdirectedWrite, 3, |spec| spec.chance_ppm = 100_000);
+    let run = keepers(FaultKind::MisdirectedWrite, 3, |spec| injected(spec).chance_ppm = 100_000);
     assert_eq!(run.marks(0, "probe.error").count(), 0, "every write reports success");
     let log = run.world.read_file(NodeId(0), LOG).unwrap_or_default();
     let ((_, holes, wrong), stale) = (judge_log(&log), bad(&run, "stale"));
@@ -75,7 +76,7 @@ fn misdirected_write() -> Shown {
 }
 
 fn misdirected_read() -> Shown {
-    let run = keepers(FaultKind::MisdirectedRead, 4, |spec| spec.chance_ppm = 200_000);
+    let run = keepers(FaultKind::MisdirectedRead, 4, |spec| injected(spec).chance_ppm = 200_000);
     assert_eq!(run.marks(0, "probe.error").count(), 0, "every read reports success");
     let (records, blocks) = (bad(&run, "record"), bad(&run, "alien") + bad(&run, "stale") + bad(&run, "torn"));
     assert!(records > 0 && blocks > 0, "{records} records and {blocks} blocks from elsewhere");
@@ -87,7 +88,7 @@ fn misdirected_read() -> Shown {
 }
 
 fn phantom_write() -> Shown {
-    let run = keepers_that_lose_power(FaultKind::PhantomWrite, 5, |spec| spec.chance_ppm = 100_000);
+    let run = keepers_that_lose_power(FaultKind::PhantomWrite, 5, |spec| injected(spec).chance_ppm = 100_000);
     assert!(run.errors("sync").is_empty(), "every sync reports success");
     let holes: Vec<u64> = run.numbers(0, "keeper.found", "holes");
     assert!(holes.iter().max() > Some(&0), "a power loss shows that the device never wrote it");

@@ -1,5 +1,6 @@
 //! Experiments with faults of the link between two nodes: its connections and their buffers.
 
+use super::run::injected;
 use super::{Experiment, Run, Shown, usual};
 use contract::NodeId;
 use kernel::{FaultKind, Span};
@@ -136,7 +137,7 @@ fn both_silent(run: &Run) -> usize {
 }
 
 fn slow_receiver() -> Shown {
-    let strong = |spec: &mut kernel::FaultSpec| spec.amount = Span::millis(40, 80);
+    let strong = |spec: &mut kernel::FaultSpec| injected(spec).amount = Span::millis(40, 80);
     let run = Run::with(FaultKind::SlowReceiver, 26, strong, |settings| settings.network.buffer = BUFFER as usize);
     let lost = missing(&run, 0);
     assert!(lost.len() > 20, "what does not fit the buffer is lost: {}", lost.len());
@@ -154,7 +155,7 @@ fn slow_receiver() -> Shown {
 }
 
 fn slow_machine() -> Shown {
-    let run = Run::of(FaultKind::SlowMachine, 26, |spec| spec.amount = Span::millis(40, 40));
+    let run = Run::of(FaultKind::SlowMachine, 26, |spec| injected(spec).amount = Span::millis(40, 40));
     let slow = arrivals(&run, 0).windows(2).filter(|pair| pair[1] - pair[0] >= 40_000_000).count();
     assert!(slow > 10, "{slow} notes were waited for");
     let round = super::storage::longest_round(&run);

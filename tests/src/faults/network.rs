@@ -1,5 +1,6 @@
 //! Experiments with message faults and partitions.
 
+use super::run::injected;
 use super::{Experiment, Run, Shown, usual};
 use contract::NodeId;
 use kernel::{FaultKind, FaultVariant, Span};
@@ -34,7 +35,7 @@ fn longest_gap(run: &Run, process: u32) -> u64 {
 }
 
 fn delay_tail() -> Shown {
-    let run = Run::of(FaultKind::DelayTail, 8, |spec| spec.chance_ppm = 200_000);
+    let run = Run::of(FaultKind::DelayTail, 8, |spec| injected(spec).chance_ppm = 200_000);
     let late = run.heard(1).windows(2).filter(|pair| pair[1] + 3 < pair[0]).count();
     assert!(late > 0, "a late note comes after several later ones");
     run.others_are_well();
@@ -42,7 +43,7 @@ fn delay_tail() -> Shown {
 }
 
 fn loss() -> Shown {
-    let run = Run::of(FaultKind::Loss, 6, |spec| spec.chance_ppm = 300_000);
+    let run = Run::of(FaultKind::Loss, 6, |spec| injected(spec).chance_ppm = 300_000);
     let (sent, got) = (missing(&run, 1), missing(&run, 0));
     assert!(sent > 20 && got > 20, "{sent} notes of node 0 and {got} to it were lost");
     assert_eq!(missing(&run, 3), 0, "from 2 to 3 nothing is lost");
@@ -52,8 +53,8 @@ fn loss() -> Shown {
 
 fn loss_to_one_peer() -> Shown {
     let run = Run::of(FaultKind::Loss, 6, |spec| {
-        spec.chance_ppm = 300_000;
-        spec.peers = vec![NodeId(1)];
+        injected(spec).chance_ppm = 300_000;
+        injected(spec).peers = vec![NodeId(1)];
     });
     let sent = missing(&run, 1);
     assert!(sent > 20, "{sent} notes to the named peer were lost");
@@ -63,7 +64,7 @@ fn loss_to_one_peer() -> Shown {
 }
 
 fn duplication() -> Shown {
-    let run = Run::of(FaultKind::Duplication, 7, |spec| spec.chance_ppm = 300_000);
+    let run = Run::of(FaultKind::Duplication, 7, |spec| injected(spec).chance_ppm = 300_000);
     let heard = run.heard(1);
     let unique: BTreeSet<&u64> = heard.iter().collect();
     let twice = heard.len() - unique.len();
@@ -74,7 +75,7 @@ fn duplication() -> Shown {
 }
 
 fn reordering() -> Shown {
-    let run = Run::of(FaultKind::Reordering, 9, |spec| spec.chance_ppm = 500_000);
+    let run = Run::of(FaultKind::Reordering, 9, |spec| injected(spec).chance_ppm = 500_000);
     let overtaken = run.heard(1).windows(2).filter(|pair| pair[1] < pair[0]).count();
     assert!(overtaken > 0);
     assert_eq!(missing(&run, 1), 0);
@@ -83,7 +84,7 @@ fn reordering() -> Shown {
 }
 
 fn late_replay() -> Shown {
-    let run = Run::of(FaultKind::LateReplay, 10, |spec| spec.amount = Span::millis(3_000, 5_000));
+    let run = Run::of(FaultKind::LateReplay, 10, |spec| injected(spec).amount = Span::millis(3_000, 5_000));
     let again = run.heard(1).windows(2).filter(|pair| pair[1] + 100 < pair[0]).count();
     assert!(again > 0, "a note of seconds ago comes again");
     assert_eq!(missing(&run, 1), 0);
@@ -101,7 +102,7 @@ fn partition() -> Shown {
 }
 
 fn partition_from_one_peer() -> Shown {
-    let run = Run::of(FaultKind::Partition, 11, |spec| spec.peers = vec![NodeId(3)]);
+    let run = Run::of(FaultKind::Partition, 11, |spec| injected(spec).peers = vec![NodeId(3)]);
     let gap = longest_gap(&run, 0);
     assert!(gap > 7, "the named peer is not heard");
     assert_eq!(missing(&run, 1), 0, "the other peer hears everything");
@@ -123,7 +124,7 @@ fn one_way_partition() -> Shown {
 }
 
 fn one_way(variant: FaultVariant, cut_receiver: u32, other_receiver: u32) -> Shown {
-    let run = Run::of(variant.kind(), 12, |spec| spec.set_variant(variant));
+    let run = Run::of(variant.kind(), 12, |spec| injected(spec).variant = Some(variant));
     assert!(longest_gap(&run, cut_receiver) > 7, "one way is cut");
     assert_eq!(missing(&run, other_receiver), 0, "the other way never is");
     run.shown(format!("{} notes lost one way, none the other", missing(&run, cut_receiver)))

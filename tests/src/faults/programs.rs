@@ -1,5 +1,6 @@
 //! Faults that only hosted programs notice.
 
+use super::run::injected;
 use super::scripted::{Input, Scripted, set_timer};
 use super::{Experiment, Run, Shown, probe};
 use contract::machine::Notice;
@@ -18,7 +19,7 @@ fn run(variant: FaultVariant, script: Scripted) -> Run {
     for process in &mut plan.processes {
         process.blueprint = Arc::new(script);
     }
-    Run::on(Arc::new(plan), variant.kind(), 1, |spec| spec.set_variant(variant), |_| {})
+    Run::on(Arc::new(plan), variant.kind(), 1, |spec| injected(spec).variant = Some(variant), |_| {})
 }
 
 fn dns_failure() -> Shown {

@@ -3,7 +3,7 @@
 use super::{Shown, probe};
 use contract::plan::Plan;
 use contract::{NodeId, Observed, Time};
-use kernel::{FaultCount, FaultKind, FaultSpec, Settings, Span, World};
+use kernel::{Fault, FaultCount, FaultKind, FaultSpec, Settings, Span, World};
 use std::sync::Arc;
 
 /// The length of a run, in virtual nanoseconds.
@@ -93,4 +93,9 @@ impl Run {
         assert!(self.marks(2, "probe.round").count() > 900, "a node that was not struck goes on");
         assert_eq!(self.marks(2, "probe.error").count(), 0);
     }
+}
+
+/// The fault of a spec, for an experiment to adjust.
+pub fn injected(spec: &mut FaultSpec) -> &mut Fault {
+    spec.fault_mut().expect("the experiments have no operator")
 }

@@ -1,6 +1,7 @@
 //! Experiments with disks that refuse calls, report false success, hang or lose data.
 
 use super::keeper::{self, LOG, judge_log};
+use super::run::injected;
 use super::{Experiment, Run, Shown, usual};
 use contract::NodeId;
 use kernel::{FaultKind, FaultSpec, Profile, Settings, Span};
@@ -57,7 +58,7 @@ fn disk_full() -> Shown {
 }
 
 fn disk_error() -> Shown {
-    let run = keepers(FaultKind::DiskError, 4, |spec| spec.chance_ppm = 300_000);
+    let run = keepers(FaultKind::DiskError, 4, |spec| injected(spec).chance_ppm = 300_000);
     let errors = ["append", "read", "open"].map(|call| run.errors(call));
     for errors in &errors {
         assert!(!errors.is_empty() && errors.iter().all(|error| error.contains("EIO")), "{errors:?}");
@@ -68,7 +69,7 @@ fn disk_error() -> Shown {
 }
 
 fn fsync_failure() -> Shown {
-    let run = keepers_that_lose_power(FaultKind::FsyncFailure, 5, |spec| spec.chance_ppm = 500_000);
+    let run = keepers_that_lose_power(FaultKind::FsyncFailure, 5, |spec| injected(spec).chance_ppm = 500_000);
     let errors = run.errors("sync");
     assert!(errors.iter().all(|error| error.contains("EIO")), "{errors:?}");
     let boot = run.errors("boot");
@@ -96,7 +97,7 @@ fn fsync_lie() -> Shown {
 
 fn slow_disk() -> Shown {
     let quick = Run::of(FaultKind::ClockSkew, 17, |_| {});
-    let run = Run::of(FaultKind::SlowDisk, 17, |spec| spec.amount = Span::millis(50, 100));
+    let run = Run::of(FaultKind::SlowDisk, 17, |spec| injected(spec).amount = Span::millis(50, 100));
     // Slow calls delay the next round, because the timer waits until they end.
     let (usual, slow) = (longest_round(&quick), longest_round(&run));
     assert!(slow > 3 * usual, "{slow} against {usual} ms");

@@ -2,8 +2,9 @@
 
 use super::markdown::{code, code_list, table};
 use crate::program::run;
-use runner::scenario::keys::{self, Form, Key, Vocabulary};
 use runner::{Registry, Scenario};
+use scenario::file::keys;
+use scenario::file::keys::{Form, Key, Vocabulary};
 use serde_json::Value;
 
 pub fn page() -> String {

@@ -20,15 +20,14 @@ pub use timeline::{Moment, Target, Timeline};
 use command::{count, target};
 use contract::plan::PlanError;
 use scenario::engine::Phase;
-use scenario::internal::{Model, RunResult};
-use scenario::{Exit, Registry};
+use scenario::{Exit, Registry, Scenario, Verdict};
 
 /// Maximum number of events that can be listed. To see earlier ones, go back.
 const LISTED: usize = 512;
 
 /// One run under the debugger.
 pub struct Debugger {
-    scenario: Model,
+    scenario: Scenario,
     seed: u64,
     /// The run with its history.
     pub timeline: Timeline,
@@ -46,10 +45,8 @@ pub struct Answer {
 impl Debugger {
     /// Opens a run at its start. If it fails in a healed copy, the steps lead into that copy.
     /// Fails only if the scenario's plan cannot be built.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of_run(scenario: &Model, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
+    pub fn new(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
         let drawn = scenario.draw(seed, LISTED, true)?;
         let mut ahead = scenario.checked_engine(registry, &scenario.draw(seed, 1, false)?);
         if !ahead.checks.is_empty() {
@@ -109,7 +106,7 @@ impl Debugger {
     }
 
     /// The verdict, once the run is over.
-    fn verdict(&self) -> Option<RunResult> {
+    fn verdict(&self) -> Option<Verdict> {
         let engine = &self.timeline.here.engine;
         let over = matches!(engine.phase(), Phase::Over(_));
         over.then(|| self.scenario.finish(self.seed, engine.clone().run()).verdict)

@@ -2,16 +2,11 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
-pub use crate::compat::be;
-
-pub use crate::compat::be_in_test;
-
 use crate::course::Course;
 use contract::mark::Name;
 use contract::time::Duration;
 use scenario::draw::{Draws, below};
-use scenario::internal::{Model, RunSetup};
-use scenario::run::{self, Keep};
+use scenario::{Drawn, Scenario, run, run::Keep};
 use scenario::{Exit, Registry, places, program};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,8 +96,6 @@ impl Tracee {
     }
 
     /// The same tracee, whose searches are bounded only by counts of runs, so that a slow machine finds the same places.
-    ///
-    /// Internal.
     #[doc(hidden)]
     #[must_use]
     pub fn untimed(self) -> Tracee {
@@ -235,25 +228,21 @@ pub fn is_asked() -> bool {
 }
 
 /// Carries out the orders of the process that has started this tracee.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn act(scenario: &Model, registry: &Registry, drawn: &RunSetup) -> io::Result<Exit> {
+pub fn act(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result<Exit> {
     act_in_test(scenario, registry, drawn, None)
 }
 
 /// The same in a test that was `written` for that scenario. A test may have no file for it, so it stands in for an
 /// origin that cannot be read.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn act_in_test(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
-    written: Option<Model>,
+    drawn: &Drawn,
+    written: Option<Scenario>,
 ) -> io::Result<Exit> {
-    let origin = scenario.expect.origin.as_ref().and_then(|path| Model::load(path, registry).ok().or(written));
+    let origin = scenario.expect.origin.as_ref().and_then(|path| Scenario::load(path, registry).ok().or(written));
     program::ON_COPY.get_or_init(|| trail::copied);
     trail::serve(&mut |order| match serde_json::from_str(order) {
         Ok(Order::Steps { effects }) => {
@@ -275,7 +264,7 @@ pub fn act_in_test(
     Ok(Exit::Passed)
 }
 
-fn steps(scenario: &Model, registry: &Registry, drawn: &RunSetup, effects: bool) {
+fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool) {
     let mut drawn = drawn.clone();
     drawn.settings.narrate = effects;
     drawn.settings.finder = kernel::Finder(|| {
@@ -298,7 +287,7 @@ fn steps(scenario: &Model, registry: &Registry, drawn: &RunSetup, effects: bool)
 }
 
 /// The scenario of [`Variant::Near`].
-fn near(scenario: &Model, nth: u64) -> Model {
+fn near(scenario: &Scenario, nth: u64) -> Scenario {
     let mut near = scenario.loosened();
     near.limits.requests +=
         below(&mut Draws { seed: nth }.stream("near"), 3 * scenario.limits.requests + 2) * (nth % 2);
@@ -310,7 +299,13 @@ fn near(scenario: &Model, nth: u64) -> Model {
     near
 }
 
-fn trial(mut scenario: Model, registry: &Registry, seed: u64, events_max: u64, slice_max: Duration) -> Option<Trial> {
+fn trial(
+    mut scenario: Scenario,
+    registry: &Registry,
+    seed: u64,
+    events_max: u64,
+    slice_max: Duration,
+) -> Option<Trial> {
     let begun = trail::processor_time();
     scenario.limits.liveness = scenario.limits.liveness.max(LIVENESS_MIN);
     let mut drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;

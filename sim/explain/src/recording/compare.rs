@@ -4,7 +4,7 @@ use super::sample::{DEEDS_MAX, Deeds, Sample, Samples, deed_words};
 use super::{Recording, marks};
 use contract::Time;
 use kernel::{Note, World};
-use scenario::internal::Model;
+use scenario::Scenario;
 use scenario::units::counted;
 use scenario::verdict::seconds;
 use serde::Serialize;
@@ -48,12 +48,10 @@ impl Divergence {
 
 impl Recording {
     /// Where a run of the same scenario and seed first diverges from the recorded one; `None` if it is the same run.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn divergence_from(&self, scenario: &Model, world: &kernel::World) -> Option<Divergence> {
+    pub fn divergence(&self, scenario: &Scenario, world: &kernel::World) -> Option<Divergence> {
         let then = &self.samples;
-        let now = Samples::of_run(scenario, world, then.every);
+        let now = Samples::of(scenario, world, then.every);
         let start = match (then.all.is_empty(), now.all.is_empty()) {
             (false, false) => then.first.max(now.first),
             // One side has no samples, so only the ends can be compared.

@@ -15,9 +15,9 @@ pub use sample::{Deeds, Sample, Samples};
 
 use crate::record::EVENTS_MAX;
 use contract::plan::PlanError;
-use scenario::internal::{FinishedRun, Model};
 use scenario::registry::Registry;
 use scenario::run::Keep;
+use scenario::{Finished, Scenario};
 use serde::{Deserialize, Serialize};
 
 /// The most samples in a recording. Of longer runs, only every second, fourth, ... event is sampled.
@@ -50,11 +50,9 @@ pub struct Recording {
 
 impl Recording {
     /// Runs a seed and records it. `text` is the text of the scenario. Fails only if the plan cannot be built.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of_run(scenario: &Model, text: &str, registry: &Registry, seed: u64) -> Result<Recording, PlanError> {
-        let FinishedRun { verdict, world, .. } = scenario.run(registry, seed, KEEP)?;
+    pub fn make(scenario: &Scenario, text: &str, registry: &Registry, seed: u64) -> Result<Recording, PlanError> {
+        let Finished { verdict, world, .. } = scenario.run(registry, seed, KEEP)?;
         let kept = world.happenings().count() as u64;
         Ok(Recording {
             path: scenario.path.clone(),
@@ -63,7 +61,7 @@ impl Recording {
             signature: verdict.signature.clone(),
             fingerprint: world.fingerprint(),
             events: world.events(),
-            samples: Samples::of_run(scenario, &world, kept.div_ceil(SAMPLES_MAX).next_power_of_two()),
+            samples: Samples::of(scenario, &world, kept.div_ceil(SAMPLES_MAX).next_power_of_two()),
         })
     }
 

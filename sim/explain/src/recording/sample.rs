@@ -2,7 +2,7 @@
 
 use contract::{NodeId, ProcessId, Time};
 use kernel::{Happening, Note, What, World};
-use scenario::internal::Model;
+use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -83,7 +83,7 @@ impl Deeds {
 
 impl Samples {
     /// Samples the events that a world still remembers.
-    pub(crate) fn of_run(scenario: &Model, world: &World, every: u64) -> Samples {
+    pub(crate) fn of(scenario: &Scenario, world: &World, every: u64) -> Samples {
         let mut words = Words::default();
         let every = every.max(1);
         let wanted = world.happenings().filter(|it| it.event.is_multiple_of(every));
@@ -163,7 +163,7 @@ impl Words {
     }
 }
 
-fn sample(scenario: &Model, world: &World, it: &Happening<'_>, words: &mut Words) -> Sample {
+fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Words) -> Sample {
     let plan = world.plan();
     let process_name = |id: ProcessId| plan.processes[id.0 as usize].name.clone();
     let node_name = |id: NodeId| plan.nodes[id.0 as usize].name.clone();

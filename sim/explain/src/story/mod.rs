@@ -38,11 +38,11 @@ use crate::report::Report;
 use case::Case;
 use contract::Time;
 use episode::Episodes;
-use scenario::Registry;
 use scenario::engine::{End, Phase};
-use scenario::internal::{Blame, Model, RunResult, RunSetup, Unsimulated};
+use scenario::internal::{Blame, Unsimulated};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
+use scenario::{Drawn, Registry, Scenario};
 use screen::Room;
 use serde_json::{Value, json};
 use step::Step;
@@ -93,10 +93,8 @@ pub struct Story {
 
 impl Story {
     /// The story of the run that `report` is about.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn of_run(report: &Report, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Story {
+    pub fn new(report: &Report, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Story {
         let mut story = Story::default();
         if !report.failing.verdict.failed() {
             return story;
@@ -131,27 +129,15 @@ impl Story {
     }
 
     /// Whose fault the failure is.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn blame(&self) -> Option<Blame> {
         self.blame
     }
 
-    /// The report's verdict as a result.
-    ///
-    /// Internal.
-    #[doc(hidden)]
-    pub fn result(&self, report: &Report) -> RunResult {
-        RunResult::from(&report.failing.verdict)
-    }
-
     /// The whole report as text, with this story after the verdict.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn whole_text(&self, report: &Report) -> String {
-        details::text_with_replay(report, &self.lines(report), &self.result(report).replay())
+        details::text_with_replay(report, &self.lines(report), &report.failing.verdict.replay())
     }
 
     fn case<'a>(&'a self, report: &'a Report) -> Case<'a> {

@@ -11,8 +11,7 @@ use crate::model::{Deed, Run};
 use crate::record;
 use contract::Time;
 use kernel::What;
-use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::{Drawn, Registry, Scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -76,10 +75,8 @@ impl Transcript {
     }
 
     /// Repeats the run in this build. `None` if all events of the transcript are the same here.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn divergence_from(&self, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> Option<Divergence> {
+    pub fn divergence(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Divergence> {
         let last = self.events.last()?.number;
         let course = Course::until(scenario, registry, drawn, self.copied_at.map(Time), last);
         let run = record::along(&course, scenario, registry, drawn);

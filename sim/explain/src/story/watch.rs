@@ -11,8 +11,7 @@ use contract::internal::{Style, TimerView, View, Wait};
 use contract::{ProcessId, Time};
 use kernel::internal::{cell, keep_narration, take_narration};
 use kernel::{What, World};
-use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -75,9 +74,9 @@ pub(super) fn first_event(course: &Course, run: &Run) -> u64 {
 /// An entry for each event of `run`. Those before the number `first` have no states.
 pub(super) fn watch(
     course: &Course,
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
+    drawn: &Drawn,
     run: &Run,
     first: u64,
 ) -> Vec<Watched> {

@@ -43,7 +43,7 @@ fn an_expected_panic_unwinds() {
     let registry = sim.registry();
     let text = sim.scenario() + "panic = \"planned\"\n";
     let scenario = scenario::Scenario::parse("test.toml", &text, &registry).unwrap();
-    let finished = scenario::run::run(&scenario, &registry, 0, scenario::run::Keep::LITTLE).unwrap();
+    let finished = scenario.run(&registry, 0, scenario::run::Keep::LITTLE).unwrap();
     assert_eq!(finished.judge.coverage().get("test.said"), Some(&1), "{:?}", finished.verdict.facts);
 }
 

@@ -3,8 +3,8 @@
 use crate::disk::{has_restarted, struck, sync};
 use crate::harness::{alone, said, say};
 use hosted::Sim;
+use scenario::Scenario;
 use scenario::engine::Engine;
-use scenario::internal::Model;
 use scenario::run::Keep;
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
@@ -21,7 +21,7 @@ fn on_disk(server: impl Fn() + Copy + 'static, fault: &str, profile: &str) -> Si
 fn needs(server: impl Fn() + Copy + 'static, profile: &str) -> Vec<String> {
     let sim = on_disk(server, "power_loss", profile);
     let registry = sim.registry();
-    let model = Model::parse("test.toml", &sim.scenario(), &registry).unwrap();
+    let model = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
     let mut labels = BTreeSet::new();
     for mut run in
         (0..24).map(|seed| model.run(&registry, seed, Keep::LITTLE).unwrap()).filter(|it| it.verdict.failed())
@@ -88,7 +88,7 @@ fn shrink_moves_a_failure_to_the_strongest_disk_that_has_it() {
     }
     let shrunk = |sim: Sim| {
         let (registry, folder) = (sim.registry(), tempfile::tempdir().unwrap());
-        let model = Model::parse("test.toml", &sim.scenario(), &registry).unwrap();
+        let model = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
         let seed = (0..24).find(|seed| model.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed()).unwrap();
         let file = folder.path().join("test.toml");
         fs::write(&file, sim.scenario()).unwrap();
@@ -199,8 +199,8 @@ fn statfs_and_the_mount_table_name_the_profile() {
 #[test]
 fn only_executables_draw_linux_file_systems() {
     let drawn = |sim: &Sim, keys: &str| {
-        let model = Model::parse("test.toml", &format!("{keys}\n{}", sim.scenario()), &sim.registry()).unwrap();
-        let names = (0..24).map(|seed| model.drawn_profile(&model.draw(seed, 0, false).unwrap()).name());
+        let model = Scenario::parse("test.toml", &format!("{keys}\n{}", sim.scenario()), &sim.registry()).unwrap();
+        let names = (0..24).map(|seed| model.draw(seed, 0, false).unwrap().settings.disk.profile.name());
         Vec::from_iter(BTreeSet::from_iter(names))
     };
     let executable = Sim::new().executable("shell", 1, "/bin/sh");

@@ -2,8 +2,8 @@
 
 use contract::{Mark, mark};
 use hosted::Sim;
+use scenario::Scenario;
 use scenario::engine::{End, Ended};
-use scenario::{Scenario, draw, run};
 
 /// Tells the test something.
 pub fn say(what: impl std::fmt::Debug) {
@@ -14,7 +14,7 @@ pub fn say(what: impl std::fmt::Debug) {
 pub fn ended(sim: &Sim, seed: u64) -> Ended {
     let registry = sim.registry();
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|error| panic!("{error}"));
-    run::checked(&scenario, &registry, &draw::draw(&scenario, seed, 16, false).unwrap()).recording().run()
+    scenario.checked_engine(&registry, &scenario.draw(seed, 16, false).unwrap()).recording().run()
 }
 
 /// What the programs of a passing run said, in order.

@@ -2,10 +2,9 @@
 
 use crate::harness::{alone, ended, failure, said, say};
 use hosted::Sim;
-use runner::shrink;
 use scenario::Scenario;
-use scenario::file::write::{Comments, write};
-use scenario::run::{self, Keep};
+use scenario::run::Keep;
+use search::shrink;
 use std::thread::sleep;
 use std::time::{Duration, UNIX_EPOCH};
 use std::{env, fs};
@@ -69,7 +68,7 @@ fn a_run_begins_at_its_date() {
     ] {
         assert_eq!(said(&sim, 0), [seconds]);
         let scenario = parse(&sim).unwrap();
-        let again = Scenario::parse("a.toml", &write(&scenario, &Comments::default()), &sim.registry()).unwrap();
+        let again = Scenario::parse("a.toml", &scenario.text(), &sim.registry()).unwrap();
         assert_eq!(again.date(), scenario.date());
     }
 }
@@ -94,7 +93,7 @@ fn a_shrunk_scenario_needs_no_other_file_and_a_token_covers_them() {
     let options = shrink::Options { effort: 0, ..shrink::Options::new(None, 1) };
     let shrunk = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap();
     let moved = Scenario::parse("elsewhere.toml", &shrunk.text, &registry).unwrap();
-    let verdict = run::run(&moved, &registry, moved.seed.unwrap(), Keep::LITTLE).unwrap().verdict;
+    let verdict = moved.run(&registry, moved.seed.unwrap(), Keep::LITTLE).unwrap().verdict;
     assert!(verdict.facts[0].contains("all has arrived"), "{verdict:?}");
 }
 
@@ -133,7 +132,7 @@ fn a_stall_names_the_client_the_limit_and_the_error_of_a_server() {
     let sim = Sim::new().server("server", || async { Err("no configuration".into()) });
     let sim = sim.clients("buyer", 2, || sleep(Duration::from_secs(600)));
     let sim = sim.with("limits = { safety = '1s', liveness = '1s' }");
-    let facts = run::finished(&parse(&sim).unwrap(), 0, ended(&sim, 0)).verdict.facts.join("\n");
+    let facts = parse(&sim).unwrap().finish(0, ended(&sim, 0)).verdict.facts.join("\n");
     for expected in ["client buyer-0, buyer-1 to be done", "`limits.liveness`", "no configuration"] {
         assert!(facts.contains(expected), "{facts}");
     }

@@ -8,11 +8,10 @@ use contract::machine::{DiskTiming, Machine, Notice};
 use contract::plan::Role;
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Mark, NodeId, Open, Payload, Pid, ProcessId, Time, Wall, mark};
+use explain::{Report, Story};
 use hosted::Sim;
-use runner::explain::{Report, Story};
-use runner::shrink;
-use scenario::file::write::{Comments, write};
-use scenario::{Scenario, draw};
+use scenario::Scenario;
+use search::shrink;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -156,7 +155,7 @@ fn the_keys_have_their_defaults_and_are_written_back() {
         let sim = scripted!(slow_to_stop).with(keys).with("[[operator]]\naction = 'stop'\ngrace = '3s'");
         let sim = sim.with("[[fault]]\nkind = 'partition'\nvariant = 'dns_failure'\ntarget = 'node'").dns_failures();
         let scenario = Scenario::parse("a.toml", &sim.scenario(), &sim.registry()).unwrap();
-        let again = Scenario::parse("a.toml", &write(&scenario, &Comments::default()), &sim.registry()).unwrap();
+        let again = Scenario::parse("a.toml", &scenario.text(), &sim.registry()).unwrap();
         assert_eq!((again.conditions().preemptions, again.conditions().has_quirks), expected, "{keys}");
         let disk = again.conditions().disk;
         assert_eq!([disk.syncs_new_names, disk.has_atomic_sectors], [keys.starts_with("disk"); 2]);
@@ -211,7 +210,7 @@ fn without_a_machine_a_program_writes_its_missing_files() {
             host.storage().open("changed", Open::Create)?;
             let sim = Sim::new().servers("db", 1, || ()).file("db", "a/b/c", "new").file("db", "changed", "new");
             let scenario = Scenario::parse("a.toml", &sim.scenario(), &sim.registry()).unwrap();
-            draw::draw(&scenario, 0, 0, false).unwrap().plan.processes[0].blueprint.boot(&mut Bare(host))?;
+            scenario.draw(0, 0, false).unwrap().plan.processes[0].blueprint.boot(&mut Bare(host))?;
         }
         Ok(())
     });
@@ -241,7 +240,7 @@ fn shrinking_keeps_the_conditions_that_a_failure_needs_and_the_story_has_the_pre
     let shrunk = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap();
     assert!(shrunk.text.contains("\npreempt = [3, 20]\noverlap = true\n"), "{}", shrunk.text);
 
-    let drawn = draw::draw(&shrunk.scenario, 0, 1_000, true).unwrap();
+    let drawn = shrunk.scenario.draw(0, 1_000, true).unwrap();
     let report = Report::without_passing(&shrunk.scenario, &registry, &drawn);
     let screen = Story::new(&report, &shrunk.scenario, &registry, &drawn).screen(&report).join("\n");
     let line = 1 + include_str!("machine.rs").lines().position(|line| line.contains("host.narrate")).unwrap();
@@ -251,7 +250,7 @@ fn shrinking_keeps_the_conditions_that_a_failure_needs_and_the_story_has_the_pre
 fn story(sim: &Sim, seed: u64) -> String {
     let registry = sim.registry();
     let scenario = Scenario::parse("a.toml", &sim.scenario(), &registry).unwrap();
-    let drawn = draw::draw(&scenario, seed, 1_000, true).unwrap();
+    let drawn = scenario.draw(seed, 1_000, true).unwrap();
     let report = Report::without_passing(&scenario, &registry, &drawn);
     Story::new(&report, &scenario, &registry, &drawn).lines(&report).join("\n")
 }

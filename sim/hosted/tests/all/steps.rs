@@ -1,11 +1,12 @@
 //! A program's steps shrink one by one and outlive a crash, and its story is told in its own terms.
 
 use crate::harness::{alone, ended, said, say};
+use explain::{Report, Story};
 use hosted::{Sim, choose, steps};
-use runner::explain::{Report, Story};
-use runner::run::Keep;
-use runner::shrink::{self, Options};
-use runner::{Registry, Scenario, draw, run};
+use runner::{Registry, Scenario};
+use scenario::run::Keep;
+use search::shrink;
+use search::shrink::Options;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ fn parse(sim: &Sim, head: &str) -> (Registry, Scenario) {
 }
 
 fn story(scenario: &Scenario, registry: &Registry) -> String {
-    let drawn = draw::draw(scenario, scenario.seed.unwrap_or(0), Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(scenario.seed.unwrap_or(0), Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(scenario, registry, &drawn);
     Story::new(&report, scenario, registry, &drawn).lines(&report).join("\n")
 }
@@ -66,7 +67,7 @@ fn a_shrunk_file_fails_without_the_quirks_that_it_does_not_need() {
     let text = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap().text;
     assert!(["quirks", "overlap", "preempt"].iter().all(|key| !text.contains(&format!("\n{key} ="))), "{text}");
     let shrunk = Scenario::parse("test.toml", &text, &registry).unwrap();
-    assert!(run::run(&shrunk, &registry, 0, Keep::LITTLE).unwrap().verdict.failed());
+    assert!(shrunk.run(&registry, 0, Keep::LITTLE).unwrap().verdict.failed());
 }
 
 /// Appends the number of each step to a file, which it never syncs, and checks that file in its last step.
@@ -95,9 +96,8 @@ fn the_list_goes_on_after_a_crash_and_a_loss_shows_the_write() {
             format!("[[fault]]\nkind = {kind:?}\nscope = \"all\"\nat = \"150ms\"\nlasts = \"10ms\"\nkey = {key}");
         parse(&sim.with(&format!("swarm.safety = false\n{fault}")), &listed)
     };
-    let fails = |(registry, scenario): &(Registry, Scenario)| {
-        run::run(scenario, registry, 0, Keep::LITTLE).unwrap().verdict.failed()
-    };
+    let fails =
+        |(registry, scenario): &(Registry, Scenario)| scenario.run(registry, 0, Keep::LITTLE).unwrap().verdict.failed();
     assert!(!fails(&with("process_crash", 0)));
     let (registry, scenario) = (0..16).map(|key| with("power_loss", key)).find(fails).expect("the write is lost");
     let story = story(&scenario, &registry);
@@ -225,7 +225,7 @@ fn a_server_that_cannot_start_shows_its_error() {
         Ok(())
     });
     let (registry, scenario) = parse(&sim, "");
-    let drawn = draw::draw(&scenario, 0, Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(0, Keep::ALL.trace, true).unwrap();
     let report = Report::without_passing(&scenario, &registry, &drawn);
     let screen = Story::new(&report, &scenario, &registry, &drawn).screen(&report).join("\n");
     assert!(screen.contains("No such file or directory"), "{screen}");

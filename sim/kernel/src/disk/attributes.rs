@@ -84,7 +84,7 @@ impl FileSystem {
 
     /// Undoes what a power loss with these fates discards. Call it before the fates are applied.
     pub(super) fn lose_attributes(&mut self, at: u64, fates: &Fates) {
-        if let Some(linux) = self.guarantees.linux {
+        if let Some(linux) = self.profile.linux() {
             self.attribute_log.write_back(at, commit_age(linux));
         }
         let ruled_out = self.experiment.unwrap_or_default().ruled_out;

@@ -22,7 +22,6 @@ const PATHS_MAX: usize = 8;
 pub type UsedWeaknesses = BTreeMap<Weakness, Uses>;
 
 /// When and where power losses have used one weakness.
-/// Internal.
 #[derive(Clone, Debug)]
 pub struct Uses {
     pub first_at: Time,
@@ -32,7 +31,6 @@ pub struct Uses {
 }
 
 /// A change to all power losses of a run. The default changes nothing.
-/// Internal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskExperiment {
     pub ruled_out: Weaknesses,
@@ -91,7 +89,7 @@ impl FileSystem {
     /// Rules out these weaknesses and those that the disk's own model lacks. Returns the labels that remain.
     pub(super) fn audit(&self, at: u64, fates: &mut Fates, ruled_out: Weaknesses) -> BTreeSet<Label<'_>> {
         let Some(ledger) = &self.ledger else { return BTreeSet::new() };
-        let ruled_out = ruled_out.union(self.guarantees.linux.map(Weaknesses::absent_from).unwrap_or_default());
+        let ruled_out = ruled_out.union(self.profile.linux().map(Weaknesses::absent_from).unwrap_or_default());
         loop {
             let survivors = Survivors::of(self, ledger, at, fates);
             let mut round = Round { at, ledger, ruled_out, survivors, labels: BTreeSet::new(), has_moved: false };

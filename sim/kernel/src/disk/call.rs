@@ -5,7 +5,6 @@ use contract::{DiskError, File, Open, Time};
 use std::ops::Range;
 
 /// A disk call with its outcome.
-/// Internal.
 #[derive(Clone, Debug)]
 pub struct DiskCall {
     /// When the call began, in true time.
@@ -44,7 +43,6 @@ pub enum Operation {
 }
 
 /// The bytes of a read or a write.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transfer {
     pub offset: Option<u64>,
@@ -54,7 +52,6 @@ pub struct Transfer {
 }
 
 /// The file or directory of a disk call.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     Path(String),

@@ -21,7 +21,6 @@ pub struct Discarded {
 }
 
 /// Why a change was not durable.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exposure {
     /// No finished sync covered the change.

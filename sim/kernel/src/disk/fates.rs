@@ -9,8 +9,8 @@ use super::change::{Change, Pending};
 use super::image::PAGE;
 use super::weakness::Weaknesses;
 use super::{FileSystem, Ino, SECTOR};
+use crate::disk::profile::Profile;
 use crate::draw::within;
-use crate::settings::Profile;
 use contract::internal::LinuxFs;
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,11 +142,8 @@ pub fn sectors(offset: usize, len: usize) -> impl Iterator<Item = Range<usize>> 
 impl FileSystem {
     /// Chooses what happens to each pending change if the power fails at `at`.
     pub fn fates(&self, at: u64, chooser: &mut impl Chooser) -> Fates {
-        if let Some(linux) = self.guarantees.linux {
-            return self.fates_on_linux(linux, at, chooser);
-        }
         let mut fates = self.fates_by_profile(at, chooser);
-        if self.guarantees.has_atomic_sectors {
+        if self.guarantees.has_atomic_sectors && self.profile.linux().is_none() {
             remove_garbage(&mut fates);
         }
         fates
@@ -169,6 +166,7 @@ impl FileSystem {
 
     fn fates_by_profile(&self, at: u64, chooser: &mut impl Chooser) -> Fates {
         match self.profile {
+            Profile::Linux(linux) => self.fates_on_linux(linux, at, chooser),
             Profile::PosixMin => self.each(|_, pending| posix(pending, at, chooser)),
             Profile::Strict => {
                 let kept = oldest(self.undecided(at, |_| true), chooser);

@@ -2,18 +2,15 @@
 
 use super::change::{Change, Pending};
 use super::{Doer, FileSystem, Ino};
-use crate::settings::Profile;
+use crate::disk::profile::Profile;
 use contract::DiskError;
 use contract::machine::DiskGuarantees;
 use std::collections::BTreeSet;
 
 impl FileSystem {
-    #[doc(hidden)]
+    /// Adds guarantees to those of the profile.
     pub fn set_guarantees(&mut self, guarantees: DiskGuarantees) {
         self.guarantees = guarantees;
-        if guarantees.linux.is_some() {
-            self.ledger.get_or_insert_default();
-        }
     }
 
     /// Lets a sync cover the name of a new file and of the new directories above it, as ext4 does without a journal.
@@ -27,9 +24,9 @@ impl FileSystem {
                 changes.iter().find(|change| adds(change, ino)).map(|change| (parent, change.order))
             });
             let Some((parent, order)) = found else { break };
-            lied |= match self.profile {
+            lied |= match self.profile.base() {
                 Profile::PosixMin | Profile::BtrfsLike => self.cover(|_, change| change.order == order, sync),
-                Profile::Ext4Ordered | Profile::Ext4Noauto | Profile::Strict => self.sync_with(parent, order, sync),
+                _ => self.sync_with(parent, order, sync),
             };
             ino = parent;
         }

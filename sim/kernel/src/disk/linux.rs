@@ -81,7 +81,7 @@ impl FileSystem {
             || self.attribute_log.has_change_of(ino, committed);
         let logged =
             logged_with(ino, names.into_iter().filter(|(_, it)| !ledger.is_logged(it.order, sync.event)).collect());
-        match (self.guarantees.linux, logged.first()) {
+        match (self.profile.linux(), logged.first()) {
             (Some(LinuxFs::Btrfs), Some(first)) => self.cover_after(first - 1, |it| logged.contains(&it.order), sync),
             (Some(LinuxFs::Ext4 | LinuxFs::Xfs), _) if commits => {
                 self.cover_after(committed, Pending::is_metadata, sync);
@@ -109,7 +109,7 @@ impl FileSystem {
 
     #[cold]
     fn write_back_old_changes(&mut self, now: u64) {
-        let (Some(linux), Some(ledger)) = (self.guarantees.linux, &mut self.ledger) else { return };
+        let (Some(linux), Some(ledger)) = (self.profile.linux(), &mut self.ledger) else { return };
         ledger.next_write_back = now.saturating_add(SECOND);
         let flusher = Doer { process: ProcessId(u32::MAX), stamp: now, event: now };
         let is_due = |it: &Pending| it.age(now) >= if it.is_metadata() { commit_age(linux) } else { WRITE_BACK_AGE };

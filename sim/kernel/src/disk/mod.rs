@@ -29,7 +29,8 @@ mod tree;
 #[doc(hidden)]
 pub(crate) mod weakness;
 
-use crate::settings::{DiskSettings, Profile};
+use crate::disk::profile::Profile;
+use crate::settings::DiskSettings;
 use attributes::AttributeLog;
 use audit::{DiskExperiment, UsedWeaknesses};
 use change::{Change, Pending, Writeback};
@@ -160,7 +161,9 @@ impl FileSystem {
 
     /// An empty file system with these settings.
     pub fn of(settings: &DiskSettings) -> FileSystem {
-        FileSystem { named_max: settings.inodes, profile: settings.profile, ..FileSystem::new(settings.capacity) }
+        let &DiskSettings { capacity, inodes, profile, .. } = settings;
+        let ledger = profile.linux().map(|_| Box::default());
+        FileSystem { named_max: inodes, profile, ledger, ..FileSystem::new(capacity) }
     }
 
     /// The profile that decides what a power loss may leave.
@@ -338,7 +341,7 @@ impl FileSystem {
     fn sync_with(&mut self, ino: Ino, last: u64, sync: Doer) -> bool {
         let directory = self.directory(ino).is_ok();
         let of_names = |pending: &Pending| matches!(pending.change, Change::Entries(_));
-        match self.profile {
+        match self.profile.base() {
             Profile::Strict => self.cover(|_, pending| pending.order <= last, sync),
             Profile::Ext4Ordered if directory => {
                 let flushed = self.flushed(|pending| pending.order <= last);

@@ -75,11 +75,11 @@ impl FileSystem {
 
     /// A time at which every sync is over. Linux writes old changes back, so there it must be the earliest such time.
     fn crash_time(&self) -> u64 {
-        if self.guarantees.linux.is_some() { self.latest_stamp() } else { LATER }
+        if self.profile.linux().is_some() { self.latest_stamp() } else { LATER }
     }
 
     fn linux_ledger(&self) -> Option<&Ledger> {
-        self.guarantees.linux.and(self.ledger.as_deref())
+        self.profile.linux().and(self.ledger.as_deref())
     }
 
     /// A hash of the visible state and the pending changes. Equal states have equal digests,

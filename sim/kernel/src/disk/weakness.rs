@@ -8,7 +8,6 @@ use contract::internal::LinuxFs::{self, Btrfs, Ext4, Xfs};
 macro_rules! weaknesses {
     ($($variant:ident, $name:literal, [$($linux:ident),*], $about:literal, $remedy:literal;)*) => {
         /// One thing that a power loss may do. Those that fewer file systems allow come first.
-        /// Internal.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum Weakness {
@@ -82,7 +81,6 @@ impl Weakness {
 }
 
 /// A set of weaknesses.
-/// Internal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Weaknesses(u32);
 

@@ -57,7 +57,7 @@ macro_rules! catalogue {
     };
 }
 
-// `FaultKind` is released and exhaustive, so it cannot grow. Add a new fault in `variant.rs`.
+// A fault that has the keys and defaults of one of these kinds belongs in `variant.rs`.
 catalogue! {
     /// One process of the target is killed; the page cache survives. Restarts after `lasts`.
     ProcessCrash("process_crash", Family::Process) {

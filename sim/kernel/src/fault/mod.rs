@@ -1,16 +1,15 @@
 //! Fault kinds, and how a run requests them.
 
 mod catalogue;
+mod spec;
 mod variant;
 
 pub use catalogue::FaultKind;
+pub use spec::{Fault, FaultSpec, SlotKind};
 pub use variant::FaultVariant;
 
-use crate::span::Span;
 use catalogue::Entry;
 use contract::NodeId;
-use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The part of a system that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,40 +34,6 @@ pub enum Scope {
     Zone,
     /// Every target.
     All,
-}
-
-/// A request for one fault. Each occurrence draws from its own random stream.
-#[derive(Clone, Debug, PartialEq)]
-pub struct FaultSpec {
-    /// The kind of fault.
-    pub kind: FaultKind,
-    /// The possible targets. Each occurrence draws one.
-    pub targets: Vec<NodeId>,
-    /// Whether an occurrence also affects other targets.
-    pub scope: Scope,
-    /// The other ends of a link fault; empty means all other nodes.
-    pub peers: Vec<NodeId>,
-    /// Time from the start of the run, or the end of the previous occurrence, to the next.
-    pub every: Span,
-    /// If set, a fault that is due waits for the next mark of this kind by a target and begins
-    /// right after it. `every` then counts from the start of the previous occurrence, so that the
-    /// fault can occur again during the restart after a crash.
-    pub after: Option<Arc<str>>,
-    /// How long an occurrence lasts.
-    pub lasts: Span,
-    /// Probability per message or disk operation inside an occurrence, in parts per million.
-    pub chance_ppm: u32,
-    /// The size of the effect, if it has one (delays, offsets).
-    pub amount: Span,
-    /// At most this many occurrences.
-    pub limit: u32,
-    /// Keys the random draws of this slot instead of its index, so that they stay the same when a
-    /// scenario drops other faults.
-    pub key: Option<u32>,
-    /// If set, only these occurrences happen, counted from 1; the others are skipped.
-    pub occurrences: Option<Arc<BTreeSet<u32>>>,
-    /// If set, only messages with these identities are affected.
-    pub messages: Option<Arc<BTreeSet<u64>>>,
 }
 
 /// How often a fault of one kind occurred, and how often it had an effect.
@@ -112,24 +77,27 @@ impl FaultKind {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// A spec with this kind's usual strength, for the runner to adjust.
-    pub fn usual(self, targets: Vec<NodeId>) -> FaultSpec {
-        let &Entry { every, lasts, chance_ppm, amount, .. } = self.entry();
-        FaultSpec {
+    /// This kind with its usual strength. Set the fields that differ.
+    pub fn usual_fault(self) -> Fault {
+        let &Entry { chance_ppm, amount, .. } = self.entry();
+        Fault {
             kind: self,
-            targets,
-            scope: Scope::Node,
-            peers: Vec::new(),
-            every,
+            variant: None,
             after: None,
-            lasts,
+            operations: None,
+            before: None,
+            peers: Vec::new(),
             chance_ppm,
             amount,
-            limit: u32::MAX,
-            key: None,
-            occurrences: None,
             messages: None,
         }
+    }
+
+    /// A spec with this kind's usual schedule and strength.
+    pub fn usual(self, targets: Vec<NodeId>) -> FaultSpec {
+        let &Entry { every, lasts, .. } = self.entry();
+        let kind = SlotKind::Fault(self.usual_fault());
+        FaultSpec { kind, key: None, targets, scope: Scope::Node, every, lasts, limit: u32::MAX, occurrences: None }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Variants: further faults, each under the released kind that it resembles most. See decision 0067.
+//! Variants: faults that a scenario file asks for with `kind` and `variant`.
 
 use super::catalogue::FaultKind;
 

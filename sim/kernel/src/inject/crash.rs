@@ -7,9 +7,8 @@
 use super::Occurrence;
 use crate::effect::NextEffect;
 use crate::event::{DeferredCrash, Event};
-use crate::fault::{FaultKind, FaultVariant, Scope};
+use crate::fault::{Fault, FaultKind, FaultVariant, Scope};
 use crate::process::PendingCrash;
-use crate::slot::Fault;
 use crate::world::World;
 use contract::ProcessId;
 use rand_core::Rng;

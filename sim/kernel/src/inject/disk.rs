@@ -2,12 +2,11 @@
 //! and the fault's slot. A fault counts as fired if it changed what the call did.
 
 use super::Occurrence;
+use crate::disk::profile::Profile;
 use crate::disk::{Doer, FileSystem, Ino};
 use crate::disk_fault::{Choice, DiskEffect, DiskFault, DiskFaults};
 use crate::draw::{Identity, Step, hits, within};
-use crate::fault::FaultKind;
-use crate::settings::Profile;
-use crate::slot::Fault;
+use crate::fault::{Fault, FaultKind};
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::time::nanos;
@@ -95,7 +94,7 @@ impl World {
     pub(super) fn affect_disk(&mut self, effect: DiskEffect, fault: &Fault, occurrence: &mut Occurrence) {
         self.nodes[occurrence.target].disk_faults.add(DiskFault {
             slot: occurrence.slot,
-            key: self.slots[occurrence.slot].key as usize,
+            key: self.slots[occurrence.slot].key_in(occurrence.slot) as usize,
             effect,
             ppm: fault.chance_ppm,
             amount: fault.amount,
@@ -121,7 +120,7 @@ impl World {
     pub(super) fn corrupt_at_rest(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
         let Occurrence { slot, target, .. } = *occurrence;
         let identity = Identity(occurrence.rng.next_u64());
-        let key = self.slots[slot].key as usize;
+        let key = self.fault_key(slot) as usize;
         for ino in self.nodes[target].disk.files() {
             let bits = |nth| self.draw.slot_bits(identity.then(Step::Disk, ino, nth), key);
             if !hits(bits(0), fault.chance_ppm) {

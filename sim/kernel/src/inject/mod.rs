@@ -17,12 +17,11 @@ use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
-use crate::fault::{FaultKind, FaultVariant, Scope};
+use crate::fault::{Fault, FaultKind, FaultVariant, Scope, SlotKind};
 use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
 use crate::process::GRACE;
-use crate::slot::{Fault, SlotKind};
 use crate::trace::{Record, What};
 use crate::world::World;
 use contract::{Duration, NodeId, ProcessId};
@@ -346,6 +345,6 @@ impl World {
 
     /// Each occurrence draws from its own stream, so that skipping one does not change the others.
     fn occurrence_stream(&self, slot: usize, number: u32) -> ChaCha8Rng {
-        self.draw.stream(StreamFor::Fault, (u64::from(self.slots[slot].key) << 32) | u64::from(number))
+        self.draw.stream(StreamFor::Fault, (u64::from(self.fault_key(slot)) << 32) | u64::from(number))
     }
 }

@@ -3,10 +3,9 @@
 use super::Occurrence;
 use crate::draw::{Identity, within};
 use crate::event::{Event, Message};
-use crate::fault::{FaultKind, FaultVariant, Scope};
+use crate::fault::{Fault, FaultKind, FaultVariant, Scope};
 use crate::net::{Cut, Direction, LinkEffect, Window};
 use crate::queue::Revision;
-use crate::slot::Fault;
 use crate::span::FOREVER;
 use crate::world::{World, encoded};
 use contract::codec::Frame;
@@ -34,7 +33,7 @@ impl World {
             amount: fault.amount,
             from: self.now,
             until: self.now + occurrence.lasts,
-            key: self.slots[occurrence.slot].key,
+            key: self.fault_key(occurrence.slot),
             only: fault.messages.clone(),
             peers: fault.peers.clone(),
         }

@@ -4,7 +4,7 @@
 //! occurrence comes early once the clients have begun that many operations. Until a client records an operation, each
 //! message of a client counts as one, so that programs that record none get the same. Without clients, each mark does.
 
-use crate::draw::{Topic, within};
+use crate::draw::{Identity, Purpose, within};
 use crate::fault::FaultKind;
 use crate::work::is_success;
 use crate::world::World;
@@ -100,7 +100,7 @@ impl World {
             if !self.faults.count_operation(slot, at) {
                 continue;
             }
-            let bits = self.pace_bits(slot, Topic::Haste);
+            let bits = self.pace_bits(slot, Purpose::Haste);
             let (least, most) = DELAY_OCTAVES;
             let due = at + within(bits, 1, 1 << (least + bits % (most - least + 1)));
             if due < self.faults.due(slot) {
@@ -112,12 +112,12 @@ impl World {
     /// Draws how many operations the slot's next occurrence waits for after `from`, if it keeps pace with them.
     pub(crate) fn await_operations(&mut self, slot: usize, from: u64) {
         let Some(operations) = self.slots[slot].fault().and_then(|fault| fault.operations.clone()) else { return };
-        let count = within(self.pace_bits(slot, Topic::Pace), *operations.start(), *operations.end());
+        let count = within(self.pace_bits(slot, Purpose::Pace), *operations.start(), *operations.end());
         self.faults.await_operations(slot, count, from);
     }
 
-    fn pace_bits(&self, slot: usize, topic: Topic) -> u64 {
-        let occurrence = (u64::from(self.slots[slot].key) << 32) | u64::from(self.faults.occurrence(slot));
-        self.draw.topic_bits(occurrence, topic)
+    fn pace_bits(&self, slot: usize, purpose: Purpose) -> u64 {
+        let occurrence = (u64::from(self.fault_key(slot)) << 32) | u64::from(self.faults.occurrence(slot));
+        self.draw.bits(Identity(occurrence), purpose)
     }
 }

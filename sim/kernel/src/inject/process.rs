@@ -143,7 +143,7 @@ impl World {
     }
 
     fn note_crash(&mut self, slot: usize, victim: ProcessId) {
-        self.steps.crashed(victim, Identity::crash(victim.0, self.slots[slot].key, self.faults.occurrence(slot)));
+        self.steps.crashed(victim, Identity::crash(victim.0, self.fault_key(slot), self.faults.occurrence(slot)));
     }
 
     /// Ends an incarnation now. The effects later in its span never happen.

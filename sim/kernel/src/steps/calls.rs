@@ -1,7 +1,7 @@
 //! The calls by which the runner lists and records steps, and by which a workload takes them.
 
 use super::{OpenStep, Step, StepState};
-use crate::draw::{Identity, Topic};
+use crate::draw::{Identity, Purpose};
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::step::{NextStep, Steps};
@@ -72,7 +72,7 @@ impl Steps for ProcessHost<'_> {
         let identity = Identity::step(self.process.0, id);
         self.continue_as(identity);
         self.world.steps.origins.insert(self.process, identity);
-        Some(self.world.draw.topic_bits(identity.0, Topic::Step))
+        Some(self.world.draw.bits(identity, Purpose::Step))
     }
 
     fn draw(&mut self, drawn: u64, bound: u64) -> u64 {

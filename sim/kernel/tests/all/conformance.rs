@@ -1,5 +1,6 @@
 //! The simulator keeps what every host promises.
 
+use crate::strength::with_chance;
 use conformance::{Case, Next, PATIENCE, Run, Strike};
 use contract::plan::{NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, NodeId, Time};
@@ -30,7 +31,7 @@ fn a_host_that_loses_all_messages_fails_every_case_with_messages() {
     let across_nodes = |case: &&Case| case.nodes.len() > 1;
     for case in cases.iter().filter(across_nodes) {
         let all = (0..case.nodes.len() as u32).map(NodeId).collect();
-        let loss = FaultSpec { chance_ppm: 1_000_000, ..fault(FaultKind::Loss, all, PATIENCE) };
+        let loss = with_chance(fault(FaultKind::Loss, all, PATIENCE), 1_000_000);
         let mut world = World::new(Arc::new(plan(case)), &Settings::default(), 0);
         assert!(world.inject(loss));
         assert_eq!(

@@ -2,6 +2,7 @@
 
 use crate::probe;
 
+use crate::strength::{with_amount, with_chance};
 use contract::{Duration, NodeId, Observed, Time};
 use kernel::{FaultKind, FaultSpec, Settings, Span, World};
 
@@ -9,13 +10,15 @@ const SECOND: u64 = 1_000_000_000;
 
 /// A fault on node 0 that starts after 1 s.
 fn fault(kind: FaultKind, seconds: u64) -> FaultSpec {
-    FaultSpec {
-        every: Span::exactly(Duration::from_secs(1)),
-        lasts: Span::exactly(Duration::from_secs(seconds)),
-        limit: 1,
-        chance_ppm: 500_000,
-        ..kind.usual(vec![NodeId(0)])
-    }
+    with_chance(
+        FaultSpec {
+            every: Span::exactly(Duration::from_secs(1)),
+            lasts: Span::exactly(Duration::from_secs(seconds)),
+            limit: 1,
+            ..kind.usual(vec![NodeId(0)])
+        },
+        500_000,
+    )
 }
 
 fn world(faults: Vec<FaultSpec>, seed: u64) -> World {
@@ -44,9 +47,9 @@ fn two_faults_of_one_kind_affect_one_node_and_end_each_at_its_time() {
 
 #[test]
 fn a_fault_that_ends_within_a_handler_spares_its_later_calls() {
-    let always = |kind| FaultSpec { chance_ppm: 1_000_000, ..fault(kind, 1) };
+    let always = |kind| with_chance(fault(kind, 1), 1_000_000);
     // The append returns after both faults have ended; the sync and two renames follow.
-    let slow = FaultSpec { amount: Span::exactly(Duration::from_secs(3)), ..always(FaultKind::SlowDisk) };
+    let slow = with_amount(always(FaultKind::SlowDisk), Span::exactly(Duration::from_secs(3)));
     let mut world = world(vec![slow, always(FaultKind::FsyncFailure)], 1);
     assert_eq!(errors(&mut world, 20 * SECOND), [""; 0]);
     let fired: u64 = world.fault_counts().iter().map(|(_, count)| count.fired).sum();
@@ -55,10 +58,8 @@ fn a_fault_that_ends_within_a_handler_spares_its_later_calls() {
 
 #[test]
 fn which_error_a_call_meets_does_not_depend_on_which_fault_began_first() {
-    let spec = |kind, after: u64| FaultSpec {
-        every: Span::exactly(Duration::from_millis(after)),
-        chance_ppm: 1_000_000,
-        ..fault(kind, 10)
+    let spec = |kind, after: u64| {
+        with_chance(FaultSpec { every: Span::exactly(Duration::from_millis(after)), ..fault(kind, 10) }, 1_000_000)
     };
     for first in [1_000, 1_100] {
         let other = 2_100 - first;
@@ -71,7 +72,7 @@ fn which_error_a_call_meets_does_not_depend_on_which_fault_began_first() {
 
 #[test]
 fn a_disk_that_hangs_is_repaired_with_its_calls() {
-    let spec = FaultSpec { chance_ppm: 1_000_000, ..fault(FaultKind::HungDisk, 500) };
+    let spec = with_chance(fault(FaultKind::HungDisk, 500), 1_000_000);
     let mut world = world(vec![spec], 1);
     let rounds = |world: &mut World, until| {
         let mut marks = Vec::new();
@@ -87,7 +88,7 @@ fn a_disk_that_hangs_is_repaired_with_its_calls() {
 
 #[test]
 fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
-    let mut world = world(vec![FaultSpec { chance_ppm: 1_000_000, ..fault(FaultKind::HungDisk, 3) }], 1);
+    let mut world = world(vec![with_chance(fault(FaultKind::HungDisk, 3), 1_000_000)], 1);
     world.run_until(Time(990_000_000));
     let injected_at = (0..200).find(|_| {
         world.run_until(Time(world.now().0 + 1_000_000));
@@ -107,7 +108,7 @@ fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
 
 #[test]
 fn healing_leaves_what_is_destroyed() {
-    let certain = |kind| FaultSpec { chance_ppm: 1_000_000, ..fault(kind, 1) };
+    let certain = |kind| with_chance(fault(kind, 1), 1_000_000);
     let mut world = world(vec![certain(FaultKind::LatentError), certain(FaultKind::BitRot)], 1);
     world.run_until(Time(3 * SECOND));
     world.heal();

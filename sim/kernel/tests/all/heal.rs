@@ -2,6 +2,7 @@
 
 use crate::probe;
 
+use crate::strength::{with_amount, with_chance};
 use contract::{Duration, NodeId, Observed, Time};
 use kernel::{FaultKind, FaultSpec, Scope, Settings, Span, World};
 
@@ -11,7 +12,7 @@ const SECOND: u64 = 1_000_000_000;
 fn fault(kind: FaultKind) -> FaultSpec {
     let seconds = |n| Span::exactly(Duration::from_secs(n));
     let chance_ppm = if kind == FaultKind::ClockDrift { 100_000 } else { 1_000_000 };
-    FaultSpec { every: seconds(1), lasts: seconds(2), chance_ppm, ..kind.usual(vec![NodeId(2)]) }
+    with_chance(FaultSpec { every: seconds(1), lasts: seconds(2), ..kind.usual(vec![NodeId(2)]) }, chance_ppm)
 }
 
 fn nodes(ids: &[u32]) -> Vec<NodeId> {
@@ -138,7 +139,7 @@ fn disk_faults_and_wrong_clocks_stay_outside_and_end_inside() {
     }
     for core in [&[0, 1, 3, 4][..], &[2]] {
         let amount = Span::exactly(Duration::from_secs(3_600));
-        let (_, marks) = healed(FaultSpec { amount, ..fault(FaultKind::ClockSkew) }, core, MIDST);
+        let (_, marks) = healed(with_amount(fault(FaultKind::ClockSkew), amount), core, MIDST);
         let dates = |process: u32| {
             let rounds = marks.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == "probe.round");
             rounds.filter_map(|seen| Some((seen.mark.number("wall")?, seen.at.0)))

@@ -12,4 +12,5 @@ mod requested;
 mod scripted;
 mod send_queue;
 mod states;
+mod strength;
 mod world;

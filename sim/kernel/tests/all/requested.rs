@@ -4,8 +4,7 @@ use crate::{probe, scripted};
 use contract::cell::blueprint;
 use contract::plan::Plan;
 use contract::{Actor, Context, Duration, Halt, NodeId, ProcessId, Time};
-use kernel::FaultKind::{self, *};
-use kernel::internal::{Slot, world_with_slots};
+use kernel::{FaultKind, FaultKind::*, FaultSpec};
 use kernel::{FaultVariant, Scope, Settings, Span, World};
 use std::sync::Arc;
 
@@ -14,15 +13,15 @@ fn millis(count: u64) -> Span {
 }
 
 /// One occurrence on node 0. Times are in milliseconds.
-fn timed(kind: FaultKind, at: u64, lasts: u64) -> Slot {
-    let mut slot = Slot::usual(kind, vec![NodeId(0)], at as u32);
+fn timed(kind: FaultKind, at: u64, lasts: u64) -> FaultSpec {
+    let mut slot = FaultSpec { key: Some(at as u32), ..kind.usual(vec![NodeId(0)]) };
     slot.every = millis(at);
     slot.lasts = millis(lasts);
     slot.limit = 1;
     slot
 }
 
-fn with(mut slot: Slot, change: impl FnOnce(&mut Slot)) -> Slot {
+fn with(mut slot: FaultSpec, change: impl FnOnce(&mut FaultSpec)) -> FaultSpec {
     change(&mut slot);
     slot
 }
@@ -44,9 +43,9 @@ fn all_fired(world: &World) -> bool {
 
 /// Checks that `holds` is true of every seed.
 #[track_caller]
-fn check(plan: &Arc<Plan>, slots: &[Slot], holds: impl Fn(&mut World) -> bool) {
+fn check(plan: &Arc<Plan>, slots: &[FaultSpec], holds: impl Fn(&mut World) -> bool) {
     for seed in 0..16 {
-        let mut world = world_with_slots(Arc::clone(plan), &Settings::default(), slots.to_vec(), seed);
+        let mut world = World::new(Arc::clone(plan), &Settings { faults: slots.to_vec(), ..Settings::default() }, seed);
         assert!(holds(&mut world), "seed {seed}: {slots:?}");
     }
 }
@@ -67,7 +66,7 @@ fn a_crash_hits_an_idle_node_by_its_deadline_or_before_healing() {
 #[test]
 fn no_timed_crash_replaces_another() {
     let kinds = |at| {
-        let sigterm = |slot: &mut Slot| slot.fault_mut().unwrap().variant = Some(FaultVariant::Sigterm);
+        let sigterm = |slot: &mut FaultSpec| slot.fault_mut().unwrap().variant = Some(FaultVariant::Sigterm);
         [timed(ProcessCrash, at, 50), timed(PowerLoss, at, 50), with(timed(ProcessCrash, at, 50), sigterm)]
     };
     for first in kinds(10) {

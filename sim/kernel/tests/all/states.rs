@@ -2,11 +2,9 @@
 
 // If a helper fails, its test fails.
 
-use contract::machine::DiskGuarantees;
 use contract::{Open, ProcessId};
 use kernel::disk::fates::{ByChance, Fate, Fates, Sector};
 use kernel::disk::{Doer, FileSystem, Ino, ROOT};
-use kernel::internal::DiskProfile;
 use kernel::{DiskSettings, Profile, Settings};
 use proptest::prelude::*;
 use rand_chacha::ChaCha8Rng;
@@ -90,7 +88,8 @@ fn the_same_append_is_all_or_nothing_where_lengths_follow_the_data() {
 
 #[test]
 fn names_survive_out_of_order_only_where_no_journal_keeps_it() {
-    for (_, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let _ = profile.name();
         let (mut disk, _) = with_file(profile);
         disk.open("a", Open::CreateNew, at(5)).unwrap();
         disk.open("b", Open::CreateNew, at(6)).unwrap();
@@ -175,18 +174,15 @@ proptest! {
     fn whatever_chance_leaves_of_writes_of_one_sector_is_tried(
         steps in prop::collection::vec((0_u8..7, 0_u8..2, 0_u16..250, 1_u16..250), 1..6)
     ) {
-        for (word, profile) in DiskProfile::all() {
-            let (mut disk, _) = with_file(profile.base());
-            let mut guarantees = DiskGuarantees::default();
-            guarantees.linux = profile.linux();
-            disk.set_guarantees(guarantees);
+        for profile in Profile::all() {
+            let (mut disk, _) = with_file(profile);
             for (step, stamp) in steps.iter().zip(10..) {
                 change(&mut disk, *step, stamp);
             }
             let tried = digests(&disk);
             for seed in 0..40 {
                 let left = disk.after_power_loss(&by_chance(&disk, seed));
-                prop_assert!(tried.contains(&left.digest()), "{} with seed {}", word, seed);
+                prop_assert!(tried.contains(&left.digest()), "{} with seed {}", profile.name(), seed);
             }
         }
     }

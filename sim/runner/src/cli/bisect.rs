@@ -34,7 +34,7 @@ pub struct BisectArgs {
 pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
     let scenario = session.load(&args.file)?;
     let commits = commits(&args.bad, args.good.as_deref()).map_err(Error::usage)?;
-    let checkout = Checkout::for_scenario(&scenario, &args.cargo).map_err(Error::infrastructure)?;
+    let checkout = Checkout::open(&scenario, &args.cargo).map_err(Error::infrastructure)?;
     let mut search = Search::new(commits.len(), args.good.is_some());
     let ended = search.narrow_down(&commits, &checkout, &scenario, args.seeds.clone(), &mut |progress| {
         session.console.note(match progress {

@@ -2,7 +2,7 @@
 
 #[cfg(feature = "cover")]
 use super::instrumented;
-use super::{bisect, compare, crash_points, debug, defects, exhaust, explain, explore, history, list, new, prove};
+use super::{bisect, compare, crash_points, debug, defects, exhaust, explain, history, list, new, prove};
 use super::{real_run, replay, run, shrink, sweep, version, worker};
 use clap::{Parser, Subcommand};
 use scenario::Exit;
@@ -217,9 +217,6 @@ Examples:\n  stormproof schema > scenario.schema.json\n  stormproof schema expla
     /// Lists roles, workloads, knobs, faults, oracles and defects.
     #[command(after_help = "Examples:\n  stormproof list faults\n  stormproof list oracles\n  stormproof list --json")]
     List(list::ListArgs),
-    /// Deprecated: runs `sweep --strategy` with `--events` or `--time`.
-    #[command(hide = true)]
-    Explore(explore::ExploreArgs),
     /// Runs one process of a scenario. `run --real` starts it and passes it its addresses on standard input.
     #[command(hide = true)]
     RealProcess {

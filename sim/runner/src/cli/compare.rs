@@ -8,7 +8,6 @@ use clap::Args;
 use explain::difference::rounded;
 use explain::page::tables;
 use scenario::Exit;
-use scenario::internal::RunResult;
 use search::compare::worlds::{self, Column, simulated_column};
 use search::compare::{Measured, PAGE};
 use serde_json::{Value, json};
@@ -43,24 +42,13 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     let (verdict, report) = ready.run(session)?;
     worlds::keep_attempted(&mut ready.drawn, &report.faults);
     let reliefs = worlds::fault_ends(&ready.drawn);
-    let real = Column {
-        name: "real",
-        verdict: verdict.clone().into(),
-        measured: Measured::of(&report.marks, &reliefs),
-        took: report.elapsed,
-    };
+    let real = Column { name: "real", verdict, measured: Measured::of(&report.marks, &reliefs), took: report.elapsed };
     let limit = args.limit.start();
-    let (simulated, of_simulated) =
-        simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
+    let simulated = simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
     let calibration = worlds::apply_times(&mut ready.drawn.settings, &times);
-    let (calibrated, of_calibrated) =
-        simulated_column("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
+    let calibrated = simulated_column("calibrated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
     let columns = [simulated, calibrated, real];
-    let results = [of_simulated, of_calibrated, verdict];
-    let mut worlds: Vec<Value> = columns.iter().map(|column| column.object(&columns[2])).collect();
-    for (world, result) in worlds.iter_mut().zip(&results) {
-        world["run"] = result.object();
-    }
+    let worlds: Vec<Value> = columns.iter().map(|column| column.object(&columns[2])).collect();
     let data = json!({
         "title": ready.scenario.title, "scenario": ready.scenario.path, "seed": ready.drawn.seed,
         "worlds": worlds, "calibration": calibration, "skipped": report.skipped,
@@ -68,7 +56,7 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     if args.json {
         session.console.say(&data);
     } else {
-        print(session, &columns, &results);
+        print(session, &columns);
         for skipped in &report.skipped {
             session.console.say(format!("skipped {skipped}"));
         }
@@ -85,7 +73,7 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     Ok(worst.map_or(Exit::Passed, |verdict| verdict.exit))
 }
 
-fn print(session: &mut Session<'_, '_>, columns: &[Column; 3], results: &[RunResult; 3]) {
+fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     let console = &mut *session.console;
     let [models @ .., real] = columns;
     let mut row = |name: &str, cell: &dyn Fn(&Column) -> String| {
@@ -109,10 +97,10 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3], results: &[RunRes
         console.say(format!("counted as retries, by their names unless they declare a meaning: {kinds}"));
     }
     console.say("");
-    for (column, result) in columns.iter().zip(results) {
+    for column in columns {
         console.say(format!("{}:", column.name));
-        show::end(console, "  ", result);
-        console.say_all(result.blame.map(|blame| format!("    {}", blame.line())));
+        show::end(console, "  ", &column.verdict);
+        console.say_all(column.verdict.blame.map(|blame| format!("    {}", blame.line())));
     }
     for model in models {
         for line in model.measured.differences(&real.measured) {

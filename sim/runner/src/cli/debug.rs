@@ -25,7 +25,7 @@ pub struct DebugArgs {
 /// Opens the run and debugs it on the terminal or by a script.
 pub fn debug(session: &mut Session<'_, '_>, args: &DebugArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
-    let debugger = Debugger::of_run(&scenario, session.registry, seed);
+    let debugger = Debugger::new(&scenario, session.registry, seed);
     let mut debugger = debugger.map_err(Error::usage)?;
     let mut played = None;
     if let Some(path) = &args.script {

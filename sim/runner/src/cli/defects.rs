@@ -7,7 +7,7 @@ use scenario::diagnostic::listed;
 use scenario::file::Strategy;
 use scenario::units::counted;
 use scenario::{DefectInfo, Exit, parallel, units};
-use search::detection::{DefectCase, Detection, Search, draw_pairs, search_ranges};
+use search::detection::{Case, Detection, Search, draw_pairs, search_ranges};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -68,7 +68,7 @@ pub fn defects(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Outcome {
     let jobs = parallel::threads(args.jobs);
     let at_once = if args.shrink.is_some() { 1 } else { jobs / args.ranges as usize };
     let searches = cases.iter().flat_map(|it| args.strategy.iter().map(move |by| (it, by)));
-    let search = |((defect, scenario), &strategy): (&DefectCase, &Strategy)| {
+    let search = |((defect, scenario), &strategy): (&Case, &Strategy)| {
         let search = Search::of(scenario, strategy, args.ranges, args.budget);
         let found = match known(&search) {
             Some(found) => found,
@@ -112,7 +112,7 @@ fn earlier_results(file: &Path) -> Result<String, Error> {
 }
 
 /// The wanted defects or pairs, each with the scenario that plants it.
-fn cases(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Result<Vec<DefectCase>, Error> {
+fn cases(session: &mut Session<'_, '_>, args: &DefectsArgs) -> Result<Vec<Case>, Error> {
     let mut cases = Vec::new();
     for defect in wanted(session, &args.ids)? {
         let scenario = session.load(defect.scenario)?;

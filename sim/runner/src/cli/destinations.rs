@@ -3,7 +3,7 @@
 use super::{Error, Session};
 use clap::ArgMatches;
 use explain::locate::tracee;
-use scenario::internal::Model;
+use scenario::Scenario;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
@@ -30,7 +30,7 @@ pub fn files(command: &str, args: &ArgMatches) -> Vec<PathBuf> {
 }
 
 /// The files that a scenario was read from.
-pub fn sources(scenario: &Model) -> impl Iterator<Item = &Path> {
+pub fn sources(scenario: &Scenario) -> impl Iterator<Item = &Path> {
     std::iter::once(&scenario.path).chain(&scenario.like).map(Path::new)
 }
 
@@ -45,7 +45,7 @@ impl Session<'_, '_> {
     }
 
     /// Refuses to continue if an output would replace a file of this scenario.
-    pub(super) fn protect(&self, scenario: &Model) -> Result<(), Error> {
+    pub(super) fn protect(&self, scenario: &Scenario) -> Result<(), Error> {
         for input in sources(scenario) {
             if self.destinations.iter().any(|path| output::overwrites(path, input)) {
                 let why = format!("an output would overwrite the input {}; name another file", input.display());

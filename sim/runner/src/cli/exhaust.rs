@@ -4,7 +4,7 @@ use super::{Error, Outcome, Pace, Session};
 use crate::console::{Console, Tone};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kernel::internal::DiskProfile;
+use kernel::Profile;
 use scenario::Exit;
 use scenario::exhaust::{Counts, Crash, Failure, Options, Report, Subject};
 use scenario::units::counted;
@@ -33,13 +33,12 @@ pub struct ExhaustArgs {
 }
 
 fn profiles() -> PossibleValuesParser {
-    PossibleValuesParser::new(DiskProfile::all().map(|(name, _)| name).chain(["all"]))
+    PossibleValuesParser::new(Profile::all().map(Profile::name).chain(["all"]))
 }
 
 /// One protocol under one profile.
 struct Trial<'a> {
     subject: &'a dyn Subject,
-    profile: DiskProfile,
     options: Options,
 }
 
@@ -68,18 +67,11 @@ pub fn exhaust(session: &mut Session<'_, '_>, args: &ExhaustArgs) -> Outcome {
     }
     let mut exit = Exit::Passed;
     for subject in chosen {
-        for (name, profile) in DiskProfile::all().filter(|(name, _)| [name, "all"].contains(&&*args.profile)) {
+        for profile in Profile::all().filter(|profile| [profile.name(), "all"].contains(&&*args.profile)) {
             let length = usize::from(args.length);
             let states_max = args.states as usize;
-            let options = Options { length, profile: profile.base(), states_max, refusals: !args.no_refusals };
-            match try_one(session, &Trial { subject: &**subject, profile, options }, args.json) {
-                Some(result) => exit = exit.or_graver(result),
-                None if args.profile == "all" => {}
-                None => {
-                    let why = format!("{} has its own search, which lacks the profile {name}", subject.name());
-                    return Err(Error::usage(format!("{why}: implement `FileProtocol` instead of `Subject`")));
-                }
-            }
+            let options = Options { length, profile, states_max, refusals: !args.no_refusals };
+            exit = exit.or_graver(try_one(session, &Trial { subject: &**subject, options }, args.json));
         }
     }
     Ok(exit)
@@ -95,17 +87,14 @@ fn list(console: &mut Console<'_>, known: &[Arc<dyn Subject>], as_json: bool) {
     }
 }
 
-/// Returns `None` if the subject cannot use the profile.
-fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> Option<Exit> {
-    let Trial { subject, profile, options } = trial;
+fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> Exit {
+    let Trial { subject, options } = trial;
     let mut pace = Pace::start();
-    let report =
-        subject.explore_profile(*profile, options, &mut |Counts { sequences, states, recoveries, .. }| {
-            let line = || {
-                [counted(sequences, "sequence"), counted(states, "state"), counted(recoveries, "recovery")].join(", ")
-            };
-            pace.tell(session.console, line);
-        })?;
+    let report = subject.explore(options, &mut |Counts { sequences, states, recoveries, .. }| {
+        let line =
+            || [counted(sequences, "sequence"), counted(states, "state"), counted(recoveries, "recovery")].join(", ");
+        pace.tell(session.console, line);
+    });
     let exit = match &report.failure {
         Some(_) => Exit::Violated,
         None if report.counts.omitted > 0 => Exit::Vacuous,
@@ -114,16 +103,16 @@ fn try_one(session: &mut Session<'_, '_>, trial: &Trial<'_>, as_json: bool) -> O
     let seconds = pace.started.elapsed().as_secs_f64();
     if as_json {
         session.console.say(object(trial, &report, exit, seconds));
-        return Some(exit);
+        return exit;
     }
     say(session.console, trial, &report, seconds);
     if report.failure.is_some() {
         let refusals = if options.refusals { "" } else { " --no-refusals" };
-        let profile = profile.name();
+        let profile = options.profile.name();
         let command = format!("exhaust {} --length {} --profile {profile}{refusals}", subject.name(), options.length);
         session.say_command("replay: ", &command);
     }
-    Some(exit)
+    exit
 }
 
 fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f64) {
@@ -131,7 +120,7 @@ fn say(console: &mut Console<'_>, trial: &Trial<'_>, report: &Report, seconds: f
     let name = console.paint(Tone::Strong, trial.subject.name());
     let refusals = if trial.options.refusals { ", one call refused" } else { "" };
     let operations = counted(trial.options.length, "operation");
-    console.say(format!("{name}  up to {operations}{refusals}, under {}", trial.profile.name()));
+    console.say(format!("{name}  up to {operations}{refusals}, under {}", trial.options.profile.name()));
     let counts = [counted(sequences, "sequence"), counted(points, "crash point"), counted(states, "state")];
     console.say(format!("  {} after a crash", counts.join(", ")));
     let recoveries = counted(recoveries, "different recovery");
@@ -172,7 +161,7 @@ fn say_failure(console: &mut Console<'_>, failure: &Failure) {
 fn object(trial: &Trial<'_>, report: &Report, exit: Exit, seconds: f64) -> Value {
     let Options { length, states_max, refusals, .. } = trial.options;
     let mut object = json!({
-        "protocol": trial.subject.name(), "profile": trial.profile.name(),
+        "protocol": trial.subject.name(), "profile": trial.options.profile.name(),
         "length": length, "refusals": refusals, "states_max": states_max,
         "verdict": exit, "exit": exit.code(), "wall_time": seconds, "failure": report.failure,
     });

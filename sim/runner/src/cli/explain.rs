@@ -7,9 +7,9 @@ use clap::Args;
 use explain::locate::{self, tracee};
 use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
-use scenario::Exit;
-use scenario::internal::{DiskNeeds, Model, RunSetup};
+use scenario::internal::DiskNeeds;
 use scenario::run::Keep;
+use scenario::{Drawn, Exit, Scenario};
 use search::checkout;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -76,14 +76,14 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     }
     let since = args.since.as_deref().map(checkout::commit).transpose().map_err(Error::usage)?;
     if let Some(path) = &args.transcript {
-        let report = Report::of_run_alone(&scenario, session.registry, &drawn);
-        let story = Story::of_run(&report, &scenario, session.registry, &drawn);
+        let report = Report::without_passing(&scenario, session.registry, &drawn);
+        let story = Story::new(&report, &scenario, session.registry, &drawn);
         write_file(path, json!(story.transcript(&report)).to_string().as_bytes())?;
         session.console.say(story.json(&report));
         return Ok(report.failing.verdict.exit);
     }
     let mut report = report(session, args, &scenario, &drawn)?;
-    let mut story = Story::of_run(&report, &scenario, session.registry, &drawn);
+    let mut story = Story::new(&report, &scenario, session.registry, &drawn);
     if let Some((name, commit)) = args.since.as_deref().zip(since).filter(|_| report.failing.verdict.failed()) {
         session.console.note(format!("building {name}"));
         match checkout::divergence_at(&scenario, seed, &commit, &args.cargo, &story.transcript(&report)) {
@@ -98,7 +98,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     }
     if let Some(path) = &args.perfetto {
         let mut trace = perfetto::trace(&report.failing, &report.slice);
-        trace["otherData"]["replay"] = story.result(&report).replay().into();
+        trace["otherData"]["replay"] = report.failing.verdict.replay().into();
         write(session, path, &trace.to_string())?;
     }
     if args.text {
@@ -109,7 +109,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         say(session, &report, &story);
         // A shrunk file names its run already, and is shorter than a token.
         if scenario.saved_seed() != Some(seed) {
-            session.console.say(format!("replay: {}", story.result(&report).replay()));
+            session.console.say(format!("replay: {}", report.failing.verdict.replay()));
         }
     }
     Ok(report.failing.verdict.exit)
@@ -119,15 +119,15 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
 fn report(
     session: &mut Session<'_, '_>,
     args: &ExplainArgs,
-    scenario: &Model,
-    drawn: &RunSetup,
+    scenario: &Scenario,
+    drawn: &Drawn,
 ) -> Result<Report, Error> {
     let tick = |nth: u64| {
         if session.console.live && nth.is_multiple_of(8) {
             session.console.note(format!("looking for the nearest passing run: {nth} tried"));
         }
     };
-    let mut report = Report::of_run(scenario, session.registry, drawn, tick);
+    let mut report = Report::new(scenario, session.registry, drawn, tick);
     let guesses = args.guess || locate::is_requested();
     // That search takes hundreds of runs, each of which would start an application anew.
     if guesses || (args.text || args.json) && !scenario.has_shell_commands() {
@@ -142,11 +142,11 @@ fn report(
 }
 
 /// Compares the run with the transcript that another build has written.
-fn against(session: &mut Session<'_, '_>, path: &Path, scenario: &Model, drawn: &RunSetup) -> Outcome {
+fn against(session: &mut Session<'_, '_>, path: &Path, scenario: &Scenario, drawn: &Drawn) -> Outcome {
     let bytes = input::bytes(path, TRANSCRIPT_BYTES_MAX).map_err(|why| Error::usage(format!("cannot read {why}")))?;
     let transcript: Transcript = serde_json::from_slice(&bytes)
         .map_err(|why| Error::usage(format!("{} is not a transcript: {why}", path.display())))?;
-    session.console.say(json!({ "divergence": transcript.divergence_from(scenario, session.registry, drawn) }));
+    session.console.say(json!({ "divergence": transcript.divergence(scenario, session.registry, drawn) }));
     Ok(Exit::Passed)
 }
 
@@ -158,7 +158,7 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
 
 fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
-    let mut result = story.result(report);
+    let mut result = report.failing.verdict.clone();
     result.disk = disk;
     let mut object = result.record();
     object["blame"] = json!(story.blame());

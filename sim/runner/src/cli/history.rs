@@ -5,10 +5,9 @@ use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
 use oracles::internal::healing;
 use oracles::{write_edn, write_log};
-use scenario::Exit;
-use scenario::internal::FinishedRun;
 use scenario::run::Keep;
 use scenario::units::counted;
+use scenario::{Exit, Finished};
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -42,7 +41,7 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     if let Some(at) = ended.healed_at {
         marks.insert(marks.partition_point(|seen| seen.at <= at), healing(at));
     }
-    let FinishedRun { verdict, .. } = scenario.finish(seed, ended);
+    let Finished { verdict, .. } = scenario.finish(seed, ended);
     let mut text = Vec::new();
     let made = match args.format {
         Format::Jsonl => marks.iter().try_for_each(|mark| write_log(&mut text, mark)).map_err(EdnError::Io),

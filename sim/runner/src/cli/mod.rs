@@ -14,7 +14,6 @@ mod destinations;
 mod error;
 mod exhaust;
 mod explain;
-mod explore;
 mod history;
 #[cfg(feature = "cover")]
 mod instrumented;
@@ -50,10 +49,9 @@ use output::Escaped;
 use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::file::LoadError;
-use scenario::internal::Model;
-use scenario::program;
 use scenario::registry::Registry;
 use scenario::token::Token;
+use scenario::{Scenario, program};
 use search::sweep::interrupt::Interrupt;
 use search::sweep::queue::WorkQueue;
 use secrets::Secrets;
@@ -192,7 +190,6 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::Check { paths, json } => describe::check(session, &paths, json),
         Command::Schema { command } => describe::schema(session, command.as_deref()),
         Command::List(args) => list::list(session, &args),
-        Command::Explore(args) => explore::explore(session, &args),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),
     }
@@ -255,8 +252,8 @@ impl Session<'_, '_> {
     }
 
     /// Reads a scenario, and checks that no output would replace it.
-    fn load(&mut self, path: &str) -> Result<Model, Error> {
-        let scenario = Model::load(path, self.registry).map_err(|error| match error {
+    fn load(&mut self, path: &str) -> Result<Scenario, Error> {
+        let scenario = Scenario::load(path, self.registry).map_err(|error| match error {
             LoadError::Unreadable(why) => self.unreadable(path, why),
             LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
@@ -283,7 +280,7 @@ impl Session<'_, '_> {
     }
 
     /// The scenario and the seed that the command line selects.
-    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Model, u64), Error> {
+    fn chosen(&mut self, ChosenRun { file_or_token, seed }: &ChosenRun) -> Result<(Scenario, u64), Error> {
         let file_or_token = &stored_run(file_or_token);
         if Token::is_one(file_or_token) {
             let (scenario, token) = self.named(file_or_token)?;
@@ -295,7 +292,7 @@ impl Session<'_, '_> {
     }
 
     /// Parses a token and prepares its scenario, as its strategy and forks changed it. Warns if the file has changed.
-    fn named(&mut self, text: &str) -> Result<(Model, Token), Error> {
+    fn named(&mut self, text: &str) -> Result<(Scenario, Token), Error> {
         let token = Token::parse(text).map_err(Error::usage)?;
         let scenario = self.load(&token.path)?;
         if scenario.hash as u32 != token.hash {
@@ -306,7 +303,7 @@ impl Session<'_, '_> {
     }
 
     /// Reads files and the *.toml files of folders; prints the errors of each.
-    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Model>, Error> {
+    fn load_all(&mut self, paths: &[String]) -> Result<Vec<Scenario>, Error> {
         let mut files = Vec::new();
         for path in paths {
             files.extend(toml_files(path)?);

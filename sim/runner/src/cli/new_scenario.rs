@@ -3,9 +3,8 @@
 use super::{Error, Outcome, Session, write_file};
 use clap::Args;
 use scenario::exit::Exit;
-use scenario::internal::Model;
-use scenario::program;
 use scenario::token::quoted_for_shell;
+use scenario::{Scenario, program};
 use std::path::Path;
 
 const FILE: &str = "stormproof.toml";
@@ -75,7 +74,7 @@ pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &Existin
         return Err(Error::usage("there is no server to run: add a Procfile, or pass --command NAME=COMMAND"));
     }
     let text = scenario_text(&servers, args);
-    Model::parse(&shown, &text, session.registry).map_err(Error::InvalidFile)?;
+    Scenario::parse(&shown, &text, session.registry).map_err(Error::InvalidFile)?;
     write_file(&path, text.as_bytes())?;
     let names = Vec::from_iter(servers.iter().map(|(name, _)| &**name)).join(", ");
     session

@@ -2,9 +2,9 @@
 
 use super::Pace;
 use crate::console::Console;
-use scenario::internal::{Model, RunResult};
 use scenario::units::counted;
-use search::sweep::Listener;
+use scenario::{Scenario, Verdict};
+use search::sweep::Watcher;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::time::Duration;
@@ -45,8 +45,8 @@ impl<'a, 'c> Progress<'a, 'c> {
     }
 }
 
-impl Listener for Progress<'_, '_> {
-    fn finished(&mut self, _: usize, scenario: &Model, verdict: &RunResult) -> io::Result<()> {
+impl Watcher for Progress<'_, '_> {
+    fn finished(&mut self, _: usize, scenario: &Scenario, verdict: &Verdict) -> io::Result<()> {
         if self.first.is_empty() && verdict.failed() && !scenario.is_negative() {
             self.first = format!(", first seed {} of {}", verdict.seed, scenario.path);
         }

@@ -3,9 +3,9 @@
 use super::{Error, Outcome, Pace, Session, write_file};
 use crate::show;
 use clap::Args;
-use scenario::internal::Model;
+use scenario::Scenario;
 use scenario::run::Keep;
-use search::prove::{FixClaim, Progress, Proof};
+use search::prove::{Claim, Progress, Proof};
 use search::{checkout, crash_points};
 use serde_json::json;
 
@@ -43,7 +43,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
     let loose = loosened(session, &scenario)?;
     let &ProveArgs { before: ref before_name, runs, ref reviewed, ref crashes, ref cargo, .. } = args;
     let registry = session.registry;
-    let claim = FixClaim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, cargo };
+    let claim = Claim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, cargo };
     let mut proof = Proof::default();
     loop {
         let mut pace = Pace::start();
@@ -68,7 +68,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
 }
 
 /// The scenario for fresh seeds, in a file that tokens can name.
-fn loosened(session: &mut Session<'_, '_>, scenario: &Model) -> Result<Model, Error> {
+fn loosened(session: &mut Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Error> {
     let path = checkout::scratch().map_err(Error::infrastructure)?.join(format!("loose-{:016x}.toml", scenario.hash));
     write_file(&path, scenario.loosened().text().as_bytes())?;
     session.load(&path.to_string_lossy())

@@ -6,9 +6,8 @@ use crate::real::{Engine, RealJob, RealReport, RealWorld, verdict};
 use crate::show;
 use clap::Args;
 use contract::ProcessId;
-use scenario::Exit;
 use scenario::diagnostic::listed;
-use scenario::internal::{Model, RunResult, RunSetup};
+use scenario::{Drawn, Exit, Scenario, Verdict};
 use std::path::Path;
 
 /// What to run.
@@ -27,27 +26,26 @@ pub struct RealArgs {
 /// A scenario with its drawn settings and the real world to run it in.
 pub struct Ready<'a> {
     args: RealArgs,
-    pub scenario: Model,
-    pub drawn: RunSetup,
+    pub scenario: Scenario,
+    pub drawn: Drawn,
     pub real: &'a dyn RealWorld,
 }
 
 impl Ready<'_> {
-    /// Users implement [`RealWorld`], so its job has the released types.
-    fn with_job<T>(&self, then: impl FnOnce(&RealJob<'_>) -> T) -> T {
-        then(&RealJob {
+    fn job(&self) -> RealJob<'_> {
+        RealJob {
             path: Path::new(&self.args.file),
-            scenario: &self.scenario.clone().into(),
-            drawn: &self.drawn.to_released(&self.scenario),
+            scenario: &self.scenario,
+            drawn: &self.drawn,
             engines: &self.args.engine,
-        })
+        }
     }
 
     /// Runs it on real processes.
-    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(RunResult, RealReport), Error> {
+    pub fn run(&self, session: &mut Session<'_, '_>) -> Result<(Verdict, RealReport), Error> {
         let mut judge = self.scenario.judge(&self.drawn.plan, session.registry);
         let console = &mut *session.console;
-        let outcome = self.with_job(|job| self.real.run(job, &mut judge, &mut |line| console.note(line)));
+        let outcome = self.real.run(&self.job(), &mut judge, &mut |line| console.note(line));
         let report = outcome.map_err(Error::infrastructure)?;
         Ok((verdict(&self.scenario, self.drawn.seed, &mut judge, &report).named(&self.drawn.plan), report))
     }
@@ -85,7 +83,7 @@ pub fn process(session: &mut Session<'_, '_>, args: RealArgs, process: &str) -> 
         let known = listed(processes.iter().map(|process| &*process.name));
         return Err(Error::usage(format!("no process `{process}` in this scenario; it has {known}")));
     };
-    let Err(why) = ready.with_job(|job| ready.real.process(job, ProcessId(index as u32)));
+    let Err(why) = ready.real.process(&ready.job(), ProcessId(index as u32));
     Err(Error::infrastructure(why))
 }
 
@@ -94,7 +92,7 @@ pub fn quiet(session: &mut Session<'_, '_>, args: RealArgs) -> Outcome {
     let ready = prepare(session, args)?;
     let mut judge = ready.scenario.judge(&ready.drawn.plan, session.registry);
     let console = &mut *session.console;
-    let ended = ready.with_job(|job| ready.real.quiet(job, &mut judge, &mut |line| console.note(line)));
+    let ended = ready.real.quiet(&ready.job(), &mut judge, &mut |line| console.note(line));
     ended.map(|()| Exit::Passed).map_err(Error::infrastructure)
 }
 

@@ -3,10 +3,9 @@
 use super::{Error, Session, write_file};
 use explain::recording::{self, Recording};
 use scenario::file::Strategy;
-use scenario::internal::{Model, RunResult};
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use search::shrink::Reduction;
+use scenario::{Scenario, Verdict};
+use search::shrink::Shrunk;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,12 +18,17 @@ struct Expected<'a> {
 }
 
 /// Repeats a failure and writes its recording. If the run did not fail, only says so.
-pub fn failure(session: &mut Session<'_, '_>, file: &Path, scenario: &Model, verdict: &RunResult) -> Result<(), Error> {
+pub fn failure(
+    session: &mut Session<'_, '_>,
+    file: &Path,
+    scenario: &Scenario,
+    verdict: &Verdict,
+) -> Result<(), Error> {
     if !verdict.failed() {
         session.console.note(format!("nothing recorded: seed {} of {} does not fail", verdict.seed, scenario.path));
         return Ok(());
     }
-    let Verdict { seed, fingerprint, strategy, ref aim, ref forks, .. } = **verdict;
+    let Verdict { seed, fingerprint, strategy, ref aim, ref forks, .. } = *verdict;
     let expected = Expected { seed, signature: verdict.signature.as_deref(), fingerprint };
     if strategy == Strategy::Uniform && aim.is_none() && forks.is_empty() && !scenario.needs_other_files() {
         return write(session, file, scenario, &text_of(scenario)?, expected);
@@ -37,7 +41,7 @@ pub fn failure(session: &mut Session<'_, '_>, file: &Path, scenario: &Model, ver
 }
 
 /// Writes a recording of a shrunk failure; `out` is the shrunk scenario's file.
-pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Reduction, out: Option<&Path>) -> Result<(), Error> {
+pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: Option<&Path>) -> Result<(), Error> {
     let mut scenario = shrunk.scenario.clone();
     if let Some(out) = out {
         scenario.path = out.to_string_lossy().replace('\\', "/");
@@ -49,7 +53,7 @@ pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Reduction, ou
 }
 
 /// Reads a scenario's text again. Fails if the file has changed since it was loaded.
-fn text_of(scenario: &Model) -> Result<String, Error> {
+fn text_of(scenario: &Scenario) -> Result<String, Error> {
     let path = &scenario.path;
     let why = match input::source(path) {
         Ok(text) if xxh3_64(text.as_bytes()) == scenario.hash => return Ok(text),
@@ -63,17 +67,17 @@ fn text_of(scenario: &Model) -> Result<String, Error> {
 fn write(
     session: &mut Session<'_, '_>,
     file: &Path,
-    scenario: &Model,
+    scenario: &Scenario,
     text: &str,
     expected: Expected<'_>,
 ) -> Result<(), Error> {
     let Expected { seed, signature, fingerprint } = expected;
-    let recording = Recording::of_run(scenario, text, session.registry, seed).map_err(Error::usage)?;
+    let recording = Recording::make(scenario, text, session.registry, seed).map_err(Error::usage)?;
     let same = recording.signature.as_deref() == signature
         && fingerprint.is_none_or(|fingerprint| fingerprint == recording.fingerprint);
     // The fingerprint leaves out some values of marks, which a replay compares.
     let replayed = scenario.run(session.registry, seed, recording::KEEP).map_err(Error::usage)?;
-    let divergence = recording.divergence_from(scenario, &replayed.world);
+    let divergence = recording.divergence(scenario, &replayed.world);
     if !same || divergence.is_some() {
         let path = &scenario.path;
         let mut lines = vec![format!(

@@ -6,13 +6,14 @@ use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
 use scenario::host_files::HostFiles;
-use scenario::internal::{Blame, FinishedRun, Model, RunResult};
+use scenario::internal::Blame;
 use scenario::run::Keep;
 use scenario::stamp::Stamp;
 use scenario::stored_run::StoredRun;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
+use scenario::{Finished, Scenario, Verdict};
 use search::internal::INPUTS;
 use search::sweep::findings::MINIMAL;
 use serde_json::json;
@@ -49,7 +50,7 @@ pub struct ReplayArgs {
 
 /// The earlier run and its result.
 struct Earlier {
-    scenario: Model,
+    scenario: Scenario,
     run: StoredRun,
     /// The digests of this machine's files, if a token or the folder of a failure has them.
     host_files: Option<String>,
@@ -80,7 +81,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
     let finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &args.limit.start())?;
     let verdict = &finished.verdict;
-    let divergence = recording.as_ref().and_then(|recording| recording.divergence_from(scenario, &finished.world));
+    let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished.world));
     warn_of_changed_files(session, &earlier, &finished);
     let (word, sentence) = compare(&earlier.run, verdict);
     if args.json {
@@ -122,7 +123,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     Ok(verdict.exit)
 }
 
-fn warn_of_changed_files(session: &mut Session<'_, '_>, earlier: &Earlier, finished: &FinishedRun) {
+fn warn_of_changed_files(session: &mut Session<'_, '_>, earlier: &Earlier, finished: &Finished) {
     let mut changed =
         earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests)).unwrap_or_default();
     // Bytecode follows its source, and differs between any two installations.
@@ -169,11 +170,11 @@ fn read(what: &str) -> Result<Option<Recording>, Error> {
 /// The scenario of a recording, parsed from the recorded text.
 fn recorded(session: &mut Session<'_, '_>, recording: &Recording) -> Result<Earlier, Error> {
     let Recording { path, text, seed, signature, fingerprint, .. } = recording;
-    let mut scenario = Model::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
+    let mut scenario = Scenario::parse(path, text, session.registry).map_err(|errors| session.invalid(errors))?;
     let stamp = scenario.options.top.behaviour.unwrap_or(Stamp::UNSTATED);
     scenario.migrate_from(stamp);
     // The token of this replay must name the file, if that still describes the run.
-    let file = Model::load(path, session.registry).ok().map(|mut file| {
+    let file = Scenario::load(path, session.registry).ok().map(|mut file| {
         file.migrate_from(stamp);
         file
     });
@@ -201,7 +202,7 @@ fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
 
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's
 /// stable interface, and a sentence.
-fn compare(earlier: &StoredRun, verdict: &RunResult) -> (&'static str, String) {
+fn compare(earlier: &StoredRun, verdict: &Verdict) -> (&'static str, String) {
     match (earlier.signature, verdict.signature.as_deref()) {
         (Some(digest), Some(now)) if digest == Token::digest(now) => ("same", "it still fails the same way".to_owned()),
         (before, Some(now)) if verdict.is_late() || verdict.blame == Some(Blame::Machine) => {

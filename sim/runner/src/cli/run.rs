@@ -5,12 +5,11 @@ use crate::console::Tone;
 use crate::show;
 use clap::Args;
 use explain::determinism;
-use scenario::Exit;
 use scenario::engine::{Engine, Phase};
-use scenario::internal::{FinishedRun, Model, RunResult};
 use scenario::run::Keep;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
+use scenario::{Exit, Finished, Scenario, Verdict};
 use search::internal::RunLimit;
 use search::sweep::options::time_or_zero;
 use std::path::PathBuf;
@@ -112,13 +111,13 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
 /// Runs one seed. Prints its plan and its progress, unless `is_quiet`.
 pub fn one(
     session: &mut Session<'_, '_>,
-    scenario: &Model,
+    scenario: &Scenario,
     seed: u64,
     is_quiet: bool,
     keep: Keep,
     traced_node: Option<&str>,
     limit: &RunLimit,
-) -> Result<FinishedRun, Error> {
+) -> Result<Finished, Error> {
     let drawn = scenario.draw(seed, keep.trace, keep.narrate).map_err(Error::usage)?;
     let mut engine = scenario.checked_engine(session.registry, &drawn);
     if let Some(node) = traced_node {
@@ -161,7 +160,7 @@ fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {
 }
 
 /// Prints the report of a run, as text or as JSON.
-pub fn report(session: &mut Session<'_, '_>, finished: &FinishedRun, verdict: &RunResult, json: bool, trace: bool) {
+pub fn report(session: &mut Session<'_, '_>, finished: &Finished, verdict: &Verdict, json: bool, trace: bool) {
     if json {
         session.console.say(verdict.object());
         return;
@@ -175,7 +174,7 @@ pub fn report(session: &mut Session<'_, '_>, finished: &FinishedRun, verdict: &R
 }
 
 /// Says so if a correction of the simulator may explain how a stored run has ended. Beside JSON, that is a note.
-pub fn report_correction(session: &mut Session<'_, '_>, stored: &StoredRun, verdict: &RunResult, json: bool) {
+pub fn report_correction(session: &mut Session<'_, '_>, stored: &StoredRun, verdict: &Verdict, json: bool) {
     for line in stored.notice(verdict) {
         if json {
             session.console.note(line);

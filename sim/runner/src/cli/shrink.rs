@@ -4,11 +4,11 @@ use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, wr
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::internal::{DiskNeeds, Model};
+use scenario::internal::DiskNeeds;
 use scenario::token::Token;
 use scenario::units::counted;
-use scenario::{Exit, parallel, units};
-use search::shrink::{self, Options, Progress, Reduction};
+use scenario::{Exit, Scenario, parallel, units};
+use search::shrink::{self, Options, Progress, Shrunk};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -60,7 +60,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
     };
     let limit = args.limit.start();
     let result =
-        shrink::reduce_within(&limit, &interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+        shrink::shrink_within(&limit, &interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
     let shrunk = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)
@@ -82,7 +82,7 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
 }
 
 /// Loads the run. A file that `shrink` wrote may be shrunk further in place; no other input may be overwritten.
-fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Model, u64), Error> {
+fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Error> {
     session.destinations.retain(|path| Some(path) != args.out.as_ref());
     let (scenario, seed) = session.chosen(&args.run)?;
     if scenario.saved_seed().is_none() || scenario.needs_other_files() {
@@ -93,7 +93,7 @@ fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Model, u6
 }
 
 /// Writes each other failure beside `out`, but over no file. Returns their entries for `--json`.
-fn keep_others(session: &mut Session<'_, '_>, shrunk: &Reduction, out: Option<&Path>) -> Vec<serde_json::Value> {
+fn keep_others(session: &mut Session<'_, '_>, shrunk: &Shrunk, out: Option<&Path>) -> Vec<serde_json::Value> {
     let mut entries = Vec::new();
     for other in &shrunk.others {
         let text = other.text();
@@ -131,14 +131,14 @@ fn tell(console: &mut Console<'_>, progress: Progress, elapsed: Duration) {
 fn report(
     session: &mut Session<'_, '_>,
     args: &ShrinkArgs,
-    origin: &Model,
-    shrunk: &Reduction,
+    origin: &Scenario,
+    shrunk: &Shrunk,
     elapsed: Duration,
     others: &[serde_json::Value],
 ) {
     let file = args.out.as_ref().map(|path| path.display().to_string());
     if args.json {
-        let Reduction { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
+        let Shrunk { seed, signature, oracle, before, after, runs, minimal, text, steps, .. } = shrunk;
         let mut object = json!({
             "scenario": origin.path, "seed": seed, "signature": signature, "oracle": oracle,
             "before": before, "after": after, "runs": runs, "seconds": elapsed.as_secs_f64(),
@@ -167,7 +167,7 @@ fn report(
 }
 
 /// The signature, and the sizes before and after, one per line.
-fn summary(shrunk: &Reduction, elapsed: Duration) -> Vec<String> {
+fn summary(shrunk: &Shrunk, elapsed: Duration) -> Vec<String> {
     let mut lines = vec![shrunk.signature.clone(), format!("{:<14} {:>10} {:>10}", "", "before", "after")];
     for (name, before, after) in shrunk.rows() {
         lines.push(format!("{name:<14} {before:>10} {after:>10}"));

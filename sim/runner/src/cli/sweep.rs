@@ -9,12 +9,12 @@ use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
 use scenario::exit::Exit;
-use scenario::internal::{Model, Rehearsal};
-use scenario::program;
+use scenario::internal::Rehearsal;
 use scenario::units::counted;
+use scenario::{Scenario, program};
 use search::internal::{Detail, RunLimit};
 use search::shrink;
-use search::sweep::findings::{self, FINDINGS_MAX, FirstFailure};
+use search::sweep::findings::{self, FINDINGS_MAX, Finding};
 use search::sweep::interrupt::Interrupt;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
@@ -84,7 +84,7 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     if let Some(runs_max) = trial::runs_max() {
         return trial::sweep(session, &scenarios, &options, runs_max);
     }
-    let header = journal::header_of(&scenarios, &options, args.out.is_some() || options.queue.is_some());
+    let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
     if let Some(url) = &options.queue {
         options.posting = Some(Posting { queue: session.queue(url)?, header: header.clone() });
     }
@@ -102,7 +102,7 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     progress.json = args.json;
     progress.show_bar();
     let tallies =
-        sweep::run_all(&scenarios, session.registry, &options, past, &mut progress).map_err(|error| match error {
+        sweep::sweep(&scenarios, session.registry, &options, past, &mut progress).map_err(|error| match error {
             sweep::Stopped::Outdated(why) => Error::Usage(why),
             _ => Error::infrastructure(error),
         })?;
@@ -127,13 +127,13 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
 /// The results of a sweep.
 struct Swept<'a> {
     tallies: &'a [Tally],
-    findings: Vec<FirstFailure<'a>>,
+    findings: Vec<Finding<'a>>,
     wall: Duration,
     exit: Exit,
 }
 
 /// Loads the scenarios, and checks that all results can be written without destroying one of them.
-fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Model>, Error> {
+fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenario>, Error> {
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
     for folder in [&args.out, &failures, &args.save_regressions] {
         check_folder(folder.as_deref())?;
@@ -160,7 +160,7 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Model>
 }
 
 /// Refuses to sweep an application that does not work even without faults.
-fn rehearse(session: &mut Session<'_, '_>, scenario: &Model, run_limit: Duration) -> Result<(), Error> {
+fn rehearse(session: &mut Session<'_, '_>, scenario: &Scenario, run_limit: Duration) -> Result<(), Error> {
     let rehearsal = RunLimit::new(run_limit)
         .watch(scenario, 2, "a run without faults", |alarm| scenario.rehearse(session.registry, alarm));
     match rehearsal.map_err(Error::usage)? {
@@ -223,7 +223,7 @@ fn save(
 }
 
 /// Shrinks and explains a failure for `--out` and `--save-regressions`.
-fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &FirstFailure<'_>) -> Result<(), Error> {
+fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Finding<'_>) -> Result<(), Error> {
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
     let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
     if failures.is_none() && regressions.is_none() {

@@ -5,9 +5,8 @@
 
 use super::progress::Progress;
 use super::{Error, Outcome, Session};
-use scenario::Exit;
-use scenario::internal::{Model, RunResult};
-use search::sweep::{self, Listener, Options, changed, reports};
+use scenario::{Exit, Scenario, Verdict};
+use search::sweep::{self, Options, Watcher, changed, reports};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// Ends the sweep after a number of runs.
@@ -23,11 +22,11 @@ pub fn runs_max() -> Option<u64> {
 }
 
 /// Prints each failed run and the summary as JSON.
-pub fn sweep(session: &mut Session<'_, '_>, scenarios: &[Model], options: &Options, runs_max: u64) -> Outcome {
+pub fn sweep(session: &mut Session<'_, '_>, scenarios: &[Scenario], options: &Options, runs_max: u64) -> Outcome {
     let mut watcher = Limited { progress: Progress::new(session.console), runs_max, stop: &options.interrupted };
     watcher.progress.json = true;
     let mut tallies =
-        sweep::run_all(scenarios, session.registry, options, None, &mut watcher).map_err(Error::infrastructure)?;
+        sweep::sweep(scenarios, session.registry, options, None, &mut watcher).map_err(Error::infrastructure)?;
     let wall = watcher.progress.end().map_err(Error::infrastructure)?;
     let mut exit = Exit::Passed;
     for tally in &mut tallies {
@@ -38,8 +37,8 @@ pub fn sweep(session: &mut Session<'_, '_>, scenarios: &[Model], options: &Optio
     Ok(exit)
 }
 
-impl Listener for Limited<'_, '_> {
-    fn finished(&mut self, index: usize, scenario: &Model, verdict: &RunResult) -> std::io::Result<()> {
+impl Watcher for Limited<'_, '_> {
+    fn finished(&mut self, index: usize, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()> {
         self.progress.finished(index, scenario, verdict)
     }
 

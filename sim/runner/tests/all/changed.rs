@@ -2,7 +2,7 @@
 
 use crate::fixture::{Folder, PASSING, Printed, command, registry};
 use runner::Exit;
-use runner::sweep::ran;
+use search::sweep::ran;
 use std::collections::BTreeMap;
 use std::fs::{create_dir, read_to_string, remove_file};
 use std::path::Path;

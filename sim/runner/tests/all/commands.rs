@@ -316,7 +316,7 @@ fn the_help_groups_only_the_commands_that_a_program_has() {
 #[test]
 fn a_noun_agrees_with_its_count() {
     for (one, many) in [("run", "runs"), ("boundary", "boundaries"), ("second crash", "second crashes")] {
-        let texts = [0, 1, 11].map(|count| runner::units::counted(count, one));
+        let texts = [0, 1, 11].map(|count| scenario::units::counted(count, one));
         assert_eq!(texts, [format!("0 {many}"), format!("1 {one}"), format!("11 {many}")]);
     }
 }

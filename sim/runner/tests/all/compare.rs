@@ -2,8 +2,8 @@
 
 use crate::fixture::{Folder, PASSING, registry};
 use contract::{Duration, ProcessId};
-use runner::sweep::queue::WorkQueue;
 use runner::{Console, Exit, Inputs, Judge, RealJob, RealReport, RealWorld, Registry};
+use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -3,13 +3,13 @@
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
 use contract::{ProcessId, Time};
+use explain::debug::Debugger;
+use explain::debug::screen::Screen;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use runner::debug::Debugger;
-use runner::debug::screen::Screen;
-use runner::run::{self, Keep};
 use runner::{Exit, Scenario};
+use scenario::run::Keep;
 
 /// All state of a run that the debugger must restore.
 type State = (u64, u64, Time, Vec<Option<String>>, Vec<(String, u64, bool)>, Vec<(&'static str, String)>);
@@ -48,7 +48,7 @@ fn check(debugger: &mut Debugger, line: &str) -> Vec<String> {
 fn seed_that_ends(text: &str, exit: Exit) -> u64 {
     let ends_so = |seed: &u64| {
         let (scenario, _) = open("seed", text, *seed);
-        run::run(&scenario, &registry(), *seed, Keep::LITTLE).unwrap().verdict.exit == exit
+        scenario.run(&registry(), *seed, Keep::LITTLE).unwrap().verdict.exit == exit
     };
     (0..200).find(ends_so).expect("some seed ends so")
 }
@@ -58,7 +58,7 @@ fn steps_to_the_end_are_the_run() {
     for seed in 0..6 {
         let (scenario, mut debugger) = open("end", PASSING, seed);
         check(&mut debugger, "run");
-        let finished = run::run(&scenario, &registry(), seed, Keep::LITTLE).unwrap();
+        let finished = scenario.run(&registry(), seed, Keep::LITTLE).unwrap();
         let world = debugger.timeline.here.engine.world();
         assert_eq!(debugger.exit(), finished.verdict.exit, "seed {seed}");
         assert_eq!((world.fingerprint(), world.events()), (finished.world.fingerprint(), finished.world.events()));

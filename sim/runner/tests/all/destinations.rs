@@ -143,7 +143,7 @@ fn files_of_another_version_are_refused_as_such() {
     let file = folder.write("passing.toml", PASSING);
     folder.write("sweep.json", r#"{"format": 1}"#);
     assert_refused_at_once(&["sweep", &file, "--out", &folder.path(""), "--resume"], Exit::Usage, "another version");
-    let mut bytes = runner::recording::MAGIC.to_vec();
+    let mut bytes = explain::recording::MAGIC.to_vec();
     contract::codec::write_record(b"another layout", &mut bytes).unwrap();
-    assert!(runner::recording::Recording::decode(&bytes).unwrap_err().to_string().contains("another version"));
+    assert!(explain::recording::Recording::decode(&bytes).unwrap_err().to_string().contains("another version"));
 }

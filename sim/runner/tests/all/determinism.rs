@@ -5,9 +5,9 @@ use contract::cell::blueprint;
 use contract::plan::Role;
 use contract::{Actor, Context, Duration, Halt, ProcessId, mark};
 use explain::recording::{self, Recording, SAMPLES_MAX};
-use runner::run::{self, Keep};
 use runner::test::Test;
 use runner::{Exit, Registry, Scenario};
+use scenario::run::Keep;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
@@ -98,7 +98,7 @@ fn the_fingerprint_stays_blind_to_flags_and_lowest_bits_because_tokens_store_it(
     let registry = registry::<1>();
     for fact in FACTS {
         let scenario = Scenario::parse("leaky.toml", &scenario(fact), &registry).unwrap();
-        let verdict = || run::run(&scenario, &registry, 0, Keep::LITTLE).unwrap().verdict;
+        let verdict = || scenario.run(&registry, 0, Keep::LITTLE).unwrap().verdict;
         assert_eq!(verdict(), verdict());
     }
 }
@@ -147,8 +147,8 @@ fn a_recording_names_the_differing_mark_even_between_its_samples() {
             let text = scenario(fact);
             let scenario = Scenario::parse("leaky.toml", &text, &registry).unwrap();
             let bytes = Recording::make(&scenario, &text, &registry, 0).unwrap().encode().unwrap();
-            let again = run::run(&scenario, &registry, 0, recording::KEEP).unwrap();
-            let divergence = Recording::decode(&bytes).unwrap().divergence(&scenario, &again).unwrap();
+            let again = scenario.run(&registry, 0, recording::KEEP).unwrap();
+            let divergence = Recording::decode(&bytes).unwrap().divergence(&scenario, &again.world).unwrap();
             assert_eq!(divergence.field, "facts stated");
             assert!(divergence.happened.contains("leaky.bit"), "{}", divergence.happened);
         }

@@ -4,7 +4,7 @@
 
 use crate::fixture::registry;
 use runner::Scenario;
-use runner::scenario::{FileErrors, LoadError};
+use scenario::file::{FileErrors, LoadError};
 use std::error::Error;
 
 const CASES: &str = include_str!("diagnostics.txt");

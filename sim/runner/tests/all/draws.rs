@@ -4,8 +4,8 @@
 use crate::fixture::{Folder, command, registry};
 use contract::NodeId;
 use kernel::{FaultKind, FaultSpec, Profile, Scope, Settings, Span};
-use runner::draw::{Drawn, draw};
 use runner::{Exit, Scenario};
+use scenario::Drawn;
 use std::collections::BTreeSet;
 
 /// A scenario with four tellers, a client, and `rest`.
@@ -21,7 +21,7 @@ fn scenario(rest: &str) -> Scenario {
 
 /// What the first thousand seeds draw.
 fn thousand(scenario: &Scenario) -> Vec<Drawn> {
-    (0..1_000).map(|seed| draw(scenario, seed, 16, false).unwrap()).collect()
+    (0..1_000).map(|seed| scenario.draw(seed, 16, false).unwrap()).collect()
 }
 
 /// The settings without the faults.
@@ -67,7 +67,7 @@ fn open_capacities_reach_their_whole_ranges_and_room_on_disks_is_left_alone() {
     let weakest = drawn.iter().filter(|settings| settings.disk.profile == Profile::PosixMin).count();
     assert!((440..560).contains(&weakest), "{weakest} of 1000 have the weakest promises");
     let count = |profile| drawn.iter().filter(|settings| settings.disk.profile == profile).count();
-    assert!(Profile::ALL.iter().all(|(_, profile)| count(*profile) > 90));
+    assert!(Profile::ABSTRACT.into_iter().all(|profile| count(profile) > 90));
     let values = |of: fn(&Settings) -> u64| drawn.iter().map(of).collect::<BTreeSet<u64>>();
     assert_eq!(values(|s| s.codec_sample), BTreeSet::from([0, 1, 16, 64]));
     assert_eq!(values(|s| u64::from(s.zones)), BTreeSet::from([1, 2, 3, 4]));
@@ -131,7 +131,7 @@ fn a_span_of_a_knob_is_drawn_anew_by_each_seed_with_all_octaves_alike() {
 
 /// The faults that destroy durable data.
 fn damaging(drawn: &Drawn) -> impl Iterator<Item = &FaultSpec> {
-    drawn.settings.faults.iter().filter(|spec| spec.kind.damages())
+    drawn.settings.faults.iter().filter(|spec| spec.fault().is_some_and(|fault| fault.kind.damages()))
 }
 
 const DAMAGE: &str = "[[fault]]\nkind = \"host_loss\"\n[[fault]]\nkind = \"bit_rot\"\n[[fault]]\nkind = \"pause\"\n";
@@ -179,11 +179,14 @@ fn scope_peers_and_after_reach_the_kernel_and_the_plan_that_a_run_prints() {
                 after = \"fixture.kept\"\nevery = \"10ms..100ms\"\n[[fault]]\nkind = \"loss\"\nchance = 0.5\nevery = \"0s..1s\"\npeers = \"burst\"\nscope = \"all\"\n\
                 [machines]\nzones = 2\n[swarm]\nfaults = false\n";
     let parsed = scenario(text);
-    let drawn = draw(&parsed, 1, 16, false).unwrap();
+    let drawn = parsed.draw(1, 16, false).unwrap();
     let [cut, loss] = &drawn.settings.faults[..] else { panic!("two faults") };
-    assert_eq!((cut.kind, cut.scope, cut.after.as_deref()), (FaultKind::Partition, Scope::Zone, Some("fixture.kept")));
-    assert_eq!((&*cut.targets, &*cut.peers), (&[NodeId(0)][..], &[NodeId(1), NodeId(4)][..]));
-    assert_eq!((loss.scope, loss.targets.len(), &*loss.peers), (Scope::All, 4, &[NodeId(4)][..]));
+    assert_eq!(
+        (cut.name(), cut.scope, cut.awaited_mark()),
+        (FaultKind::Partition.name(), Scope::Zone, Some("fixture.kept"))
+    );
+    assert_eq!((&*cut.targets, &*cut.fault().unwrap().peers), (&[NodeId(0)][..], &[NodeId(1), NodeId(4)][..]));
+    assert_eq!((loss.scope, loss.targets.len(), &*loss.fault().unwrap().peers), (Scope::All, 4, &[NodeId(4)][..]));
 
     let folder = Folder::new("scoped");
     let head =

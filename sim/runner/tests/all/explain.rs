@@ -3,10 +3,11 @@
 #![allow(clippy::disallowed_methods)] // tests read golden files and start a browser
 
 use crate::fixture::{Folder, command, registry};
+use explain::model::{Deed, Run};
+use explain::{Near, Report, Story, difference, page, perfetto, story};
 use kernel::{FaultKind, What};
-use runner::explain::{Near, Report, Story, difference, model::Deed, model::Run, page, perfetto, story};
-use runner::run::Keep;
-use runner::{Exit, Scenario, draw};
+use runner::{Exit, Scenario};
+use scenario::run::Keep;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -50,7 +51,7 @@ fn report(test: &str, text: &str) -> (Folder, Report) {
     let registry = registry();
     let scenario = Scenario::load(&path, &registry).unwrap_or_else(|_| panic!("{test} is a scenario"));
     for seed in 0..32 {
-        let drawn = draw::draw(&scenario, seed, Keep::ALL.trace, true).unwrap();
+        let drawn = scenario.draw(seed, Keep::ALL.trace, true).unwrap();
         let report = Report::new(&scenario, &registry, &drawn, |_| {});
         if report.failing.verdict.failed() {
             return (folder, report);
@@ -390,7 +391,7 @@ fn the_first_screen_has_the_story_and_a_click_shows_state_and_source() {
     };
     let (folder, report) = report("explain-story", TINY);
     let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap_or_else(|why| panic!("{why}"));
-    let drawn = draw::draw(&scenario, report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
     let html = page::html_with_story(&report, &Story::new(&report, &scenario, &registry(), &drawn));
     let seen = visit(browser, &folder, &folder.write("report.html", &html.replace("</body>", CLICK)), "", "story.png");
     assert!(seen.console.is_empty(), "{:?}", seen.console);
@@ -405,7 +406,7 @@ fn the_step_that_sent_the_last_message_is_ranked_beside_the_failure() {
     // The teller panics on its 21st number. Each client also sends numbers that lead to nothing.
     let (folder, report) = report("explain-sender", &crate::fixture::planted("T02", "caught_by = \"promise\""));
     let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap();
-    let drawn = draw::draw(&scenario, report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
+    let drawn = scenario.draw(report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
     let story = Story::new(&report, &scenario, &registry(), &drawn).json(&report);
     let events = &report.failing.events;
     let failure = &events[*report.slice.evidence.iter().max().unwrap()];

@@ -2,21 +2,21 @@
 
 use crate::fixture::{Folder, command, planted, registry};
 use crate::quorum::{needs_the_first, quorum_registry};
+use explain::{Report, story};
 use kernel::What;
-use runner::explain::{Report, story};
-use runner::run::{Keep, run};
-use runner::{Exit, Registry, Scenario, draw};
+use runner::{Exit, Registry, Scenario};
+use scenario::run::Keep;
 use serde_json::Value;
 
 /// The reports of the failing seeds. Each has the verdict of its run.
 fn reports<'r>(text: &str, registry: &'r Registry) -> impl Iterator<Item = Report> + use<'r> {
     let scenario = Scenario::parse("a.toml", text, registry).unwrap();
     (0..120).filter_map(move |seed| {
-        let verdict = run(&scenario, registry, seed, Keep::LITTLE).unwrap().verdict;
-        let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).unwrap();
+        let verdict = scenario.run(registry, seed, Keep::LITTLE).unwrap().verdict;
+        let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).unwrap();
         let report = verdict.failed().then(|| Report::new(&scenario, registry, &drawn, |_| {}))?;
         assert_eq!(report.failing.verdict.record(), verdict.record());
-        Some(report.with_curve(&scenario, registry, &drawn))
+        Some(report.with_deciding_event(&scenario, registry, &drawn))
     })
 }
 

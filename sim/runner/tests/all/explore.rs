@@ -2,12 +2,11 @@
 //! not depend on the number of threads.
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
-use runner::engine::Phase;
-use runner::explore::{again, lessons};
-use runner::run::{self, Keep};
-use runner::scenario::{Fork, Strategy};
-use runner::verdict::Verdict;
-use runner::{Exit, Scenario, draw};
+use runner::{Exit, Scenario};
+use scenario::Verdict;
+use scenario::engine::Phase;
+use scenario::file::{Fork, Strategy};
+use scenario::run::Keep;
 use serde_json::Value;
 
 fn passing() -> Scenario {
@@ -76,9 +75,11 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     let forked = |seed: u64| {
         // The run's own seed would draw the same again.
         let forks = vec![Fork { at: contract::Time(500_000_000), seed: !seed }];
-        run::run(&Scenario { forks, ..scenario.clone() }, &registry(), seed, Keep::LITTLE).unwrap().verdict
+        let mut forked = scenario.clone();
+        forked.forks = forks;
+        forked.run(&registry(), seed, Keep::LITTLE).unwrap().verdict
     };
-    let passes = |seed: &u64| !run::run(&scenario, &registry(), *seed, Keep::LITTLE).unwrap().verdict.failed();
+    let passes = |seed: &u64| !scenario.run(&registry(), *seed, Keep::LITTLE).unwrap().verdict.failed();
     let verdict = (0..500).filter(passes).map(forked).find(Verdict::failed).expect("some seed fails in a fork only");
     assert!(verdict.token().to_string().contains(":forks=500000000."), "{}", verdict.token());
     let out = folder.path("small.toml");
@@ -99,21 +100,21 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
     scenario.forks = vec![Fork { at, seed: 77 }, Fork { at: contract::Time(2_500_000_000), seed: 78 }];
     let (mut parted, mut forked) = (0, 0);
     for seed in 0..20 {
-        let drawn = draw::draw(&scenario, seed, Keep::LITTLE.trace, false).unwrap();
-        let mut forks = run::checked(&scenario, &registry, &drawn);
-        let mut root = run::checked(&passing(), &registry, &drawn);
+        let drawn = scenario.draw(seed, Keep::LITTLE.trace, false).unwrap();
+        let mut forks = scenario.checked_engine(&registry, &drawn);
+        let mut root = passing().checked_engine(&registry, &drawn);
         while root.world().now() < at && !matches!(root.phase(), Phase::Over(_)) {
             assert_eq!(root.world().fingerprint(), forks.world().fingerprint());
             root.advance();
             forks.advance();
         }
-        let mut steps = run::checked(&scenario, &registry, &drawn);
+        let mut steps = scenario.checked_engine(&registry, &drawn);
         while !matches!(steps.phase(), Phase::Over(_)) {
             steps.step();
         }
         let (one, other) = (forks.run().world, steps.run().world);
         assert_eq!(one.fingerprint(), other.fingerprint(), "seed {seed}");
-        let plain = run::run(&passing(), &registry, seed, Keep::LITTLE).unwrap().verdict;
+        let plain = passing().run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         forked += u64::from(plain.virtual_time > at.0);
         parted += u64::from(plain.fingerprint != Some(one.fingerprint()));
     }
@@ -123,14 +124,14 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
 #[test]
 fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
     let (scenario, registry) = (passing(), registry());
-    let lessons = lessons::learn(&scenario, &registry).unwrap();
-    let plan = |seed| Strategy::Biased.plan(&scenario, seed, &lessons).into_owned();
+    let lessons = scenario.learn(&registry).unwrap();
+    let plan = |seed| scenario.planned(Strategy::Biased, seed, &lessons).into_owned();
     let mut waits = std::collections::BTreeMap::new();
     for seed in 0..200 {
         let planned = plan(seed);
-        assert_eq!(planned.faults[0].after, plan(seed).faults[0].after, "a plan depends on its seed alone");
-        assert_eq!(planned.faults[1].after, None, "messages are met by chance");
-        *waits.entry(planned.faults[0].after.clone()).or_insert(0) += 1;
+        assert_eq!(planned.faults[0].awaited(), plan(seed).faults[0].awaited(), "a plan depends on its seed alone");
+        assert_eq!(planned.faults[1].awaited(), None, "messages are met by chance");
+        *waits.entry(planned.faults[0].awaited().map(str::to_owned)).or_insert(0) += 1;
     }
     let never = waits.remove(&None).unwrap_or(0);
     assert!((60..140).contains(&never), "{never} of 200 wait for nothing");
@@ -141,20 +142,22 @@ fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
 #[test]
 fn a_priority_schedule_is_late_messages_and_nothing_else() {
     let (scenario, registry) = (passing(), registry());
-    let lessons = lessons::learn(&scenario, &registry).unwrap();
+    let lessons = scenario.learn(&registry).unwrap();
     let mut affected = 0;
     for seed in 0..20 {
-        let planned = again(&scenario, &registry, seed, Strategy::Pct, None, &[]).unwrap();
-        let quick = Strategy::Pct.plan(&scenario, seed, &lessons);
+        let planned = scenario.explored_again(&registry, seed, Strategy::Pct, None, &[]).unwrap();
+        let quick = scenario.planned(Strategy::Pct, seed, &lessons);
         assert_eq!(planned.faults, quick.faults, "a token brings the plan back");
         assert_eq!(planned.faults[..2], scenario.faults[..]);
         let added = &planned.faults[2..];
         assert!(!added.is_empty() && added.iter().all(|fault| fault.scripted));
-        let late = |name: &str| added.iter().all(|fault| fault.kind.name() == name);
+        let late = |name: &str| added.iter().all(|fault| fault.name() == name);
         assert!(late("delay_tail") || late("slow_receiver"));
-        let verdict = run::run(&planned, &registry, seed, Keep::LITTLE).unwrap().verdict;
+        let verdict = planned.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         assert!(!verdict.failed(), "{:?}", verdict.signature);
-        let fired = |(kind, count): &(kernel::FaultKind, kernel::FaultCount)| *kind == added[0].kind && count.fired > 0;
+        let fired = |(kind, count): &(kernel::FaultKind, kernel::FaultCount)| {
+            Some(*kind) == added[0].fault_kind() && count.fired > 0
+        };
         affected += u64::from(verdict.faults.iter().any(fired));
     }
     assert!(affected >= 18, "messages were late in {affected} of 20 runs");
@@ -190,27 +193,4 @@ fn forks_in_a_file_are_checked() {
     assert!(printed.err.contains("`7` is not a fork"), "{}", printed.err);
     let budget = command(&registry(), &["sweep", &wrong, "--events", "soon"]);
     assert!(budget.exit == Exit::Usage && budget.err.contains("invalid value 'soon'"), "{}", budget.err);
-}
-
-#[test]
-fn the_old_command_explore_runs_the_sweep_that_it_names() {
-    let folder = Folder::new("explore-forward");
-    let file = folder.write("rare.toml", &rare());
-    let run = |command_line: &str| {
-        let args: Vec<&str> = command_line.split(' ').chain([&*file]).collect();
-        command(&registry(), &args)
-    };
-    let old = run("explore --budget 20000events --seed 7 --jobs 1 --all --json");
-    let sweep = "sweep --strategy=pct --events=20000 --seeds=7..8 --jobs=1 --all --json";
-    assert!(old.err.replace('\'', "").contains(&format!("deprecated; running stormproof {sweep} ")), "{}", old.err);
-    let new = run(sweep);
-    let (ours, theirs) = (report(&old.out), report(&new.out));
-    assert!(ours["runs"].as_u64() > Some(1), "{ours}");
-    assert_eq!((old.exit, &ours["runs"], &ours["events"]), (new.exit, &theirs["runs"], &theirs["events"]));
-    assert!(run("explore --strategy biased --budget 10ms").err.contains("--time=10ms"));
-    for (wrong, why) in [("explore --strategy multiverse", "was removed"), ("explore --budget 0events", "--events")] {
-        let printed = run(wrong);
-        assert!(printed.exit == Exit::Usage && printed.err.contains(why), "{}", printed.err);
-    }
-    assert!(!command(&registry(), &["--help"]).out.contains("explore"));
 }

@@ -2,8 +2,8 @@
 
 use crate::fixture::registry;
 use kernel::FaultKind;
-use runner::run::{Keep, run};
 use runner::{Exit, Scenario};
+use scenario::run::Keep;
 
 const BASE: &str = "title = 't'\nnodes.teller = 2\nworkload = [{ name = 'burst' }]\nswarm.faults = false
 budget = { unsurvivable = true, damage.teller = 2 }
@@ -17,7 +17,7 @@ fn assert_runs(more: &str) {
     let scenario = Scenario::parse("s.toml", &format!("{BASE}{more}"), &registry);
     let scenario = scenario.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     for seed in 0..4 {
-        let verdict = run(&scenario, &registry, seed, Keep::LITTLE).unwrap().verdict;
+        let verdict = scenario.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         assert_ne!(verdict.exit, Exit::Panicked, "seed {seed} of\n{more}\n{:?}", verdict.facts);
     }
 }
@@ -37,7 +37,7 @@ fn limits_and_hardware() {
 #[test]
 fn every_fault_even_if_many_overlap() {
     for kind in FaultKind::ALL {
-        let (name, usual) = (kind.name(), kind.usual(Vec::new()));
+        let (name, usual) = (kind.name(), kind.usual_fault());
         let chance = if usual.chance_ppm > 0 { "chance = 1.0" } else { "" };
         for time in LONGEST {
             let amount = if usual.amount.most.is_zero() { String::new() } else { format!("amount = {time}") };

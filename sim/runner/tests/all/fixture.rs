@@ -418,9 +418,8 @@ pub fn command(registry: &Registry, args: &[&str]) -> Printed {
     let exit = runner::cli::execute(registry, None, all, &mut console);
     let out = String::from_utf8(out).unwrap();
     if args.contains(&"--json") {
-        let schema = if args[0] == "explore" { "sweep" } else { args[0] };
         for line in out.lines().filter(|line| line.starts_with(['{', '['])) {
-            runner::outputs::check(schema, line).unwrap();
+            runner::outputs::check(args[0], line).unwrap();
         }
     }
     Printed { exit, out, err: String::from_utf8(err).unwrap() }

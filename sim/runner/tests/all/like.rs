@@ -4,7 +4,6 @@
 #![allow(clippy::disallowed_methods, reason = "a test makes its own files")]
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
-use runner::draw::draw;
 use runner::{Exit, Scenario};
 
 const LIKE: &str = r#"
@@ -34,7 +33,7 @@ fn everything_but_the_defect_is_the_sound_scenarios() {
     assert_eq!((&like.expect.oracles, &like.limits), (&sound.expect.oracles, &sound.limits));
     assert_eq!(like.title, "a number is acknowledged before it is durable");
     for seed in 0..50 {
-        let [sound, like] = [&sound, &like].map(|scenario| draw(scenario, seed, 16, false).unwrap());
+        let [sound, like] = [&sound, &like].map(|scenario| scenario.draw(seed, 16, false).unwrap());
         assert_eq!((sound.settings, sound.knobs, sound.safety), (like.settings, like.knobs, like.safety));
     }
 }

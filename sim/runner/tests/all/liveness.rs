@@ -5,9 +5,9 @@ use crate::fixture::{Folder, Printed, command, planted, registry};
 use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
 use contract::{NodeId, Observed, ProcessId};
 use oracles::{Oracle, OracleKind, Violation};
-use runner::engine::Phase;
-use runner::liveness::{AT_THE_END, all, draw, hopeless, leave_out};
 use runner::{Exit, Scenario};
+use scenario::engine::Phase;
+use scenario::liveness::AT_THE_END;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -105,15 +105,15 @@ fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the
     let scenario = Scenario::parse("a.toml", &text, &registry).expect("the scenario is right");
     let mut exits = Vec::new();
     for seed in 0..40 {
-        let drawn = runner::draw::draw(&scenario, seed, 0, false).expect("it can be built");
-        let mut reading = runner::run::checked(&scenario, &registry, &drawn);
+        let drawn = scenario.draw(seed, 0, false).expect("it can be built");
+        let mut reading = scenario.checked_engine(&registry, &drawn);
         reading.checks.retain(|check| check.at == AT_THE_END);
         // Slice by slice, every copy runs.
         let mut running = reading.clone();
         while !matches!(running.phase(), Phase::Over(_)) {
             running.advance();
         }
-        let [read, ran] = [reading, running].map(|it| runner::run::finished(&scenario, seed, it.run()).verdict);
+        let [read, ran] = [reading, running].map(|it| scenario.finish(seed, it.run()).verdict);
         assert_eq!(read, ran, "seed {seed}");
         exits.push(read.exit);
     }
@@ -123,12 +123,12 @@ fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the
 #[test]
 fn checks_are_drawn_by_the_seed_and_every_core_has_what_its_roles_need() {
     let scenario = scenario(&format!("{QUORUM}[swarm]\ntempo = false\n"));
-    let everybody = all(&scenario).len();
+    let everybody = scenario.all_nodes().len();
     let (mut counts, mut partial) = ([0; 3], 0);
     for seed in 0..400 {
-        let drawn = runner::draw::draw(&scenario, seed, 0, false).expect("it can be built");
-        let checks = draw(&scenario, &drawn);
-        assert_eq!(checks, draw(&scenario, &drawn), "seed {seed}");
+        let drawn = scenario.draw(seed, 0, false).expect("it can be built");
+        let checks = scenario.draw_checks(&drawn);
+        assert_eq!(checks, scenario.draw_checks(&drawn), "seed {seed}");
         assert!(checks.is_sorted_by_key(|check| check.at));
         counts[checks.iter().filter(|check| check.at != AT_THE_END).count()] += 1;
         for check in &checks {
@@ -146,7 +146,7 @@ fn checks_are_drawn_by_the_seed_and_every_core_has_what_its_roles_need() {
 #[test]
 fn with_a_tempo_only_some_seeds_pay_for_copies() {
     let scenario = scenario(QUORUM);
-    let has_checks = |seed: &u64| !draw(&scenario, &runner::draw::draw(&scenario, *seed, 0, false).unwrap()).is_empty();
+    let has_checks = |seed: &u64| !scenario.draw_checks(&scenario.draw(*seed, 0, false).unwrap()).is_empty();
     assert!((40..130).contains(&(0..400).filter(has_checks).count()));
 }
 
@@ -157,8 +157,8 @@ fn nothing_stays_broken_from_before_the_first_fault_on() {
     let expect = rest.find("[expect]").map_or("", |at| &rest[at..]);
     let scenario = scenario(&format!("{text}{late}{expect}"));
     let checks = (0..400).flat_map(|seed| {
-        let drawn = runner::draw::draw(&scenario, seed, 0, false).expect("it can be built");
-        draw(&scenario, &drawn)
+        let drawn = scenario.draw(seed, 0, false).expect("it can be built");
+        scenario.draw_checks(&drawn)
     });
     let first = checks.map(|check| check.at).min().expect("some seeds check liveness");
     assert!((6_000_000_000..7_000_000_000).contains(&first.0), "{first:?}");
@@ -168,23 +168,23 @@ fn nothing_stays_broken_from_before_the_first_fault_on() {
 fn a_core_leaves_out_what_is_broken_and_a_run_is_unrecoverable_only_beyond_the_budget_or_with_too_few_whole_nodes_in_its_core()
  {
     let mut scenario = scenario(QUORUM);
-    let core = |stricken, damaged| leave_out(&scenario, &nodes(&[0, 1, 3]), &nodes(stricken), &nodes(damaged));
+    let core = |stricken, damaged| scenario.leave_out(&nodes(&[0, 1, 3]), &nodes(stricken), &nodes(damaged));
     assert_eq!(core(&[1], &[]), nodes(&[0, 2, 3]), "what is broken stays so");
     assert_eq!(core(&[2, 3], &[]), nodes(&[0, 1, 3]), "2 is left out already");
     assert_eq!(core(&[0, 1, 2], &[]), nodes(&[0, 1, 3]), "nobody is better");
     assert_eq!(core(&[1], &[0]), nodes(&[1, 2, 3]), "without whole data no core converges");
     assert_eq!(core(&[1], &[1]), nodes(&[0, 2, 3]));
-    let whole = all(&scenario);
-    assert_eq!(hopeless(&scenario, &nodes(&[]), &whole), None);
-    assert_eq!(hopeless(&scenario, &nodes(&[]), &nodes(&[0, 1, 3])), None, "a majority is enough");
-    let beyond = hopeless(&scenario, &nodes(&[1]), &whole).expect("nothing may be damaged");
+    let whole = scenario.all_nodes();
+    assert_eq!(scenario.hopeless(&nodes(&[]), &whole), None);
+    assert_eq!(scenario.hopeless(&nodes(&[]), &nodes(&[0, 1, 3])), None, "a majority is enough");
+    let beyond = scenario.hopeless(&nodes(&[1]), &whole).expect("nothing may be damaged");
     assert_eq!(beyond, "faults destroyed data on keeper-1, more than the budget allows");
     scenario.budget.damage = vec![1, 0];
-    assert_eq!(hopeless(&scenario, &nodes(&[1]), &whole), None, "the copies of the others are left");
-    assert_eq!(hopeless(&scenario, &nodes(&[1]), &nodes(&[0, 2, 3])), None, "the core is whole");
-    let lacks = hopeless(&scenario, &nodes(&[1]), &nodes(&[0, 1, 3])).expect("one whole keeper is no majority");
+    assert_eq!(scenario.hopeless(&nodes(&[1]), &whole), None, "the copies of the others are left");
+    assert_eq!(scenario.hopeless(&nodes(&[1]), &nodes(&[0, 2, 3])), None, "the core is whole");
+    let lacks = scenario.hopeless(&nodes(&[1]), &nodes(&[0, 1, 3])).expect("one whole keeper is no majority");
     assert_eq!(lacks, "a core needs 2 of 3 keeper nodes, and has 1 with intact data");
-    assert!(hopeless(&scenario, &nodes(&[0, 1]), &whole).is_some());
+    assert!(scenario.hopeless(&nodes(&[0, 1]), &whole).is_some());
 }
 
 /// A single node loses the only disk.
@@ -233,7 +233,7 @@ fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
 #[test]
 fn a_run_beyond_its_budget_is_given_up_when_nothing_moves() {
     let extended = scenario(&SINGLE.replace(r#"liveness = "20s""#, r#"liveness = "600s""#));
-    let verdict = runner::run::run(&extended, &quorum_registry(), 0, runner::run::Keep::LITTLE).unwrap().verdict;
+    let verdict = extended.run(&quorum_registry(), 0, scenario::run::Keep::LITTLE).unwrap().verdict;
     assert!(verdict.warnings[0].starts_with("hopeless: not converged"), "{verdict:?}");
     assert!((50..90).contains(&(verdict.virtual_time / 1_000_000_000)), "{verdict:?}");
 }
@@ -282,7 +282,7 @@ fn a_loss_is_no_lie_where_faults_destroyed_more_than_the_budget_allows() {
     let judge = |budget: &str| {
         let text = format!("{GONE}[budget]\n{budget}\n");
         let scenario = Scenario::parse("gone.toml", &text, &registry()).expect("the file is sound");
-        runner::run::run(&scenario, &registry(), 1, runner::run::Keep::LITTLE).expect("it can be built").verdict
+        scenario.run(&registry(), 1, scenario::run::Keep::LITTLE).expect("it can be built").verdict
     };
     let within = judge("damage = { teller = 1 }");
     assert_eq!((within.exit, within.invariant.as_deref()), (Exit::Violated, Some("K1")));
@@ -302,8 +302,7 @@ fn an_extreme_knob_excuses_a_stall_only_if_it_could_be_the_cause() {
     let registry = registry();
     let scenario = Scenario::load(&file, &registry).unwrap();
     let run_with = |name: &str, knob: &str, value: u64| {
-        let has_value =
-            |seed: &u64| runner::draw::draw(&scenario, *seed, 1, false).unwrap().knobs[0].get(knob) == value;
+        let has_value = |seed: &u64| scenario.draw(*seed, 1, false).unwrap().knobs[0].get(knob) == value;
         let seed = (0..2_000).find(has_value).unwrap();
         let flag = if name == "run" { format!("--seed={seed}") } else { format!("--seeds={seed}..{}", seed + 1) };
         command(&registry, &[name, &file, &flag])

@@ -9,13 +9,14 @@ use crate::fixture::{Folder, PASSING, planted, registry};
 use contract::Duration;
 use oracles::OracleKind;
 use runner::Scenario;
-use runner::scenario::LoadError;
-use runner::sweep::queue::serve::{News, Trouble, Worker};
-use runner::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue};
-use runner::sweep::{self, Options, Shard, Watcher, journal, reports};
-use runner::verdict::Verdict;
 use runner::{Exit, Registry};
+use scenario::Verdict;
+use scenario::file::LoadError;
 use scenario::internal::Aspect;
+use search::sweep;
+use search::sweep::queue::serve::{News, Trouble, Worker};
+use search::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue};
+use search::sweep::{Options, Shard, Watcher, journal, reports};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -159,7 +160,7 @@ impl Lease for Held {
 struct Lines(Vec<String>);
 
 impl Watcher for Lines {
-    fn finished(&mut self, _: &Scenario, verdict: &Verdict) -> std::io::Result<()> {
+    fn finished(&mut self, _: usize, _: &Scenario, verdict: &Verdict) -> std::io::Result<()> {
         self.0.push(format!("{verdict:?}"));
         Ok(())
     }
@@ -178,7 +179,7 @@ type Found = Result<(Vec<String>, Value), String>;
 /// What a sweep found.
 fn found(scenarios: &[Scenario], registry: &Registry, options: &Options) -> Found {
     let mut lines = Lines(Vec::new());
-    let mut tallies = sweep::sweep(scenarios, registry, options, None, &mut lines)?;
+    let mut tallies = sweep::sweep(scenarios, registry, options, None, &mut lines).map_err(|why| why.to_string())?;
     for tally in &mut tallies {
         tally.wall = Duration::ZERO;
     }

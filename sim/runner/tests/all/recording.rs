@@ -3,8 +3,8 @@
 #![allow(clippy::disallowed_methods, reason = "a test makes its own files")]
 
 use crate::fixture::{Folder, PASSING, command, planted, registry, teller_padded, teller_without_defects};
+use explain::recording::{Deeds, MAGIC, Recording, Refused, SAMPLES_MAX, Sample, Samples};
 use proptest::prelude::*;
-use runner::recording::{Deeds, MAGIC, Recording, Refused, SAMPLES_MAX, Sample, Samples};
 use runner::{Exit, Registry};
 use serde_json::Value;
 
@@ -63,7 +63,7 @@ fn a_stored_run_without_a_behaviour_keeps_its_run() {
     let old_text = format!("behaviour = 3\n{text}");
     let file = folder.write("new.toml", &text);
     let [old, new] = [&old_text, &text].map(|text| runner::Scenario::parse(&file, text, &registry()).unwrap());
-    let run = |it, seed| scenario::run::run(it, &registry(), seed, scenario::run::Keep::LITTLE).unwrap().verdict;
+    let run = |it: &runner::Scenario, seed| it.run(&registry(), seed, scenario::run::Keep::LITTLE).unwrap().verdict;
     let seed = (0..16).find(|seed| run(&old, *seed).fingerprint != run(&new, *seed).fingerprint).unwrap();
     for (scenario, prefix) in [(&old, "SP1:"), (&new, "SP3:")] {
         let verdict = run(scenario, seed);

@@ -1,9 +1,10 @@
 //! A regression scenario must still reach the situation of its bug, and `shrink` says which marks show that.
 
 use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
-use runner::run::{self, Keep};
-use runner::shrink::{self, Options};
 use runner::{Exit, Scenario};
+use scenario::run::Keep;
+use search::shrink;
+use search::shrink::Options;
 
 #[test]
 fn a_regression_that_misses_its_marks_is_vacuous_also_in_a_sweep_for_a_change() {
@@ -75,7 +76,7 @@ fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty
         ("T04", "system.exit", "workload.done"),
     ] {
         let scenario = Scenario::parse("a.toml", &planted(defect, "caught_by = 'promise'"), &registry).ok().unwrap();
-        let fails = |seed: &u64| run::run(&scenario, &registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
+        let fails = |seed: &u64| scenario.run(&registry, *seed, Keep::LITTLE).unwrap().verdict.failed();
         let options = Options { time: None, jobs: 1, effort: 0 };
         let shrunk =
             shrink::shrink(&scenario, &registry, (0..300).find(fails).unwrap(), &options, &mut |_| {}).unwrap();

@@ -4,12 +4,13 @@
 use crate::fixture::{planted, registry};
 use crate::quorum::{needs_the_first, quorum_registry};
 use contract::Observed;
+use explain::debug::Debugger;
 use oracles::{Oracle, OracleKind, Violation};
-use runner::debug::Debugger;
-use runner::run::{self, Keep};
-use runner::shrink::{self, Options, Shrunk};
-use runner::verdict::Verdict;
 use runner::{Registry, Scenario};
+use scenario::Verdict;
+use scenario::run::Keep;
+use search::shrink;
+use search::shrink::{Options, Shrunk};
 use std::time::Duration;
 
 fn parse(text: &str, registry: &Registry) -> Scenario {
@@ -17,7 +18,7 @@ fn parse(text: &str, registry: &Registry) -> Scenario {
 }
 
 fn verdict(scenario: &Scenario, registry: &Registry, seed: u64) -> Verdict {
-    run::run(scenario, registry, seed, Keep::LITTLE).unwrap().verdict
+    scenario.run(registry, seed, Keep::LITTLE).unwrap().verdict
 }
 
 fn failures(scenario: &Scenario, registry: &Registry, count: usize) -> Vec<Verdict> {
@@ -90,7 +91,7 @@ fn what_the_file_states_is_kept() {
     for Shrunk { scenario, text, .. } in reproductions(&text, &registry()) {
         // A process crash would do as well, and so would an earlier and shorter one.
         let [fault] = &scenario.faults[..] else { panic!("{text}") };
-        assert_eq!((fault.kind, &fault.targets), (origin.faults[0].kind, &origin.faults[0].targets));
+        assert_eq!((fault.name(), &fault.targets), (origin.faults[0].name(), &origin.faults[0].targets));
         assert!(fault.every.unwrap().least >= Duration::from_millis(200), "{text}");
         assert!(fault.lasts.unwrap().least >= Duration::from_millis(50), "{text}");
         assert!((20..=30).contains(&scenario.groups[0].set["pad"].least), "{text}");
@@ -123,7 +124,7 @@ fn occurrences_of_one_fault_keep_their_distance() {
     let scenario = parse(&text, &registry);
     for failure in failures(&scenario, &registry, 3) {
         let Shrunk { scenario, text, .. } = shrunk(&scenario, &registry, failure.seed);
-        let world = run::run(&scenario, &registry, scenario.seed.unwrap(), Keep::LITTLE).unwrap().world;
+        let world = scenario.run(&registry, scenario.seed.unwrap(), Keep::LITTLE).unwrap().world;
         let [first, second] = world.decisions() else { panic!("{text}") };
         let apart = Duration::from_nanos(second.at - first.at);
         assert!(apart >= world.lasting(first) + Duration::from_millis(200), "{text}");
@@ -183,7 +184,7 @@ fn a_stalled_run_with_patience_ends_soon_after_its_last_progress() {
     let registry = registry();
     let text = planted("T04", "").replace("\"30s\"", "\"300s\"");
     let seed = failures(&parse(&text, &registry), &registry, 1)[0].seed;
-    let scenario = scenario::internal::Model::parse("a.toml", &text, &registry).ok().unwrap();
+    let scenario = scenario::Scenario::parse("a.toml", &text, &registry).ok().unwrap();
     let waits = [None, Some(Duration::from_secs(20))].map(|patience| {
         let mut engine = scenario.engine(&scenario.draw(seed, 1, false).unwrap(), &registry);
         engine.set_patience(patience);

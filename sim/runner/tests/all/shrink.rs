@@ -2,9 +2,9 @@
 //! be read back.
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
-use runner::run::{self, Keep};
-use runner::scenario::write::{Comments, write};
-use runner::{Exit, Scenario, draw, units};
+use runner::{Exit, Scenario};
+use scenario::run::Keep;
+use scenario::units;
 use serde_json::Value as Json;
 use std::time::Duration;
 use toml::{Table, Value};
@@ -26,7 +26,7 @@ fn shrunk(file: &str, seed: &str, more: &[&str]) -> Json {
 /// scenario.
 fn signature(text: &str) -> Option<String> {
     let scenario = Scenario::parse("shrunk.toml", text, &registry()).ok()?;
-    run::run(&scenario, &registry(), scenario.seed?, Keep::LITTLE).ok()?.verdict.signature
+    scenario.run(&registry(), scenario.seed?, Keep::LITTLE).ok()?.verdict.signature
 }
 
 #[test]
@@ -211,10 +211,10 @@ fn what_the_writer_writes_reads_back_the_same() {
     let open = FULL.split("[swarm]").next().unwrap();
     for text in [FULL, open, PASSING] {
         let read = Scenario::parse("a.toml", text, &registry()).map_err(|errors| errors.render(false)).unwrap();
-        let written = write(&read, &Comments::default());
+        let written = read.text();
         let again = Scenario::parse("a.toml", &written, &registry());
         let again = again.map_err(|errors| errors.render(false)).unwrap();
-        assert_eq!(write(&again, &Comments::default()), written);
+        assert_eq!(again.text(), written);
         assert_eq!((&again.title, again.seed, &again.seeds), (&read.title, read.seed, &read.seeds));
         assert_eq!((&again.expect, &again.budget), (&read.expect, &read.budget));
         assert_eq!(
@@ -222,7 +222,7 @@ fn what_the_writer_writes_reads_back_the_same() {
             (&read.faults, &read.limits, &read.hardware, &read.swarm)
         );
         for seed in 0..20 {
-            let [one, other] = [&read, &again].map(|scenario| draw::draw(scenario, seed, 16, false).unwrap());
+            let [one, other] = [&read, &again].map(|scenario| scenario.draw(seed, 16, false).unwrap());
             assert_eq!((one.settings, one.knobs, one.safety), (other.settings, other.knobs, other.safety), "{written}");
         }
     }
@@ -234,7 +234,7 @@ fn a_named_occurrence_keeps_the_time_that_it_had_among_the_others() {
     let second = fixed.replace("kind  = \"power_loss\"", "kind  = \"power_loss\"\noccurrences = [2]");
     let occurrences = |text: &str, seed: u64| {
         let scenario = Scenario::parse("a.toml", text, &registry()).unwrap();
-        let finished = run::run(&scenario, &registry(), seed, Keep::LITTLE).unwrap();
+        let finished = scenario.run(&registry(), seed, Keep::LITTLE).unwrap();
         let decisions = finished.world.decisions().iter().filter(|decision| !decision.message && decision.slot == 0);
         decisions.map(|decision| (decision.key, decision.at, decision.node)).collect::<Vec<_>>()
     };
@@ -251,7 +251,7 @@ fn a_key_keeps_what_a_fault_draws_when_it_moves_in_the_file() {
     let moved = keyed.replacen("[[fault]]", &format!("{fault}[[fault]]"), 1);
     let first = |text: &str, slot: u32| {
         let scenario = Scenario::parse("a.toml", &format!("{text}[swarm]\nfaults = false\n"), &registry()).unwrap();
-        let finished = run::run(&scenario, &registry(), 4, Keep::LITTLE).unwrap();
+        let finished = scenario.run(&registry(), 4, Keep::LITTLE).unwrap();
         let found = finished.world.decisions().iter().find(|decision| decision.slot == slot).copied();
         found.map(|decision| (decision.at, decision.node, finished.world.lasting(&decision)))
     };
@@ -284,9 +284,9 @@ fn a_variant_is_drawn_and_written_with_or_without_an_awaited_mark() {
     let scenario = Scenario::parse("a.toml", &PASSING.replacen("[expect]", table, 1), &registry()).unwrap();
     let fault = scenario.faults.last().unwrap();
     assert_eq!(fault.awaited(), Some("system.boot"));
-    let drawn = runner::draw::draw(&scenario, 0, 0, false).unwrap();
-    assert_eq!(drawn.settings.faults.last().unwrap().variant(), Some(kernel::FaultVariant::Inbound));
-    let rows = runner::scenario::write::slot_rows(&scenario, &fault.without_awaited());
+    let drawn = scenario.draw(0, 0, false).unwrap();
+    assert_eq!(drawn.settings.faults.last().unwrap().fault().unwrap().variant, Some(kernel::FaultVariant::Inbound));
+    let rows = scenario.slot_rows(&fault.disabled());
     assert!(rows.contains(&("variant", Some("\"inbound\"".to_owned()))), "{rows:?}");
     assert!(rows.contains(&("after", None)), "{rows:?}");
 }

@@ -1,16 +1,15 @@
 //! Limits which nodes may lose durable data in a run: per role, at most as many as the scenario's budget allows.
 
 use super::Draws;
-use crate::file::Model;
+use crate::file::Scenario;
 use contract::NodeId;
-use kernel::FaultKind;
-use kernel::internal::Slot;
+use kernel::{FaultKind, FaultSpec};
 use rand_core::Rng;
 use std::collections::BTreeSet;
 
 /// Removes the targets whose data a fault must not damage in this run. All damaging faults share one set of nodes;
 /// otherwise two faults could damage two nodes where the budget allows one.
-pub fn cut(scenario: &Model, draws: Draws, spec: &mut Slot) {
+pub fn cut(scenario: &Scenario, draws: Draws, spec: &mut FaultSpec) {
     if spec.fault().is_some_and(|fault| fault.kind.damages()) && !scenario.budget.unsurvivable {
         let allowed = allowed(scenario, draws);
         spec.targets.retain(|target| allowed.contains(target));
@@ -19,7 +18,7 @@ pub fn cut(scenario: &Model, draws: Draws, spec: &mut Slot) {
 
 /// For each role, picks as many nodes as its budget allows from those that some fault could damage. Each node is ranked
 /// by its own random number, so adding a fault or a role does not change the choice for others.
-fn allowed(scenario: &Model, draws: Draws) -> BTreeSet<NodeId> {
+fn allowed(scenario: &Scenario, draws: Draws) -> BTreeSet<NodeId> {
     let names = scenario.node_names();
     let damaging = scenario.faults.iter().filter(|fault| fault.is(FaultKind::damages));
     let exposed: BTreeSet<NodeId> = damaging.flat_map(|fault| fault.targets.iter().copied()).collect();

@@ -1,11 +1,8 @@
 //! Draws the properties of machines, disks and links that the scenario file leaves open.
 
-use super::setup::RunSetup;
 use super::{Draws, below, between, scaled, stretched};
-use crate::file::{Hardware, Model};
+use crate::file::{Hardware, Scenario};
 use contract::internal::LinuxFs;
-use contract::machine::Conditions;
-use kernel::internal::DiskProfile;
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 
@@ -20,7 +17,7 @@ const ZONES_MOST: u64 = 4;
 
 /// Draws one seed's hardware. Values from the file stay. Disk capacity and inodes are drawn only from the file's spans,
 /// because running out of space on a disk that is too small for the workload would not be a bug.
-pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
+pub fn draw(scenario: &Scenario, draws: Draws) -> Hardware {
     let mut drawn = scenario.hardware.clone();
     let open = |key: &'static str| {
         let is_open = scenario.swarm.capacities && !scenario.hardware.said.contains(key);
@@ -44,10 +41,10 @@ pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
     }
     disk.profile = match open("profile") {
         Some(mut rng) if scenario.defaults_to_linux() => {
-            DiskProfile::Linux(LinuxFs::ALL[below(&mut rng, LinuxFs::ALL.len() as u64) as usize]).base()
+            Profile::Linux(LinuxFs::ALL[below(&mut rng, LinuxFs::ALL.len() as u64) as usize])
         }
         Some(mut rng) => profile(&mut rng),
-        None => scenario.profile().base(),
+        None => scenario.profile(),
     };
     if let Some(mut rng) = open("codec_sample") {
         drawn.codec_sample = CODEC_SAMPLES[below(&mut rng, CODEC_SAMPLES.len() as u64) as usize];
@@ -65,24 +62,6 @@ pub fn draw(scenario: &Model, draws: Draws) -> Hardware {
     drawn
 }
 
-impl Model {
-    /// The profile of a run. Its released settings have room only for the base.
-    pub fn drawn_profile(&self, drawn: &RunSetup) -> DiskProfile {
-        let base = drawn.settings.disk.profile;
-        let has_base = |linux: &LinuxFs| DiskProfile::Linux(*linux).base() == base;
-        let linux =
-            if self.defaults_to_linux() { LinuxFs::ALL.into_iter().find(has_base) } else { self.stated_linux(base) };
-        linux.map_or(DiskProfile::Abstract(base), DiskProfile::Linux)
-    }
-
-    /// [`Model::conditions`], with the file system of a run.
-    pub(crate) fn drawn_conditions(&self, drawn: &RunSetup) -> Conditions {
-        let mut conditions = self.conditions();
-        conditions.disk.linux = self.drawn_profile(drawn).linux();
-        conditions
-    }
-}
-
 /// Half of the seeds keep the usual speed, the others are up to eight times slower or faster.
 fn speed(rng: &mut ChaCha8Rng, usual: Span) -> Span {
     if below(rng, 2) == 0 { usual } else { stretched(rng, usual, 3) }
@@ -90,8 +69,7 @@ fn speed(rng: &mut ChaCha8Rng, usual: Span) -> Span {
 
 /// Half of the seeds get the file system with the weakest guarantees, the others a stronger one.
 fn profile(rng: &mut ChaCha8Rng) -> Profile {
-    let stronger: Vec<Profile> =
-        Profile::ALL.into_iter().map(|(_, profile)| profile).filter(|profile| *profile != Profile::PosixMin).collect();
+    let stronger: Vec<Profile> = Profile::ABSTRACT.into_iter().filter(|it| *it != Profile::PosixMin).collect();
     match below(rng, 2) {
         0 => Profile::PosixMin,
         _ => stronger[below(rng, stronger.len() as u64) as usize],

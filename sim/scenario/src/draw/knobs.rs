@@ -4,9 +4,9 @@
 //! is at an end of its range.
 
 use super::{Draws, below, between, scaled};
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::file::knob::{legal, reach, show};
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use contract::knobs::{Knob, Knobs, Unit};
 use contract::plan::RoleKind;
 use rand_chacha::ChaCha8Rng;
@@ -23,7 +23,7 @@ pub(super) fn written_knobs(group: &NodeGroup, draws: Draws) -> Knobs {
 }
 
 /// Half of the seeds change some of the system's knobs that the file does not set. Workload knobs stay as they are.
-pub(super) fn varied_knobs(scenario: &Model, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
+pub(super) fn varied_knobs(scenario: &Scenario, written: &[Knobs], draws: Draws) -> Vec<Knobs> {
     let mut all = written.to_vec();
     if !varies(scenario, draws) {
         return all;
@@ -42,7 +42,7 @@ pub(super) fn varied_knobs(scenario: &Model, written: &[Knobs], draws: Draws) ->
     all
 }
 
-fn varies(scenario: &Model, draws: Draws) -> bool {
+fn varies(scenario: &Scenario, draws: Draws) -> bool {
     scenario.swarm.knobs && draws.one_in("knobs", 2)
 }
 
@@ -58,7 +58,7 @@ struct Extreme {
 }
 
 /// Draws at most one, because two extremes often make a setting that nobody would use.
-fn extreme(scenario: &Model, draws: Draws) -> Option<Extreme> {
+fn extreme(scenario: &Scenario, draws: Draws) -> Option<Extreme> {
     if !varies(scenario, draws) || !draws.one_in("knobs/extreme", EXTREME) {
         return None;
     }
@@ -81,7 +81,7 @@ pub(crate) struct FarKnob {
     pub is_long_delay: bool,
 }
 
-pub(crate) fn far_knob(scenario: &Model, drawn: &RunSetup) -> Option<FarKnob> {
+pub(crate) fn far_knob(scenario: &Scenario, drawn: &Drawn) -> Option<FarKnob> {
     let Extreme { group, knob, value } = extreme(scenario, Draws { seed: drawn.seed })?;
     let usual = reach(knob);
     let is_far = drawn.knobs[group].get(knob.name) == value && !(usual.least..=usual.most).contains(&value);

@@ -3,21 +3,17 @@
 use contract::Duration;
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError};
-use kernel::internal::{Slot, world_with_slots};
 use kernel::{Settings, World};
 use std::sync::Arc;
 
 /// A scenario with one seed's decisions: everything needed to build a world.
 #[derive(Clone)]
-#[non_exhaustive]
-pub struct RunSetup {
+pub struct Drawn {
     /// The seed.
     pub seed: u64,
     /// Which process runs on which node.
     pub plan: Arc<Plan>,
-    /// The faults and the operator's actions.
-    pub slots: Vec<Slot>,
-    /// The world's other settings. Their list of faults stays empty.
+    /// The world's other settings, with the faults and the operator's actions.
     pub settings: Settings,
     /// When the safety phase ends and the system is healed.
     pub safety: Duration,
@@ -29,9 +25,9 @@ pub struct RunSetup {
     pub refused: Option<PlanError>,
 }
 
-impl RunSetup {
+impl Drawn {
     /// A world before its first event.
     pub fn world(&self) -> World {
-        world_with_slots(Arc::clone(&self.plan), &self.settings, self.slots.clone(), self.seed)
+        World::new(Arc::clone(&self.plan), &self.settings, self.seed)
     }
 }

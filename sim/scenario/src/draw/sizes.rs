@@ -1,16 +1,16 @@
 //! Draws the numbers of nodes and of requests that a file gives as ranges.
 
 use super::{Draws, below};
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::file::sizes::spare_nodes;
 use crate::units::Bounds;
 use rand_chacha::ChaCha8Rng;
 use std::borrow::Cow;
 
-impl Model {
+impl Scenario {
     /// The scenario with the numbers of nodes and requests that this seed draws. Node IDs in a run refer to it. It has no
     /// ranges left, so sizing it again changes nothing.
-    pub fn sized(&self, seed: u64) -> Cow<'_, Model> {
+    pub fn sized(&self, seed: u64) -> Cow<'_, Scenario> {
         let requests = self.requests();
         if requests.least == requests.most && self.groups.iter().all(|group| group.counts().least == group.count as u64)
         {

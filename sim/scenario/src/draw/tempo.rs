@@ -12,10 +12,9 @@
 use super::{Draws, below, ending_at};
 use crate::file::parse_fault::takes_peers;
 use crate::file::sizes::spare_nodes;
-use crate::file::{FaultEntry, Model};
+use crate::file::{FaultEntry, Scenario};
 use contract::time::{Duration, nanos};
-use kernel::internal::Slot;
-use kernel::{Family, FaultKind, Scope, Span};
+use kernel::{Family, FaultKind, FaultSpec, Scope, Span};
 use std::ops::RangeInclusive;
 
 /// How hard the faults of one seed come.
@@ -64,7 +63,7 @@ const STEP_OUTAGE: u64 = 600_000_000;
 /// A network fault parts its targets from one role only in one seed of this many.
 const ONE_ROLE: u64 = 4;
 
-impl Model {
+impl Scenario {
     /// The tempo of a seed; `None` if the scenario has switched it off.
     pub fn tempo(&self, seed: u64) -> Option<Tempo> {
         if !self.draws_tempo() {
@@ -92,13 +91,13 @@ impl Tempo {
     }
 
     /// Whether copies of the run check liveness. They find little unless some node may stay broken.
-    pub(super) fn makes_copies(self, scenario: &Model, draws: Draws) -> bool {
+    pub(super) fn makes_copies(self, scenario: &Scenario, draws: Draws) -> bool {
         let has_spares = scenario.groups.iter().any(|group| spare_nodes(group) > 0);
         below(&mut draws.stream("tempo/copies"), if has_spares { 16 } else { 64 }) < self.copies
     }
 
     /// Which of the faults occur. Unless the seed is one without faults, at least one does.
-    pub(super) fn presence(self, scenario: &Model, draws: Draws, by_coin: impl Fn(usize) -> bool) -> Vec<bool> {
+    pub(super) fn presence(self, scenario: &Scenario, draws: Draws, by_coin: impl Fn(usize) -> bool) -> Vec<bool> {
         let count = scenario.faults.len();
         if draws.one_in("tempo/faultless", FAULTLESS) {
             return vec![false; count];
@@ -111,7 +110,7 @@ impl Tempo {
     }
 
     /// Sets the schedule of one of `active` faults. `spec` already has what the file says.
-    pub(super) fn schedule(self, scenario: &Model, ask: &FaultEntry, active: u64, spec: &mut Slot) {
+    pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultEntry, active: u64, spec: &mut FaultSpec) {
         // Without this bound, a fault could come only after the safety phase, or last for all of it.
         let half = (nanos(scenario.limits.safety) / 2).max(1);
         if ask.lasts.is_none() {
@@ -142,7 +141,7 @@ impl Tempo {
     ///
     /// An application has no spare nodes, so it does no work during an outage, and a second fault would be wasted then.
     /// Only delays must be long enough for timeouts.
-    fn fit_to_steps(self, scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
+    fn fit_to_steps(self, scenario: &Scenario, ask: &FaultEntry, spec: &mut FaultSpec) -> bool {
         let kind = ask.fault_kind();
         let is_crash = is_crash(ask);
         let is_delay = kind.is_some_and(|kind| kind == FaultKind::Pause || kind.family() == Family::Network);
@@ -160,7 +159,7 @@ fn is_crash(ask: &FaultEntry) -> bool {
 }
 
 /// Gives a crash the tempo [`BRIEF`]. Returns whether that has completed the schedule.
-fn shorten_crash(scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
+fn shorten_crash(scenario: &Scenario, ask: &FaultEntry, spec: &mut FaultSpec) -> bool {
     if ask.lasts.is_none() {
         spec.lasts = BRIEF_OUTAGE;
     }
@@ -168,7 +167,12 @@ fn shorten_crash(scenario: &Model, ask: &FaultEntry, spec: &mut Slot) -> bool {
 }
 
 /// Lets the clients' operations pace a fault, and the clock only if they stop. Returns `false` if the file paces it.
-fn follow_operations(scenario: &Model, ask: &FaultEntry, spec: &mut Slot, operations: RangeInclusive<u64>) -> bool {
+fn follow_operations(
+    scenario: &Scenario,
+    ask: &FaultEntry,
+    spec: &mut FaultSpec,
+    operations: RangeInclusive<u64>,
+) -> bool {
     let Some(fault) = spec.fault_mut().filter(|fault| fault.after.is_none() && ask.every.is_none()) else {
         return false;
     };
@@ -193,7 +197,7 @@ impl FaultEntry {
 
 /// In some seeds, restricts a network fault to the links to one role. A node then still reaches the others, which a
 /// fault on all of its links never shows.
-pub(super) fn part_from_role(scenario: &Model, draws: Draws, key: &str, spec: &mut Slot) {
+pub(super) fn part_from_role(scenario: &Scenario, draws: Draws, key: &str, spec: &mut FaultSpec) {
     let mut rng = draws.stream(&format!("{key}/peers"));
     let mut roles = Vec::new();
     for (group, nodes) in scenario.members() {

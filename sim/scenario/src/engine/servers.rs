@@ -1,13 +1,13 @@
 //! Gives a new run what its servers need: prepared disks, a first start without faults, and restarts that back off.
 
 use super::{End, Engine, Phase};
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::panics::Caught;
 use contract::plan::PlanError;
 use kernel::internal::{aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
 
 impl Engine {
-    pub(super) fn prepare_servers(&mut self, drawn: &RunSetup) {
+    pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {
         let Engine { scenario, world, .. } = self;
         if scenario.has_step_command() {
             aim_crashes(world);

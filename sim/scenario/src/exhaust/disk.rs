@@ -2,11 +2,9 @@
 //! fail one call for lack of space.
 
 use contract::disk::{Stat, Storage};
-use contract::machine::DiskGuarantees;
 use contract::{DiskError, File, Open, ProcessId};
 use kernel::disk::{Doer, FileSystem, Ino, ROOT};
-use kernel::internal::DiskProfile;
-use kernel::{DiskSettings, Settings};
+use kernel::{DiskSettings, Profile, Settings};
 
 /// The capacity in bytes: large enough that calls run out of space only on request.
 const CAPACITY: u64 = 1 << 40;
@@ -50,13 +48,12 @@ struct Handle {
 
 impl TrialDisk {
     /// An empty disk.
-    pub fn empty(profile: DiskProfile) -> TrialDisk {
-        let settings = DiskSettings { profile: profile.base(), capacity: CAPACITY, ..Settings::default().disk };
-        let mut guarantees = DiskGuarantees::default();
-        guarantees.linux = profile.linux();
-        let mut disk = FileSystem::of(&settings);
-        disk.set_guarantees(guarantees);
-        TrialDisk::after_crash(disk)
+    pub fn empty(profile: Profile) -> TrialDisk {
+        TrialDisk::after_crash(FileSystem::of(&DiskSettings {
+            profile,
+            capacity: CAPACITY,
+            ..Settings::default().disk
+        }))
     }
 
     /// The disk as a crash left it, for the next start of the process.

@@ -4,9 +4,9 @@ use super::disk::TrialDisk;
 use super::restart::{Outcome, Restart, Restarts};
 use super::subject::{Abort, Model, Protocol, Shown, State};
 use super::{Counts, Crash, Failure, Options, Report};
+use kernel::Profile;
 use kernel::disk::FileSystem;
 use kernel::disk::fates::Fates;
-use kernel::internal::DiskProfile;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -64,13 +64,13 @@ impl<'p> Explorer<'p> {
     }
 
     /// Searches until the first failure, or to the end.
-    pub fn run(mut self, profile: DiskProfile) -> Report {
+    pub fn run(mut self, profile: Profile) -> Report {
         let failure = self.search(profile).err().map(|failure| *failure);
         (self.tick)(&self.counts);
         Report { counts: self.counts, failure }
     }
 
-    fn search(&mut self, profile: DiskProfile) -> Checked {
+    fn search(&mut self, profile: Profile) -> Checked {
         let mut level = vec![self.first_start(profile)?];
         self.judge_second_crashes()?;
         for length in 1..=self.options.length {
@@ -94,7 +94,7 @@ impl<'p> Explorer<'p> {
     }
 
     /// Tries the empty sequence: the first start on an empty disk, crashed at every point.
-    fn first_start(&mut self, profile: DiskProfile) -> Checked<Node> {
+    fn first_start(&mut self, profile: Profile) -> Checked<Node> {
         let mut disk = TrialDisk::empty(profile);
         self.counts.sequences += 1;
         let recovered = self.protocol.recover(0, &mut disk);

@@ -28,7 +28,6 @@ pub use subject::Subject;
 
 use contract::FileProtocol;
 use kernel::Profile;
-use kernel::internal::DiskProfile;
 use serde::Serialize;
 
 /// How thorough the search is.
@@ -105,5 +104,5 @@ pub struct Failure {
 
 /// Searches `protocol` until the first failure or to the end. Calls `tick` at intervals with the counts so far.
 pub fn explore<P: FileProtocol>(protocol: &P, options: &Options, tick: &mut dyn FnMut(&Counts)) -> Report {
-    explore::Explorer::new(protocol, options, tick).run(DiskProfile::Abstract(options.profile))
+    explore::Explorer::new(protocol, options, tick).run(options.profile)
 }

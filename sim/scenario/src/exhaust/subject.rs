@@ -3,12 +3,10 @@
 //! Values are shared and never changed: an operation returns a new state, and an event a new model.
 
 use super::disk::TrialDisk;
-use super::explore::Explorer;
 use super::{Counts, Options, Report};
 use crate::panics::{self, Caught};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use kernel::internal::DiskProfile;
 use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt::Debug;
@@ -22,18 +20,6 @@ pub trait Subject: Send + Sync {
     fn about(&self) -> &'static str;
     /// Searches until the first failure or to the end. Calls `tick` at intervals with the counts so far.
     fn explore(&self, options: &Options, tick: &mut dyn FnMut(&Counts)) -> Report;
-    /// Like `explore`, for any profile; `options` has its base. Returns `None` if the subject cannot use that profile.
-    ///
-    /// Internal.
-    #[doc(hidden)]
-    fn explore_profile(
-        &self,
-        profile: DiskProfile,
-        options: &Options,
-        tick: &mut dyn FnMut(&Counts),
-    ) -> Option<Report> {
-        profile.linux().is_none().then(|| self.explore(options, tick))
-    }
 }
 
 impl<P: FileProtocol> Subject for P {
@@ -45,14 +31,6 @@ impl<P: FileProtocol> Subject for P {
     }
     fn explore(&self, options: &Options, tick: &mut dyn FnMut(&Counts)) -> Report {
         super::explore(self, options, tick)
-    }
-    fn explore_profile(
-        &self,
-        profile: DiskProfile,
-        options: &Options,
-        tick: &mut dyn FnMut(&Counts),
-    ) -> Option<Report> {
-        Some(Explorer::new(self, options, tick).run(profile))
     }
 }
 

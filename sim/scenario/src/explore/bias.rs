@@ -5,17 +5,15 @@
 //! 16 ms of it, mostly within microseconds. The seed draws the kind from those that the fault's targets emit in most
 //! runs. All kinds are equally likely, which favours rare marks.
 
-pub use crate::compat::bias::*;
-
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::file::{FaultEntry, Model};
+use crate::file::{FaultEntry, Scenario};
 use kernel::{Family, FaultKind};
 use rand_core::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Makes about half of the eligible faults wait for a mark.
-pub(super) fn bias(scenario: &mut Model, draws: Draws, lessons: &Lessons) {
+pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
     for slot in 0..scenario.faults.len() {
         let fault = &scenario.faults[slot];
         let mut rng = draws.stream(&format!("explore/bias/{slot}"));
@@ -30,10 +28,10 @@ pub(super) fn bias(scenario: &mut Model, draws: Draws, lessons: &Lessons) {
     }
 }
 
-impl Model {
+impl Scenario {
     /// The scenario with about half of its eligible faults waiting for this kind of mark.
-    pub fn aimed(&self, seed: u64, mark: &str) -> Model {
-        let mut aimed = Model { aim: Some(mark.to_owned()), ..self.clone() };
+    pub fn aimed(&self, seed: u64, mark: &str) -> Scenario {
+        let mut aimed = Scenario { aim: Some(mark.to_owned()), ..self.clone() };
         for (slot, fault) in aimed.faults.iter_mut().enumerate() {
             if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
                 fault.set_awaited(Some(mark));

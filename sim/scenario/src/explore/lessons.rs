@@ -2,11 +2,9 @@
 //!
 //! Their results depend only on the scenario, so a token that names a strategy reproduces the same run.
 
-pub use crate::compat::lessons::*;
-
 use super::states::{Seen, Watch};
-use crate::draw::setup::RunSetup;
-use crate::file::Model;
+use crate::draw::setup::Drawn;
+use crate::file::Scenario;
 use crate::registry::Registry;
 use crate::run::Keep;
 use contract::mark::Name;
@@ -33,14 +31,14 @@ pub struct Lessons {
     pub events: u64,
 }
 
-impl Model {
+impl Scenario {
     /// Does the preliminary runs of a scenario. Fails only if its plan cannot be built.
     pub fn learn(&self, registry: &Registry) -> Result<Lessons, PlanError> {
         let mut lessons = Lessons::empty(self);
         for nth in 0..RUNS {
             let mut drawn = self.draw(FIRST_SEED + nth, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
             if nth == 0 {
-                for fault in &mut drawn.slots {
+                for fault in &mut drawn.settings.faults {
                     fault.limit = 0;
                 }
             }
@@ -52,12 +50,12 @@ impl Model {
 
 impl Lessons {
     /// Empty lessons.
-    pub(crate) fn empty(scenario: &Model) -> Lessons {
+    pub(crate) fn empty(scenario: &Scenario) -> Lessons {
         let marks = vec![BTreeMap::new(); scenario.groups.len()];
         Lessons { marks, busy: Duration::ZERO, seen: Seen::default(), events: 0 }
     }
 
-    fn add(&mut self, scenario: &Model, registry: &Registry, drawn: &RunSetup) {
+    fn add(&mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) {
         let mut engine = scenario.engine(drawn, registry).recording();
         engine.run_out();
         let end = engine.healed_at().unwrap_or(engine.world().now());
@@ -78,7 +76,7 @@ impl Lessons {
 
     /// The kinds of marks that processes on these nodes emit in at least half of the runs, sorted by name. A fault that
     /// waits for a rarer mark would hardly ever occur.
-    pub(crate) fn marks_on(&self, scenario: &Model, nodes: &[NodeId]) -> Vec<&Name> {
+    pub(crate) fn marks_on(&self, scenario: &Scenario, nodes: &[NodeId]) -> Vec<&Name> {
         let groups: BTreeSet<usize> = nodes.iter().filter_map(|node| scenario.group_of(*node)).collect();
         let marks = groups.into_iter().flat_map(|group| &self.marks[group]);
         let common: BTreeSet<&Name> = marks.filter(|(_, runs)| **runs >= RUNS / 2).map(|(kind, _)| kind).collect();
@@ -87,6 +85,6 @@ impl Lessons {
 }
 
 /// The group of the process that emitted the mark.
-fn group(scenario: &Model, drawn: &RunSetup, mark: &Observed) -> Option<usize> {
+fn group(scenario: &Scenario, drawn: &Drawn, mark: &Observed) -> Option<usize> {
     scenario.group_of(drawn.plan.processes[mark.process.0 as usize].node)
 }

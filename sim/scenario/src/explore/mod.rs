@@ -17,23 +17,21 @@ pub mod states;
 
 pub use lessons::Lessons;
 
-pub use crate::compat::explore::*;
-
 use crate::draw::Draws;
-use crate::file::{Fork, Model, Strategy};
+use crate::file::{Fork, Scenario, Strategy};
 use crate::registry::Registry;
 use contract::plan::PlanError;
 use std::borrow::Cow;
 
-impl Model {
+impl Scenario {
     /// The scenario that this seed runs.
-    pub fn planned(&self, strategy: Strategy, seed: u64, lessons: &Lessons) -> Cow<'_, Model> {
+    pub fn planned(&self, strategy: Strategy, seed: u64, lessons: &Lessons) -> Cow<'_, Scenario> {
         let change = match strategy {
             Strategy::Uniform => return Cow::Borrowed(self),
             Strategy::Biased => bias::bias,
             Strategy::Pct => priority::prioritise,
         };
-        let mut planned = Model { strategy, ..self.sized(seed).into_owned() };
+        let mut planned = Scenario { strategy, ..self.sized(seed).into_owned() };
         change(&mut planned, Draws { seed }, lessons);
         Cow::Owned(planned)
     }
@@ -46,7 +44,7 @@ impl Model {
         strategy: Strategy,
         aim: Option<&str>,
         forks: &[Fork],
-    ) -> Result<Model, PlanError> {
+    ) -> Result<Scenario, PlanError> {
         let mut planned = match strategy {
             Strategy::Uniform => aim.map_or_else(|| self.clone(), |mark| self.aimed(seed, mark)),
             Strategy::Biased | Strategy::Pct => self.planned(strategy, seed, &self.learn(registry)?).into_owned(),

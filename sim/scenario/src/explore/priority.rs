@@ -12,7 +12,7 @@
 
 use super::Lessons;
 use crate::draw::{Draws, below};
-use crate::file::{FaultEntry, Model};
+use crate::file::{FaultEntry, Scenario};
 use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Span};
@@ -35,7 +35,7 @@ struct Change {
 }
 
 /// Adds the seed's schedule to the scenario's faults.
-pub(super) fn prioritise(scenario: &mut Model, draws: Draws, lessons: &Lessons) {
+pub(super) fn prioritise(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
     let mut rng = draws.stream("explore/priority");
     let nodes = scenario.node_names().len();
     let unit = nanos(scenario.hardware.network.latency.most).max(1) << below(&mut rng, OCTAVES);
@@ -93,13 +93,13 @@ fn slowness(kind: FaultKind, node: usize, time: Range<u64>, late: u64) -> FaultE
 }
 
 /// Whether the scenario's own faults delay messages.
-fn slows(scenario: &Model) -> bool {
+fn slows(scenario: &Scenario) -> bool {
     let late = |kind| matches!(kind, FaultKind::DelayTail | FaultKind::SlowReceiver | FaultKind::Clog);
     scenario.faults.iter().any(|fault| fault.is(late))
 }
 
 /// Whether the scenario's own faults can lose messages. A slow receiver loses what its buffer cannot hold.
-fn loses(scenario: &Model) -> bool {
+fn loses(scenario: &Scenario) -> bool {
     use FaultKind::{HalfOpen, Loss, OneWayPartition, PartialPartition, Partition, Reset, SlowReceiver};
     let lossy = [HalfOpen, Loss, OneWayPartition, PartialPartition, Partition, Reset, SlowReceiver];
     scenario.faults.iter().any(|fault| fault.is(|kind| lossy.contains(&kind)))

@@ -1,7 +1,6 @@
 //! Parses one `[[operator]]`: its procedure, its options and the knobs that it may change.
 
 pub use super::slot::Setting;
-pub use crate::compat::{Action, read_action as read};
 
 use super::parse_fault::{check_alternatives, read_nodes, read_schedule};
 use super::procedure::Procedure;
@@ -10,13 +9,13 @@ use super::settings::OperatorOptions;
 use super::slot::{ActionOptions, ActionSpec};
 use super::{keys, knob};
 use crate::diagnostic::unknown;
-use crate::file::{EntryKind, FaultEntry, Model, NodeGroup};
+use crate::file::{EntryKind, FaultEntry, NodeGroup, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;
 use kernel::Scope;
 
 /// Reads an action, and makes commands of the workloads that it runs; `None` if it is unknown.
-pub(crate) fn read_action(section: &Section<'_>, scenario: &mut Model) -> Option<FaultEntry> {
+pub(crate) fn read_action(section: &Section<'_>, scenario: &mut Scenario) -> Option<FaultEntry> {
     section.check_keys();
     section.required("action");
     let procedure: Procedure = section.read("action")?;
@@ -57,7 +56,7 @@ fn read_options(section: &Section<'_>) -> ActionOptions {
 }
 
 /// Reports targets that cannot be started on a wrong disk.
-fn check_targets(section: &Section<'_>, scenario: &Model, action: &ActionSpec, targets: &[NodeId]) {
+fn check_targets(section: &Section<'_>, scenario: &Scenario, action: &ActionSpec, targets: &[NodeId]) {
     let procedure = action.procedure;
     let place = section.key_place("target").unwrap_or_else(|| section.place.clone());
     let complain =
@@ -80,7 +79,7 @@ fn check_targets(section: &Section<'_>, scenario: &Model, action: &ActionSpec, t
     }
 }
 
-fn read_commands(section: &Section<'_>, scenario: &mut Model, key: &str) -> Vec<NodeId> {
+fn read_commands(section: &Section<'_>, scenario: &mut Scenario, key: &str) -> Vec<NodeId> {
     let nodes = read_nodes(section, scenario, key).unwrap_or_default();
     for index in groups_of(scenario, &nodes) {
         let group = &mut scenario.groups[index];
@@ -94,13 +93,13 @@ fn read_commands(section: &Section<'_>, scenario: &mut Model, key: &str) -> Vec<
     nodes
 }
 
-fn groups_of(scenario: &Model, nodes: &[NodeId]) -> Vec<usize> {
+fn groups_of(scenario: &Scenario, nodes: &[NodeId]) -> Vec<usize> {
     let mut groups: Vec<usize> = nodes.iter().filter_map(|node| scenario.group_of(*node)).collect();
     groups.dedup();
     groups
 }
 
-fn read_settings(section: &Section<'_>, scenario: &Model, targets: &[NodeId]) -> Vec<Setting> {
+fn read_settings(section: &Section<'_>, scenario: &Scenario, targets: &[NodeId]) -> Vec<Setting> {
     let groups = groups_of(scenario, targets);
     if groups.iter().map(|group| scenario.groups[*group].count).sum::<usize>() != targets.len() {
         let (place, help) = (section.key_place("target").unwrap_or_default(), "name roles, not nodes".to_owned());
@@ -127,7 +126,7 @@ fn open_knobs(index: usize, group: &NodeGroup) -> impl Iterator<Item = Setting> 
 }
 
 /// Reads `knob = values`, for each of the groups that has such a knob, and `role.knob = values`.
-fn read_set(table: &Section<'_>, scenario: &Model, groups: &[usize]) -> Vec<Setting> {
+fn read_set(table: &Section<'_>, scenario: &Scenario, groups: &[usize]) -> Vec<Setting> {
     let role = |group: &usize| &scenario.groups[*group].role;
     let mut settings = Vec::new();
     for (name, place, value) in table.entries() {

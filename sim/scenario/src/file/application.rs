@@ -5,7 +5,7 @@
 use super::executable::{bases, reject};
 use super::reader::{Placed, Section};
 use super::value::quoted;
-use crate::file::{Limits, Model, NodeGroup, knob};
+use crate::file::{Limits, NodeGroup, Scenario, knob};
 use contract::Duration;
 use contract::internal::{Application, FinalCheck, Main};
 use contract::plan::RoleKind;
@@ -43,7 +43,7 @@ pub(super) fn usual_limits() -> Limits {
 }
 
 /// Finds the project. A shrunk file lies anywhere, so its path starts at the scenario that it was shrunk from.
-fn read_project(top: &Section<'_>, scenario: &Model) -> Option<PathBuf> {
+fn read_project(top: &Section<'_>, scenario: &Scenario) -> Option<PathBuf> {
     let written = scenario.options.top.project.as_ref()?;
     let place = top.get("project")?.span();
     let mut file = PathBuf::from(&scenario.path);
@@ -65,7 +65,7 @@ fn read_project(top: &Section<'_>, scenario: &Model) -> Option<PathBuf> {
 }
 
 /// The beginning of the path may belong to another machine, so ever shorter ends of it are tried.
-fn find_origin(scenario: &Model, origin: &Path) -> Option<PathBuf> {
+fn find_origin(scenario: &Scenario, origin: &Path) -> Option<PathBuf> {
     let bases = bases(scenario.path.as_ref(), true, origin.to_str());
     let mut ends = (0..origin.iter().count()).map(|skipped| PathBuf::from_iter(origin.iter().skip(skipped)));
     ends.find_map(|end| bases.iter().map(|base| base.join(&end)).find(|path| path.is_file()))
@@ -128,7 +128,7 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
 }
 
 /// Gives each executable what follows from the rest of the file.
-pub(super) fn complete(top: &Section<'_>, scenario: &mut Model) {
+pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
     let project = read_project(top, scenario);
     let is_listed = scenario.applications().any(|it| it.finally.as_ref().is_some_and(|check| check.lists_received));
     let is_named =

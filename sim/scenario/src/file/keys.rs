@@ -12,8 +12,7 @@ use crate::file::procedure::Procedure;
 use crate::file::value::Field;
 use crate::registry::Registry;
 use contract::plan::RoleKind;
-use kernel::internal::DiskProfile;
-use kernel::{FaultKind, Scope};
+use kernel::{FaultKind, Profile, Scope};
 
 /// One key of a table.
 #[derive(Clone, Copy)]
@@ -22,8 +21,8 @@ pub struct Key {
     /// Its description in the schema and the book.
     pub about: &'static str,
     pub form: Form,
-    /// Its field in the released struct, if it has one.
-    pub field: Option<fn(&mut Scenario) -> &mut dyn Field>,
+    /// Its field in the scenario, if it has one.
+    pub field: Option<fn(&Scenario) -> &dyn Field>,
 }
 
 /// The kind of value that a key takes.
@@ -116,7 +115,7 @@ pub const STEP: &[Key] = keys! {
     process: Form::Integer(0, 4_095), "Which process of that node takes it, from 0.";
     id: Form::Integer(0, 1_000_000_000), "Its number among the steps of that process; by default the next one.";
     at: Form::Time, "It begins no earlier than this.";
-    // The released `Form` has no other list of numbers. This one may hold any.
+    // `Form` has no other list of numbers. This one may hold any.
     draws: Form::Occurrences,
         "Its random numbers, in order. A missing one is 0, and one that is too large counts as the largest.";
 };
@@ -204,7 +203,7 @@ impl Vocabulary {
             Vocabulary::Workload => registry.role_names(RoleKind::Workload),
             Vocabulary::Defect => registry.defects.iter().map(|defect| defect.id).collect(),
             Vocabulary::Scope => Scope::ALL.iter().map(|(word, _)| *word).collect(),
-            Vocabulary::Profile => DiskProfile::all().map(|(word, _)| word).collect(),
+            Vocabulary::Profile => Profile::all().map(Profile::name).collect(),
             Vocabulary::Target | Vocabulary::Mark => Vec::new(),
         }
     }

@@ -6,7 +6,7 @@
 use crate::diagnostic::{FileErrors, Sink, listed};
 use crate::file::keys::{self, BESIDE_LIKE};
 use crate::file::reader::{Place, Section};
-use crate::file::{Expect, Model, parse};
+use crate::file::{Expect, Scenario, parse};
 use crate::registry::Registry;
 use std::path::Path;
 use toml::de::DeTable;
@@ -19,13 +19,18 @@ pub fn is_one(table: &DeTable<'_>) -> bool {
 
 /// The sound scenario with this file's title, seeds and defect, and the position of the `like` key. Errors are all from
 /// one of the two files, and name it.
-pub fn parse(path: &str, source: &str, table: &DeTable<'_>, registry: &Registry) -> Result<(Model, Place), FileErrors> {
+pub fn parse(
+    path: &str,
+    source: &str,
+    table: &DeTable<'_>,
+    registry: &Registry,
+) -> Result<(Scenario, Place), FileErrors> {
     let sink = Sink::default();
     let top = Section::top(table, keys::TOP, &sink, registry);
     check_keys(&top);
     let title = parse::read_title(&top);
     let sound = read_sound(path, &top)?;
-    let mut scenario = sound.map(|sound| Model {
+    let mut scenario = sound.map(|sound| Scenario {
         path: path.replace('\\', "/"),
         hash: xxh3_64_with_seed(source.as_bytes(), sound.hash),
         title,
@@ -58,7 +63,7 @@ fn check_keys(top: &Section<'_>) {
 
 /// Loads the scenario that `like` names. If there is none to use, reports why and returns `None`. Errors inside that
 /// scenario are returned.
-fn read_sound(path: &str, top: &Section<'_>) -> Result<Option<Model>, FileErrors> {
+fn read_sound(path: &str, top: &Section<'_>) -> Result<Option<Scenario>, FileErrors> {
     let Some((name, place)) = top.name("like") else { return Ok(None) };
     let file = beside(path, name);
     let refuse = |message: String, label: &str, help: String| {
@@ -81,7 +86,7 @@ fn read_sound(path: &str, top: &Section<'_>) -> Result<Option<Model>, FileErrors
         let help = format!("name the sound scenario itself, which is the `like` of `{name}`");
         return refuse(format!("`{name}` is itself like another scenario"), "no chains", help);
     }
-    let sound = Model::parse(&file, &source, top.registry)?;
+    let sound = Scenario::parse(&file, &source, top.registry)?;
     match sound.expect.defect {
         None => Ok(Some(sound)),
         Some(defect) => {
@@ -103,7 +108,7 @@ fn beside(path: &str, name: &str) -> String {
 }
 
 /// Reads the defect and who must catch it. The oracles must be among those of the sound scenario.
-fn read_expect(top: &Section<'_>, sound: &Model) -> Expect {
+fn read_expect(top: &Section<'_>, sound: &Scenario) -> Expect {
     top.required("expect");
     let Some(section) = top.section("expect") else { return Expect::default() };
     section.required("defect");

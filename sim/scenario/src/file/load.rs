@@ -1,17 +1,17 @@
 //! Loads a scenario file, and checks that its plan can be built.
 
 use super::{Diagnostic, FileErrors, LoadError, parse};
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::Knobs;
 use contract::plan::PlanError;
 
-impl Model {
+impl Scenario {
     /// Reads and checks a file, including whether its plan can be built.
-    pub fn load(path: &str, registry: &Registry) -> Result<Model, LoadError> {
+    pub fn load(path: &str, registry: &Registry) -> Result<Scenario, LoadError> {
         match input::source(path) {
-            Ok(source) => Ok(Model::parse(path, &source, registry)?),
+            Ok(source) => Ok(Scenario::parse(path, &source, registry)?),
             Err(error) => {
                 let place =
                     std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));
@@ -23,14 +23,15 @@ impl Model {
     }
 
     /// Checks the text of a file, including whether its plan can be built.
-    pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<Model, FileErrors> {
+    pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<Scenario, FileErrors> {
         let (scenario, nodes) = parse::parse(path, source, registry)?;
         // Both ends of each span are checked here; values in between when a seed draws them.
-        let built = |scenario: &Model, end: fn(Bounds) -> u64| {
+        let built = |scenario: &Scenario, end: fn(Bounds) -> u64| {
             let knobs: Vec<Knobs> = scenario.groups.iter().map(|group| group.knobs(|_, set| end(set))).collect();
             scenario.build(&knobs)
         };
-        let both = |scenario: &Model| built(scenario, |set| set.least).and(built(scenario, |set| set.most)).map(drop);
+        let both =
+            |scenario: &Scenario| built(scenario, |set| set.least).and(built(scenario, |set| set.most)).map(drop);
         let has_ranges = scenario.groups.iter().any(|group| group.counts().least < group.counts().most);
         match both(&scenario).and_then(|()| if has_ranges { both(&scenario.smallest()) } else { Ok(()) }) {
             Ok(()) => Ok(scenario),

@@ -30,15 +30,15 @@ pub(crate) mod sizes;
 #[doc(hidden)]
 pub mod slot;
 mod steps;
+#[cfg(test)]
+mod tests;
 pub(crate) mod value;
 pub mod write;
 
-pub use crate::compat::{FaultAsk, Group, Scenario};
-#[doc(hidden)]
-pub use crate::compat::{Switches, executable_of, reserved};
 pub use crate::diagnostic::{Diagnostic, FileErrors};
 pub use fork::Fork;
-pub(crate) use model::{EntryKind, FaultEntry, Model, NodeGroup, Program};
+pub use model::Scenario;
+pub(crate) use model::{EntryKind, FaultEntry, NodeGroup, Program};
 
 use crate::units::Bounds;
 use clap::ValueEnum;
@@ -143,15 +143,6 @@ pub struct Hardware {
     pub inodes: Bounds,
     /// The keys of `[machines]`, `[network]` and `[disk]` that the file sets. The swarm does not change them.
     pub said: BTreeSet<&'static str>,
-}
-
-/// `[host]`: the limits of a real host that the file lowers. See [`kernel::HostLimits`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
-pub struct HostSettings {
-    pub message_bytes: Option<Bounds>,
-    pub mailbox: Option<Bounds>,
 }
 
 /// How much durable data a run may lose for good. The remaining copies must make up for it.

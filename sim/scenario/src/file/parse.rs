@@ -5,17 +5,18 @@ use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
 use crate::file::settings::WorkloadOptions;
-use crate::file::{Budget, Expect, FaultEntry, Limits, Model, NodeGroup, action, application, knob, like, parse_fault};
+use crate::file::{
+    Budget, Expect, FaultEntry, Limits, NodeGroup, Scenario, action, application, knob, like, parse_fault,
+};
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
-use contract::internal::LinuxFs;
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;
 use std::collections::BTreeMap;
 use toml::de::DeTable;
 
 /// The scenario and the position of the key that defines its nodes, or all errors.
-pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Model, Place), FileErrors> {
+pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario, Place), FileErrors> {
     let sink = Sink::default();
     let wrong = |errors| FileErrors { path: path.to_owned(), source: source.to_owned(), errors };
     let (table, syntax) = DeTable::parse_recoverable(source);
@@ -45,7 +46,7 @@ fn syntax_error(error: &toml::de::Error) -> Diagnostic {
 }
 
 /// Reads everything. Errors go to the sink, and defaults replace invalid values.
-fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
+fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     let mut groups = read_nodes(top);
     application::add_groups(top, RoleKind::System, &mut groups);
     if groups.is_empty() {
@@ -55,7 +56,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     read_workloads(top, &mut groups);
     application::add_groups(top, RoleKind::Workload, &mut groups);
     let is_application = application::is_one(top);
-    let mut scenario = Model {
+    let mut scenario = Scenario {
         path: path.replace('\\', "/"),
         hash: xxhash_rust::xxh3::xxh3_64(source.as_bytes()),
         title: if is_application && top.get("title").is_none() { "an application".to_owned() } else { read_title(top) },
@@ -66,7 +67,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
         seed: top.read("seed"),
         seeds: top.read("seeds"),
         forks: read_forks(top),
-        ..Model::default()
+        ..Scenario::default()
     };
     super::settings::read(top, &mut scenario);
     read_request_span(top, &mut scenario);
@@ -75,7 +76,6 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
         let said = keys.iter().filter(|key| key.field.is_some() && section.get(key.name).is_some());
         scenario.hardware.said.extend(said.map(|key| key.name));
     }
-    scenario.linux = read_linux(top);
     check_limits(top, &scenario.limits);
     read_damage(top, &mut scenario);
     scenario.faults = read_slots(top, &mut scenario);
@@ -87,14 +87,8 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Model {
     scenario
 }
 
-/// The real file system that `disk.profile` names. An invalid name has already been reported.
-fn read_linux(top: &Section<'_>) -> Option<LinuxFs> {
-    let name = top.section("disk")?.get("profile")?.get_ref().as_str()?;
-    LinuxFs::ALL.into_iter().find(|linux| linux.name() == name)
-}
-
 /// Reads the lower end of `limits.requests`. An invalid span has already been reported.
-fn read_request_span(top: &Section<'_>, scenario: &mut Model) {
+fn read_request_span(top: &Section<'_>, scenario: &mut Scenario) {
     let span =
         top.section("limits").and_then(|limits| units::numbers(limits.get("requests")?.get_ref().as_str()?).ok());
     if let Some(requests) = span.filter(|span| span.least > 0 && span.most == scenario.limits.requests) {
@@ -103,7 +97,7 @@ fn read_request_span(top: &Section<'_>, scenario: &mut Model) {
 }
 
 /// The faults and the operator's actions, in the order of the file.
-fn read_slots(top: &Section<'_>, scenario: &mut Model) -> Vec<FaultEntry> {
+fn read_slots(top: &Section<'_>, scenario: &mut Scenario) -> Vec<FaultEntry> {
     let mut slots = BTreeMap::new();
     for section in top.sections("fault", keys::FAULT) {
         slots.insert(section.place.start, parse_fault::read_fault(&section, scenario));
@@ -114,7 +108,7 @@ fn read_slots(top: &Section<'_>, scenario: &mut Model) -> Vec<FaultEntry> {
     slots.into_values().flatten().collect()
 }
 
-fn check_host(top: &Section<'_>, scenario: &Model) {
+fn check_host(top: &Section<'_>, scenario: &Scenario) {
     let Some(section) = top.section("host") else { return };
     let (host, real) = (&scenario.options.host, kernel::HostLimits::default());
     for (key, limit, most) in
@@ -242,7 +236,7 @@ fn check_limits(top: &Section<'_>, limits: &Limits) {
 }
 
 /// Reads how many nodes of each role may lose durable data.
-fn read_damage(top: &Section<'_>, scenario: &mut Model) {
+fn read_damage(top: &Section<'_>, scenario: &mut Scenario) {
     let Some(budget) = top.section("budget") else { return };
     let Some(table) = budget.get("damage").and_then(|value| budget.open("damage", value, &[])) else { return };
     for (role, place, value) in table.entries() {

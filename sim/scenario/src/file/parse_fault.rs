@@ -1,11 +1,9 @@
 //! Parses one `[[fault]]`: which keys its kind takes, and which nodes it affects.
 
-pub use crate::compat::read_fault as read;
-
 use crate::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
 use crate::file::settings::FaultOptions;
-use crate::file::{EntryKind, FaultEntry, Model};
+use crate::file::{EntryKind, FaultEntry, Scenario};
 use contract::NodeId;
 use contract::time::nanos;
 use kernel::{Family, FaultKind, FaultVariant, Span};
@@ -15,7 +13,7 @@ use std::collections::BTreeSet;
 const SYSTEM_MARKS: [&str; 2] = ["system.boot", "system.exit"];
 
 /// Reads a fault; `None` if its kind is unknown.
-pub(crate) fn read_fault(section: &Section<'_>, scenario: &Model) -> Option<FaultEntry> {
+pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<FaultEntry> {
     section.check_keys();
     section.required("kind");
     let kind = section.read("kind")?;
@@ -85,7 +83,7 @@ pub(super) fn read_schedule(section: &Section<'_>, ask: FaultEntry) -> FaultEntr
 
 /// Which of `chance` and `amount` a kind takes: those whose default is not zero.
 pub fn strengths(kind: FaultKind) -> Vec<&'static str> {
-    let usual = kind.usual(Vec::new());
+    let usual = kind.usual_fault();
     let mut keys = Vec::new();
     if usual.chance_ppm > 0 {
         keys.push("chance");
@@ -156,7 +154,7 @@ pub fn takes_peers(kind: FaultKind) -> bool {
 }
 
 /// Reads the other ends of the links. A target whose only peer is itself has no link to affect, and is removed.
-fn read_peers(section: &Section<'_>, scenario: &Model, kind: FaultKind, targets: &mut Vec<NodeId>) -> Vec<NodeId> {
+fn read_peers(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targets: &mut Vec<NodeId>) -> Vec<NodeId> {
     let Some(place) = section.key_place("peers").filter(|_| takes_peers(kind)) else { return Vec::new() };
     let Some(peers) = read_nodes(section, scenario, "peers") else { return Vec::new() };
     if peers.is_empty() || targets.is_empty() {
@@ -193,7 +191,7 @@ fn read_after(section: &Section<'_>) -> Option<String> {
 }
 
 /// The nodes named by a key; `None` if the key is missing.
-pub(super) fn read_nodes(section: &Section<'_>, scenario: &Model, key: &str) -> Option<Vec<NodeId>> {
+pub(super) fn read_nodes(section: &Section<'_>, scenario: &Scenario, key: &str) -> Option<Vec<NodeId>> {
     let mut targets = BTreeSet::new();
     for (name, place) in section.names(key)? {
         let found = scenario.nodes_where(|group, index| {
@@ -211,7 +209,7 @@ pub(super) fn read_nodes(section: &Section<'_>, scenario: &Model, key: &str) -> 
 }
 
 /// Reports the name of a node that some seeds do not have.
-fn check_always_there(section: &Section<'_>, scenario: &Model, name: &str, place: Place) {
+fn check_always_there(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {
     for group in &scenario.groups {
         let role = group.role.name;
         let index = name.strip_prefix(role).and_then(|rest| rest.strip_prefix('-')?.parse::<u64>().ok());
@@ -222,7 +220,7 @@ fn check_always_there(section: &Section<'_>, scenario: &Model, name: &str, place
     }
 }
 
-fn report_target(section: &Section<'_>, scenario: &Model, name: &str, place: Place) {
+fn report_target(section: &Section<'_>, scenario: &Scenario, name: &str, place: Place) {
     let nodes = scenario.node_names();
     let mut known: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     known.extend(nodes.iter().take(8).map(String::as_str));
@@ -230,7 +228,7 @@ fn report_target(section: &Section<'_>, scenario: &Model, name: &str, place: Pla
 }
 
 /// Reports a fault that destroys durable data if the budget allows that on none of its targets.
-fn check_damage(section: &Section<'_>, scenario: &Model, kind: FaultKind, targets: &[NodeId]) {
+fn check_damage(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targets: &[NodeId]) {
     let budget = &scenario.budget;
     let allowed = |node: &NodeId| scenario.group_of(*node).is_some_and(|group| budget.damage[group] > 0);
     let Some(first) = targets.first() else { return };

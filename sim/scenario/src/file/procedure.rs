@@ -73,15 +73,11 @@ impl Procedure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::file::action::Action;
 
     #[test]
     fn the_tables_follow_the_order_of_the_variants() {
         for (name, procedure) in Procedure::ALL {
             assert_eq!(procedure.name(), *name);
-        }
-        for (name, action) in Action::ALL {
-            assert_eq!(Procedure::from(action).name(), name);
         }
     }
 }

@@ -6,7 +6,7 @@ use super::settings::ProgramOptions;
 use super::value::{NAME_MAX, key, path_on_disk, quoted};
 use super::{application, executable, keys};
 use crate::diagnostic::unknown;
-use crate::file::{Model, Program};
+use crate::file::{Program, Scenario};
 use crate::template::{self, Node};
 use contract::program::{Contents, ProgramSpec, directories_above};
 use std::net::Ipv4Addr;
@@ -18,7 +18,7 @@ const FILES_MAX: usize = 4 << 20;
 /// Linux has the same limit on an argument or a variable.
 const TEXT_MAX: usize = 128 << 10;
 
-pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
+pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     let Some(tables) = top.get("program").and_then(|value| top.open("program", value, &[])) else { return };
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
@@ -57,7 +57,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
 
 struct Reader<'r, 'a> {
     top: &'r Section<'a>,
-    scenario: &'r mut Model,
+    scenario: &'r mut Scenario,
     /// One node of each role, to try the placeholders on.
     nodes: Vec<Node>,
     /// The bytes that further files may have.
@@ -68,7 +68,7 @@ struct Reader<'r, 'a> {
 
 impl<'a> Reader<'_, 'a> {
     fn read_executable(&self, section: &Section<'a>, group: usize) -> Option<Executable> {
-        let Model { path, expect, groups, .. } = &*self.scenario;
+        let Scenario { path, expect, groups, .. } = &*self.scenario;
         let bases = executable::bases(path.as_ref(), expect.signature.is_some(), expect.origin.as_deref());
         let mut executable = executable::read(section, &groups[group].role, &bases)?;
         let mut numbers = executable.draws.clone();

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `name as Type: form, "about";` | The key is an `Option<Type>` in its table's options. New keys take this form. |
 //! | `name as Type = default: form, "about";` | In a repeated table: the default is read as `None`, and not written. |
-//! | `name: form => field, "about";` | The key sets a field that the released structs have too. |
+//! | `name: form => field, "about";` | The key sets that field of the scenario. |
 //! | `name: form, "about";` | Code of its own reads and writes the key. |
 
 use super::call::Call;
@@ -13,26 +13,25 @@ use super::date::Date;
 use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
 use super::value::{Count, Preemptions, Row, shown};
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::stamp::Stamp;
 use crate::units::Bounds;
 use contract::Duration;
-use serde::{Deserialize, Serialize};
 
 macro_rules! settings {
     ($([$table:ident: $options:ident, $keys:ident]
        $($name:ident $(as $type:ty)?: $form:expr $(=> $($field:ident).+)?, $about:literal;)*)*) => {
         /// The optional keys of all tables.
-        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq)]
         #[non_exhaustive]
         pub struct Options {
             $(pub $table: $options,)*
         }
 
         /// Reads each key that has a field.
-        pub(super) fn read(top: &Section<'_>, model: &mut Model) {
+        pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
             $(if let Some(section) = open(top, stringify!($table)) {
-                $options::read(&section, model);
+                $options::read(&section, scenario);
             })*
         }
 
@@ -40,7 +39,7 @@ macro_rules! settings {
         pub const $keys: &[Key] =
             &[$(Key { name: stringify!($name), about: $about, form: $form, field: settings!(@ $($($field).+)?) }),*];
 
-        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq)]
         #[non_exhaustive]
         pub struct $options {
             $($(#[doc = $about] pub $name: Option<$type>,)?)*
@@ -49,26 +48,26 @@ macro_rules! settings {
         #[allow(unused_variables, reason = "a table need not have a key with a field")]
         impl $options {
             /// Overwrites the fields of the keys that `section` has.
-            pub(super) fn read(section: &Section<'_>, model: &mut Model) {
+            pub(super) fn read(section: &Section<'_>, scenario: &mut Scenario) {
                 $($(if let Some(value) = section.read(stringify!($name)) {
-                    model.$($field).+ = value;
+                    scenario.$($field).+ = value;
                 })?
                 $(if let Some(value) = section.read::<$type>(stringify!($name)) {
-                    model.options.$table.$name = Some(value);
+                    scenario.options.$table.$name = Some(value);
                 })?)*
             }
 
             /// The keys that have a field, with their values.
-            pub(super) fn rows(model: &Model) -> Vec<Row> {
+            pub(super) fn rows(scenario: &Scenario) -> Vec<Row> {
                 vec![$(
-                    $(shown($keys, stringify!($name), Some(&model.$($field).+)),)?
-                    $(shown::<$type>($keys, stringify!($name), model.options.$table.$name.as_ref()),)?
+                    $(shown($keys, stringify!($name), Some(&scenario.$($field).+)),)?
+                    $(shown::<$type>($keys, stringify!($name), scenario.options.$table.$name.as_ref()),)?
                 )*]
             }
         })*
     };
     (@) => { None };
-    (@ $($field:ident).+) => { Some(|released| &mut released.$($field).+) };
+    (@ $($field:ident).+) => { Some(|scenario| &scenario.$($field).+) };
 }
 
 fn open<'a>(top: &Section<'a>, table: &'static str) -> Option<Section<'a>> {
@@ -230,7 +229,7 @@ macro_rules! repeated {
         pub const $keys: &[Key] = &[$(Key { name: stringify!($name), about: $about, form: $form, field: None }),*];
 
         /// The keys of one table that are declared with a type.
-        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq, Eq)]
         #[non_exhaustive]
         pub struct $options {
             $($(#[doc = $about] pub $name: Option<$type>,)?)*
@@ -332,7 +331,7 @@ repeated! {
 }
 
 repeated! {
-    /// `[program.ROLE]`. The released `Form` has nothing for these values, so reader and schema know them by name.
+    /// `[program.ROLE]`. `Form` has nothing for these values, so reader and schema know them by name.
     [ProgramOptions, PROGRAM]
     path: Form::Text,
         "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";

@@ -1,13 +1,13 @@
 //! Gives a scenario fewer nodes, where its file has a range.
 //!
-//! A parsed scenario has the largest numbers. [`Model::sized`] makes the scenario of one seed from it.
+//! A parsed scenario has the largest numbers. [`Scenario::sized`] makes the scenario of one seed from it.
 
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use crate::units::Bounds;
 
-impl Model {
+impl Scenario {
     /// The scenario with the least numbers of nodes.
-    pub(super) fn smallest(&self) -> Model {
+    pub(super) fn smallest(&self) -> Scenario {
         let mut smallest = self.clone();
         for group in &mut smallest.groups {
             group.set_counts(Bounds::exactly(group.counts().least));
@@ -32,7 +32,7 @@ impl Model {
     }
 
     /// Renumbers the nodes of the faults after groups have lost their last nodes. Every fault keeps its slot.
-    pub(crate) fn renumber_nodes(&mut self, before: &Model) {
+    pub(crate) fn renumber_nodes(&mut self, before: &Scenario) {
         let mut new_ids = Vec::new();
         for ((_, kept), old) in self.members().zip(&before.groups) {
             new_ids.extend((0..old.count).map(|index| kept.get(index).copied()));

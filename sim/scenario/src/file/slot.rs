@@ -1,22 +1,11 @@
-//! An operator's action with its options, and the released view of a fault or an action.
+//! An operator's action with its options.
 
 use super::procedure::Procedure;
 use super::settings::OperatorOptions;
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::knobs::Knob;
-use kernel::FaultKind;
-use serde::{Deserialize, Serialize};
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Slot<'a> {
-    /// A `[[fault]]`, with the kind of mark that it waits for and the other ends of its links.
-    Fault { kind: FaultKind, after: Option<&'a str>, peers: &'a [NodeId] },
-    /// An `[[operator]]`.
-    Action(ActionSpec),
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -29,7 +18,7 @@ pub struct ActionSpec {
 }
 
 /// The keys that only some procedures take.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActionOptions {
     /// The bytes that `fill_disk` leaves.
     pub(crate) free: Bounds,
@@ -40,7 +29,6 @@ pub struct ActionOptions {
     /// Whether nodes start on wrong disks without the identity check.
     pub(crate) skips_admission: bool,
     /// The keys that are declared with a type, as new ones are.
-    #[serde(flatten)]
     pub(crate) declared: OperatorOptions,
 }
 
@@ -55,12 +43,12 @@ pub struct Setting {
 }
 
 impl Setting {
-    pub(crate) fn knob_in(self, scenario: &Model) -> &'static Knob {
+    pub(crate) fn knob_in(self, scenario: &Scenario) -> &'static Knob {
         &scenario.groups[self.group].role.knobs[self.knob]
     }
 
     /// `role.knob`
-    pub(crate) fn name_in(self, scenario: &Model) -> String {
+    pub(crate) fn name_in(self, scenario: &Scenario) -> String {
         format!("{}.{}", scenario.groups[self.group].role.name, self.knob_in(scenario).name)
     }
 }

@@ -4,14 +4,14 @@ use super::keys;
 use super::reader::Section;
 use super::value::quoted;
 use crate::diagnostic::unknown;
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::units::show_nanos;
 use contract::time::nanos;
 use contract::{Duration, NodeId, Time};
 use kernel::Step;
 
 /// Reads the list, if the file has one.
-pub(super) fn read(top: &Section<'_>, scenario: &mut Model) {
+pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     if top.get("steps").is_none() {
         return;
     }

@@ -6,7 +6,6 @@ use crate::file::procedure::Procedure;
 use crate::stamp::Stamp;
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
-use kernel::internal::DiskProfile;
 use kernel::{FaultKind, Profile, Scope, Span};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -38,19 +37,13 @@ pub(super) fn shown<T: Value>(keys: &[Key], name: &'static str, value: Option<&T
     (name, value.and_then(|value| Some(value.write(keys.iter().find(|key| key.name == name)?))))
 }
 
-/// A field of the released scenario that a key sets.
+/// A field of the scenario that a key sets.
 pub trait Field {
-    /// Sets it to the value in the file.
-    fn set(&mut self, key: &Key, value: &DeValue<'_>) -> Result<(), Bad>;
     /// Formats it as in a file.
     fn show(&self, key: &Key) -> String;
 }
 
 impl<T: Value> Field for T {
-    fn set(&mut self, key: &Key, value: &DeValue<'_>) -> Result<(), Bad> {
-        *self = T::read(key, value)?;
-        Ok(())
-    }
     fn show(&self, key: &Key) -> String {
         self.write(key)
     }
@@ -229,8 +222,7 @@ words! {
     FaultKind: FaultKind::ALL.map(|kind| (kind.name(), kind));
     Procedure: Procedure::ALL.iter().copied();
     Scope: Scope::ALL;
-    // The released profiles come first, so each is written under its own name.
-    Profile: DiskProfile::all().map(|(name, profile)| (name, profile.base()));
+    Profile: Profile::all().map(|profile| (profile.name(), profile));
 }
 
 /// Numbers of occurrences, from 1.

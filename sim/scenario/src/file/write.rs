@@ -2,8 +2,6 @@
 //!
 //! Defaults are omitted, except those that determine the length of a run. Comments come from the caller.
 
-pub use crate::compat::write::*;
-
 use crate::file::keys;
 use crate::file::procedure::Procedure;
 use crate::file::settings::{
@@ -12,7 +10,7 @@ use crate::file::settings::{
 };
 use crate::file::slot::{ActionOptions, ActionSpec, Setting};
 use crate::file::value::{Row, Value, names, numbers, quoted, shown};
-use crate::file::{EntryKind, FaultEntry, Model, NodeGroup, Swarm, fork, knob, program, steps};
+use crate::file::{EntryKind, FaultEntry, NodeGroup, Scenario, Swarm, fork, knob, program, steps};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -28,7 +26,7 @@ pub struct Comments {
     pub faults: Vec<Vec<String>>,
 }
 
-impl Model {
+impl Scenario {
     /// The text of its file.
     pub fn text(&self) -> String {
         self.commented_text(&Comments::default(), &[])
@@ -58,7 +56,7 @@ impl Model {
         let is_said = |name: &str| self.hardware.said.contains(name);
         table(&mut text, "[machines]", fields(self, MachinesOptions::rows, is_said));
         table(&mut text, "[network]", fields(self, NetworkOptions::rows, is_said));
-        table(&mut text, "[disk]", fields(self, disk_rows, is_said));
+        table(&mut text, "[disk]", fields(self, DiskOptions::rows, is_said));
         table(&mut text, "[host]", HostOptions::rows(self));
         for group in systems {
             table(&mut text, &format!("[knobs.{}]", group.role.name), knobs(group));
@@ -96,7 +94,7 @@ impl Model {
 
     /// The keys of `[network]`, `[disk]` and `[machines]`, with their values.
     pub fn hardware_rows(&self) -> Vec<Row> {
-        [NetworkOptions::rows(self), disk_rows(self), MachinesOptions::rows(self)].concat()
+        [NetworkOptions::rows(self), DiskOptions::rows(self), MachinesOptions::rows(self)].concat()
     }
 
     /// The keys of a fault or action, its name first.
@@ -161,7 +159,7 @@ impl Model {
     }
 }
 
-fn step_list(text: &mut String, scenario: &Model, comments: &[Vec<String>]) {
+fn step_list(text: &mut String, scenario: &Scenario, comments: &[Vec<String>]) {
     let Some(listed) = scenario.steps() else { return };
     let names = scenario.node_names();
     text.push_str("\nsteps = [\n");
@@ -180,13 +178,7 @@ fn workload_rows(group: &NodeGroup) -> impl Iterator<Item = Row> {
         .chain(group.options.rows())
 }
 
-fn disk_rows(scenario: &Model) -> Vec<Row> {
-    let linux = scenario.stated_linux(scenario.hardware.disk.profile);
-    let named = |(key, value): Row| (key, linux.filter(|_| key == "profile").map(|it| quoted(it.name())).or(value));
-    DiskOptions::rows(scenario).into_iter().map(named).collect()
-}
-
-fn budget_rows(scenario: &Model) -> Vec<Row> {
+fn budget_rows(scenario: &Scenario) -> Vec<Row> {
     let damage = scenario.groups.iter().zip(&scenario.budget.damage).filter(|(_, damage)| **damage > 0);
     let damage = counts(damage.map(|(group, damage)| (group.role.name, Bounds::exactly(*damage as u64))));
     let mut rows = vec![("damage", damage)];
@@ -195,8 +187,8 @@ fn budget_rows(scenario: &Model) -> Vec<Row> {
 }
 
 /// The rows of a table. Those at their default are omitted unless `keep` selects them.
-fn fields(scenario: &Model, rows: fn(&Model) -> Vec<Row>, keep: impl Fn(&str) -> bool) -> Vec<Row> {
-    let pairs = rows(scenario).into_iter().zip(rows(&Model::default()));
+fn fields(scenario: &Scenario, rows: fn(&Scenario) -> Vec<Row>, keep: impl Fn(&str) -> bool) -> Vec<Row> {
+    let pairs = rows(scenario).into_iter().zip(rows(&Scenario::default()));
     pairs.filter(|(row, usual)| row != usual || keep(row.0)).map(|(row, _)| row).collect()
 }
 
@@ -213,7 +205,7 @@ fn option_rows(action: &ActionSpec) -> [Row; 2] {
     [("from", is_from_peer.then(|| quoted("peer"))), ("admission", skips_admission.then(|| false.to_string()))]
 }
 
-fn settings(scenario: &Model, settings: &[Setting]) -> Option<String> {
+fn settings(scenario: &Scenario, settings: &[Setting]) -> Option<String> {
     let entry =
         |it: &Setting| format!("{} = {}", it.name_in(scenario), knob::show_set(it.knob_in(scenario), it.values));
     let entries: Vec<String> = settings.iter().map(entry).collect();

@@ -3,7 +3,7 @@
 //! Cookies are kept beside the simulated disks, and exchanged without messages. The rule therefore changes no event of
 //! a run unless it rejects a node.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use contract::admission::{Cookie, Mismatch, Roster, Stamp};
 use contract::{NodeId, Wall};
 use kernel::World;
@@ -18,7 +18,7 @@ pub(super) struct Identities {
 }
 
 impl Identities {
-    pub fn new(scenario: &Model) -> Identities {
+    pub fn new(scenario: &Scenario) -> Identities {
         let names = scenario.node_names();
         let mut identities = Identities::default();
         for node in scenario.system_nodes() {
@@ -28,7 +28,7 @@ impl Identities {
     }
 
     /// Those of another cluster with the same node names.
-    pub fn of_other_cluster(scenario: &Model, world: &World) -> Identities {
+    pub fn of_other_cluster(scenario: &Scenario, world: &World) -> Identities {
         let mut identities = Identities { last_id: u64::MAX / 2, ..Identities::new(scenario) };
         identities.catch_up(world);
         identities

@@ -9,8 +9,8 @@ mod step;
 mod volumes;
 
 use crate::draw::between;
-use crate::draw::setup::RunSetup;
-use crate::file::Model;
+use crate::draw::setup::Drawn;
+use crate::file::Scenario;
 use crate::file::procedure::Procedure;
 use crate::file::slot::{ActionOptions, ActionSpec};
 use backup::Backup;
@@ -27,7 +27,7 @@ use std::sync::Arc;
 use step::{Step, Wait};
 
 /// Holds the scenario's commands back, and gives the world an operator if the seed has drawn any action.
-pub fn install(world: &mut World, scenario: &Arc<Model>, drawn: &RunSetup) {
+pub fn install(world: &mut World, scenario: &Arc<Scenario>, drawn: &Drawn) {
     for node in scenario.commands() {
         world.hold_node(node);
     }
@@ -50,8 +50,8 @@ pub fn install(world: &mut World, scenario: &Arc<Model>, drawn: &RunSetup) {
 
 #[derive(Clone)]
 struct Operator {
-    scenario: Arc<Model>,
-    drawn: Arc<RunSetup>,
+    scenario: Arc<Scenario>,
+    drawn: Arc<Drawn>,
     /// The first one is in progress.
     jobs: VecDeque<Job>,
     monitor: Monitor,

@@ -2,7 +2,7 @@
 
 use super::step::{Step, outage};
 use super::{Job, Operator};
-use crate::draw::setup::RunSetup;
+use crate::draw::setup::Drawn;
 use crate::draw::{Draws, below, between};
 use crate::file::slot::Setting;
 use contract::knobs::Knobs;
@@ -29,7 +29,7 @@ struct Change {
 }
 
 impl Configuration {
-    pub fn new(drawn: &RunSetup) -> Configuration {
+    pub fn new(drawn: &Drawn) -> Configuration {
         Configuration { knobs: drawn.knobs.clone().into(), plan: Arc::clone(&drawn.plan) }
     }
 

@@ -110,7 +110,7 @@ impl Operator {
         let seed = Draws { seed: self.drawn.seed }.stream("other cluster").next_u64();
         let mut other = World::new(Arc::clone(&self.drawn.plan), &settings, seed);
         other.set_limits(draw::host_limits(&self.scenario, self.drawn.seed));
-        other.set_conditions(self.scenario.drawn_conditions(&self.drawn));
+        other.set_conditions(self.scenario.conditions());
         if let Some(date) = self.scenario.date() {
             other.set_date(date);
         }

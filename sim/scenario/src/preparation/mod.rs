@@ -5,7 +5,7 @@
 
 mod stage;
 
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use crate::host_inputs::SharedInputs;
 use crate::prepared::{GroupKey, Key, Prepared};
 use crate::template::{self, Node};
@@ -15,8 +15,8 @@ use contract::program::{Contents, ProgramSpec};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-impl Model {
-    /// The result of the set-up commands, if there are any. The scenario must be [sized](Model::sized).
+impl Scenario {
+    /// The result of the set-up commands, if there are any. The scenario must be [sized](Scenario::sized).
     pub(crate) fn prepare(&self, knobs: &[Knobs]) -> Result<Option<Arc<Prepared>>, PlanError> {
         if self.groups.iter().all(|group| group.setup().is_none()) {
             return Ok(None);
@@ -30,7 +30,7 @@ impl Model {
         });
         let entry = self.prepared.entry(Key { groups: keys.collect(), date: self.date() });
         let result = entry.get_or_init(|| {
-            let cluster = Model { groups: groups.to_vec(), ..self.clone() };
+            let cluster = Scenario { groups: groups.to_vec(), ..self.clone() };
             let (prepared, inputs) = SharedInputs::record(|| stage::run_all(&cluster, &knobs[..groups.len()]));
             Ok(Arc::new(Prepared { inputs, ..prepared? }))
         });

@@ -2,7 +2,7 @@
 
 use super::needs;
 use crate::blame::Blame;
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use crate::host_files::{self, HostFiles};
 use crate::installation::SHELL;
 use crate::judge::DONE;
@@ -26,7 +26,7 @@ const SLICE: Duration = Duration::from_millis(100);
 /// A server may fail until another one is up, but the command must not wait for it in vain.
 const SERVER_FAILURES_MAX: u32 = 24;
 
-pub(super) fn run_all(cluster: &Model, knobs: &[Knobs]) -> Result<Prepared, PlanError> {
+pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, PlanError> {
     let mut prepared = Prepared { calls: CallLog::new(cluster.strict_roles()), ..Prepared::default() };
     let order = cluster.setup_order();
     for (nth, &index) in order.iter().enumerate() {
@@ -53,7 +53,7 @@ pub(super) fn run_all(cluster: &Model, knobs: &[Knobs]) -> Result<Prepared, Plan
 }
 
 /// A world without faults or quirks, in which one group runs its set-up command.
-fn world_for(cluster: &Model, index: usize, knobs: &[Knobs], seed: u64) -> Result<World, PlanError> {
+fn world_for(cluster: &Scenario, index: usize, knobs: &[Knobs], seed: u64) -> Result<World, PlanError> {
     let mut cluster = cluster.clone();
     cluster.limits.requests = 1;
     use_shell(&mut cluster.groups[index])?;

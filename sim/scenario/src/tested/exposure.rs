@@ -1,6 +1,6 @@
 //! When faults put the promises of a simulated run at risk.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use contract::{Observed, Time};
 use kernel::{FaultKind, World};
 use oracles::Panel;
@@ -30,7 +30,7 @@ pub(crate) struct Exposure {
 }
 
 impl Exposure {
-    pub fn new(scenario: &Model) -> Exposure {
+    pub fn new(scenario: &Scenario) -> Exposure {
         Exposure {
             expects_crashes: scenario.enabled_faults().any(is_crash),
             has_executables: scenario.has_executables(),
@@ -107,7 +107,7 @@ impl Exposure {
     }
 }
 
-impl Model {
+impl Scenario {
     /// Whether at least half of its faults are crashes.
     pub fn is_about_crashes(&self) -> bool {
         let crashes = self.enabled_faults().filter(|kind| is_crash(*kind)).count();

@@ -2,22 +2,12 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
-pub use crate::compat::restrict;
-
-pub use crate::compat::reliefs;
-
-pub use crate::compat::simulate;
-
-pub use crate::compat::calibrate;
-
 use super::{Measured, percentile};
 use crate::run_limit::RunLimit;
 use contract::{Duration, Time};
 use kernel::{FaultCount, FaultKind, Span};
-use scenario::Registry;
-use scenario::internal::{Model, RunResult, RunSetup};
 use scenario::units::{rounded, show_span};
-use scenario::verdict::Verdict;
+use scenario::{Drawn, Registry, Scenario, Verdict};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -40,11 +30,9 @@ impl Column {
 }
 
 /// Leaves the simulator only the faults that the real run attempted.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn keep_attempted(drawn: &mut RunSetup, attempted: &[(FaultKind, FaultCount)]) {
-    for slot in &mut drawn.slots {
+pub fn keep_attempted(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) {
+    for slot in &mut drawn.settings.faults {
         // Actions and variants exist only in the simulator.
         if slot.detail().is_some() || !attempted.iter().any(|(kind, _)| slot.injects(*kind)) {
             slot.limit = 0;
@@ -58,43 +46,36 @@ pub fn keep_attempted(drawn: &mut RunSetup, attempted: &[(FaultKind, FaultCount)
 }
 
 /// When each occurrence of a fault ends.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn fault_ends(drawn: &RunSetup) -> Vec<(&'static str, Time)> {
+pub fn fault_ends(drawn: &Drawn) -> Vec<(&'static str, Time)> {
     let world = drawn.world();
     let mut reliefs = Vec::new();
-    for (slot, fault) in drawn.slots.iter().enumerate() {
+    for (slot, spec) in drawn.settings.faults.iter().enumerate() {
+        let Some(name) = spec.fault().map(|fault| fault.kind.name()) else { continue };
         let occurrences = world.schedule(slot).take_while(|(at, ..)| *at < drawn.safety).filter(|it| !it.2.is_empty());
-        reliefs.extend(
-            occurrences.map(|(at, lasts, _)| (fault.released_kind().name(), Time::ZERO + drawn.safety.min(at + lasts))),
-        );
+        reliefs.extend(occurrences.map(|(at, lasts, _)| (name, Time::ZERO + drawn.safety.min(at + lasts))));
     }
     reliefs
 }
 
-/// Runs and measures one simulated column. Also returns its whole result, which a column has no field for.
-///
-/// Internal.
+/// Runs and measures one simulated column.
 #[doc(hidden)]
 pub fn simulated_column(
     name: &'static str,
-    scenario: &Model,
-    drawn: &RunSetup,
+    scenario: &Scenario,
+    drawn: &Drawn,
     registry: &Registry,
     reliefs: &[(&str, Time)],
     limit: &RunLimit,
-) -> (Column, RunResult) {
+) -> Column {
     let began = Instant::now();
     let ended = limit.run(scenario, &format!("the {name} run"), scenario.engine(drawn, registry).recording());
     let (took, measured) = (began.elapsed(), Measured::of(&ended.history, reliefs));
-    let result = scenario.finish(drawn.seed, ended).verdict;
-    (Column { name, verdict: result.clone().into(), measured, took }, result)
+    let verdict = scenario.finish(drawn.seed, ended).verdict;
+    Column { name, verdict, measured, took }
 }
 
 /// Gives the simulator the middle half of the measured times. Returns them as a part of a scenario file.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn apply_times(settings: &mut kernel::Settings, times: &BTreeMap<String, Vec<u64>>) -> String {
     let (network, disk) = (&mut settings.network, &mut settings.disk);

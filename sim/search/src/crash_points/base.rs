@@ -6,9 +6,8 @@ use contract::Time;
 use contract::plan::PlanError;
 use kernel::FaultKind;
 use scenario::engine::{Engine, Phase};
-use scenario::internal::{FinishedRun, Model, RunResult, RunSetup};
 use scenario::run::Keep;
-use scenario::{Exit, Registry};
+use scenario::{Drawn, Exit, Finished, Registry, Scenario, Verdict};
 use serde::Serialize;
 
 /// Which of the scenario's faults stay enabled.
@@ -25,10 +24,8 @@ pub enum Background {
 
 impl Background {
     /// The default for a scenario. Many planted defects show up only together with another fault.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn default_for(scenario: &Model) -> Background {
+    pub fn default_for(scenario: &Scenario) -> Background {
         if scenario.is_negative() { Background::Helping } else { Background::Quiet }
     }
 
@@ -48,14 +45,14 @@ impl Background {
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct CrashTarget<'a> {
-    pub scenario: &'a Model,
+    pub scenario: &'a Scenario,
     pub registry: &'a Registry,
     pub seed: u64,
     pub background: Background,
 }
 
 impl<'a> CrashTarget<'a> {
-    pub fn new(scenario: &'a Model, registry: &'a Registry, seed: u64, background: Background) -> Self {
+    pub fn new(scenario: &'a Scenario, registry: &'a Registry, seed: u64, background: Background) -> Self {
         CrashTarget { scenario, registry, seed, background }
     }
 }
@@ -64,9 +61,9 @@ impl<'a> CrashTarget<'a> {
 #[non_exhaustive]
 pub struct BaseRun<'a> {
     pub subject: CrashTarget<'a>,
-    pub drawn: RunSetup,
+    pub drawn: Drawn,
     pub boundaries: Boundaries,
-    pub verdict: RunResult,
+    pub verdict: Verdict,
 }
 
 impl<'a> BaseRun<'a> {
@@ -74,7 +71,7 @@ impl<'a> BaseRun<'a> {
     pub fn new(subject: CrashTarget<'a>, keep: Keep) -> Result<BaseRun<'a>, PlanError> {
         let CrashTarget { scenario, registry, seed, background } = subject;
         let mut drawn = scenario.draw(seed, keep.trace, keep.narrate)?;
-        for spec in &mut drawn.slots {
+        for spec in &mut drawn.settings.faults {
             // A disabled fault keeps its slot, which keys its random choices.
             if !spec.fault().map_or(background == Background::Drawn, |fault| background.keeps(fault.kind)) {
                 spec.limit = 0;
@@ -89,7 +86,7 @@ impl<'a> BaseRun<'a> {
             engine.advance();
             engine.world_mut().take_effects(&mut effects);
         }
-        let FinishedRun { verdict, world, .. } = scenario.finish(seed, engine.run());
+        let Finished { verdict, world, .. } = scenario.finish(seed, engine.run());
         let boundaries = Boundaries::of(effects, &drawn.plan, world.now());
         Ok(BaseRun { subject, drawn, boundaries, verdict })
     }

@@ -13,8 +13,7 @@ use super::tally::Tally;
 use clap::Args;
 use contract::time::Duration;
 use scenario::engine::Engine;
-use scenario::verdict::Verdict;
-use scenario::{parallel, units};
+use scenario::{Verdict, parallel, units};
 use std::time::Instant;
 
 /// How thorough the certificate is.
@@ -152,7 +151,7 @@ impl Run<'_> {
             let verdict = self.base.end(engine).verdict;
             result.runs += 1;
             if verdict.failed() {
-                result.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict: verdict.into() });
+                result.failure = Some(Failure { struck: vec![(boundary.clone(), point)], verdict });
                 break;
             }
             result.recoveries.push(Recovery { boundary: index, kind, places });
@@ -210,7 +209,7 @@ impl Run<'_> {
                 result.seconds += 1;
                 if verdict.failed() {
                     let points = vec![(first.clone(), point), (second.clone(), again)];
-                    result.failure = Some(Failure { struck: points, verdict: verdict.into() });
+                    result.failure = Some(Failure { struck: points, verdict });
                     return result;
                 }
             }

@@ -6,8 +6,7 @@ use contract::Time;
 use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
 use scenario::engine::Engine;
-use scenario::internal::FinishedRun;
-use scenario::run::{self, Keep};
+use scenario::{Finished, run, run::Keep};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A recovery is over when its processes have had no effect for this long.
@@ -55,7 +54,7 @@ impl BaseRun<'_> {
     }
 
     /// Runs to the end and returns the result.
-    pub fn end(&self, engine: Engine) -> FinishedRun {
+    pub fn end(&self, engine: Engine) -> Finished {
         self.subject.scenario.finish(self.drawn.seed, run::memoizing(self.drawn.seed, || engine.run()))
     }
 
@@ -82,7 +81,7 @@ impl BaseRun<'_> {
 /// A narrated run with crashes.
 #[non_exhaustive]
 pub struct ReplayedRun {
-    pub finished: FinishedRun,
+    pub finished: Finished,
     /// The boundary of each crash; `None` if there is none at that point any more.
     pub met: Vec<Option<Boundary>>,
     /// The number of the last event before each crash.

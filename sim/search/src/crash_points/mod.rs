@@ -15,7 +15,6 @@ mod crash;
 mod sample;
 mod tally;
 
-pub use crate::compat::{Base, Subject, certify, command, replay};
 pub use base::Background;
 pub use boundary::{Boundary, CrashKind, CrashPoint};
 pub use certify::{Certificate, Failure, Options};

@@ -4,36 +4,30 @@
 
 mod helpers;
 
-pub use crate::compat::Claim;
-
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background};
 use crate::internal::{BaseRun, CrashTarget};
 use contract::Time;
 use helpers::Helpers;
 use scenario::file::{Fork, Strategy};
-use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
-use scenario::{Exit, Registry, parallel, program};
+use scenario::{Exit, Registry, Scenario, Verdict, parallel, program};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
-///
-/// Internal.
 #[doc(hidden)]
-pub struct FixClaim<'a> {
+pub struct Claim<'a> {
     pub registry: &'a Registry,
     /// The scenario that failed.
-    pub scenario: Model,
+    pub scenario: Scenario,
     /// The same with timing that varies, for fresh seeds.
-    pub loose: Model,
+    pub loose: Scenario,
     /// Today's result of the run that used to fail.
-    pub own: RunResult,
+    pub own: Verdict,
     /// The hash of the commit before the fix, and what the user calls it.
     pub before: String,
     pub before_name: &'a str,
@@ -78,10 +72,8 @@ type Checked = Result<(Exit, String), Box<dyn std::error::Error>>;
 
 impl Proof {
     /// Runs the next check, cheapest first; `None` once all are done or one has found a failure.
-    ///
-    /// Internal.
     #[doc(hidden)]
-    pub fn check_next(&mut self, claim: &FixClaim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
+    pub fn check_next(&mut self, claim: &Claim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
         let (check, checked) = match self.checks.len() {
             _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
             0 => ("replay", Ok(claim.replay())),
@@ -100,8 +92,6 @@ impl Proof {
     }
 
     /// The conclusion.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn conclusion(&self, runs: u64) -> String {
         let open: Vec<&str> = self.checks.iter().filter(|it| it.verdict == self.exit).map(|it| it.check).collect();
@@ -123,7 +113,7 @@ fn failure(verdict: &Verdict, replay: &str) -> (Exit, String) {
     (verdict.exit, format!("{}; replay: {replay}", verdict.signature.as_deref().unwrap_or_default()))
 }
 
-impl FixClaim<'_> {
+impl Claim<'_> {
     fn replay(&self) -> (Exit, String) {
         match &self.own {
             own if own.failed() => failure(own, &own.replay()),
@@ -203,7 +193,7 @@ impl FixClaim<'_> {
     }
 
     /// Runs what `plan` makes of each number, until one fails.
-    fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Model>, u64) + Sync) -> Checked {
+    fn all<'s>(&self, tell: Tell<'_>, what: &str, plan: impl Fn(u64) -> (Cow<'s, Scenario>, u64) + Sync) -> Checked {
         let registry = self.registry;
         let runs = self.runs;
         let one = |nth| {
@@ -261,7 +251,7 @@ impl FixClaim<'_> {
         let seed = self.own.seed;
         let runs = self.runs;
         tell(Progress::Building);
-        let checkout = Checkout::for_scenario(&self.loose, self.cargo)?;
+        let checkout = Checkout::open(&self.loose, self.cargo)?;
         checkout.switch(&self.before)?;
         let built = checkout.build().map_err(|why| format!("{name} does not build: {why}"))?;
         let signature = self.scenario.expect.signature.as_deref().unwrap_or_default();

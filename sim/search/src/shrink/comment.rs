@@ -1,19 +1,19 @@
 //! Writes the comments of a shrunk file: what fails, where it comes from, and what each fault does.
 
 use super::failure::STALL_FACTOR;
-use super::{Reduction, step_list};
+use super::{Shrunk, step_list};
 use contract::time::nanos;
 use kernel::{Decision, FaultKind, Step, What, World};
 use scenario::file::procedure::Procedure;
 use scenario::file::write::Comments;
-use scenario::internal::{FinishedRun, Model};
 use scenario::units::counted;
+use scenario::{Finished, Scenario};
 
 /// Comments are wrapped at this width.
 const WIDTH: usize = 116;
 
 /// The file with its comments; `last` is the run of the shrunk scenario.
-pub(super) fn text(origin: &Model, shrunk: &Reduction, last: &FinishedRun, taken: &[Step]) -> String {
+pub(super) fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, taken: &[Step]) -> String {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
     let comments = Comments { head: head(origin, shrunk, last), faults };
     let listed = shrunk.scenario.steps().unwrap_or_default();
@@ -31,7 +31,7 @@ fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
 }
 
 /// Says whether a stall outlasts the longer limit.
-pub fn stall(origin: &Model, is_stuck: Option<bool>) -> String {
+pub fn stall(origin: &Scenario, is_stuck: Option<bool>) -> String {
     let longer = seconds(nanos(origin.limits.liveness).saturating_mul(STALL_FACTOR.into()));
     let Some(is_stuck) = is_stuck else {
         return format!("Stuck or slow: a run with {longer} to converge exceeded --time or --run-limit.");
@@ -45,7 +45,7 @@ pub fn stall(origin: &Model, is_stuck: Option<bool>) -> String {
     }
 }
 
-fn head(origin: &Model, shrunk: &Reduction, last: &FinishedRun) -> Vec<String> {
+fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
     lines.extend(shrunk.stall.as_deref().into_iter().flat_map(wrapped));
@@ -71,7 +71,7 @@ fn head(origin: &Model, shrunk: &Reduction, last: &FinishedRun) -> Vec<String> {
     lines
 }
 
-fn fault(scenario: &Model, last: &FinishedRun, slot: u32) -> Vec<String> {
+fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
     if scenario.faults[slot as usize].is_disabled() {
         return wrapped("Never occurs. It only keeps the times of the liveness checks unchanged.");
     }

@@ -9,9 +9,8 @@
 use super::dimension::STEPS;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
-use scenario::Registry;
 use scenario::engine::End;
-use scenario::internal::Model;
+use scenario::{Registry, Scenario};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -27,7 +26,7 @@ struct Work {
     safety: Duration,
 }
 
-fn requests(scenario: &Model) -> u64 {
+fn requests(scenario: &Scenario) -> u64 {
     scenario.limits.requests.max((STEPS.count)(scenario) as u64)
 }
 
@@ -36,7 +35,7 @@ pub struct Controls<'a> {
     registry: &'a Registry,
     limit: &'a RunLimit,
     /// The failing run without its faults.
-    fault_free: Model,
+    fault_free: Scenario,
     /// The earliest time at which the original scenario heals a run or a copy of it.
     healed_from: Duration,
     passed: Mutex<BTreeMap<Work, bool>>,
@@ -44,7 +43,7 @@ pub struct Controls<'a> {
 
 impl<'a> Controls<'a> {
     /// Controls for a run of `origin` whose draws are written out in `start`.
-    pub fn new(origin: &Model, start: &Model, registry: &'a Registry, limit: &'a RunLimit) -> Self {
+    pub fn new(origin: &Scenario, start: &Scenario, registry: &'a Registry, limit: &'a RunLimit) -> Self {
         let mut fault_free = start.fault_free();
         fault_free.swarm.liveness = false;
         // A control has as many requests as its candidate has steps.
@@ -57,7 +56,7 @@ impl<'a> Controls<'a> {
     }
 
     /// Whether there is evidence that the candidate's work can be finished.
-    pub fn vouch_for(&self, candidate: &Model) -> bool {
+    pub fn vouch_for(&self, candidate: &Scenario) -> bool {
         let work = self.work(candidate);
         let original = self.work(&self.fault_free);
         if work == original {
@@ -75,7 +74,7 @@ impl<'a> Controls<'a> {
         self.passes(&work) || (work == unhurried && !self.passes(&original))
     }
 
-    fn work(&self, scenario: &Model) -> Work {
+    fn work(&self, scenario: &Scenario) -> Work {
         let is_hurried = scenario.limits.safety < self.healed_from;
         Work {
             requests: requests(scenario),

@@ -5,9 +5,10 @@ use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
+use scenario::Scenario;
 use scenario::file::Hardware;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{FaultEntry, Model, NodeGroup};
+use scenario::internal::{FaultEntry, NodeGroup};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -16,20 +17,20 @@ const SAFETY_STEP: u64 = 100_000_000;
 
 /// One kind of item that can be removed from a scenario.
 #[derive(Clone, Copy)]
-pub struct Axis {
+pub struct Dimension {
     /// The name used in reports.
     pub name: &'static str,
     /// Whether its items are distinct or only counted.
     pub shape: Shape,
     /// How many items of a scenario could be removed.
-    pub count: fn(&Model) -> usize,
+    pub count: fn(&Scenario) -> usize,
     /// Removes a range of items.
-    remove: fn(&mut Model, &Range<usize>),
+    remove: fn(&mut Scenario, &Range<usize>),
 }
 
-impl Axis {
+impl Dimension {
     /// The scenario without a range of items.
-    pub fn without(&self, scenario: &Model, gone: &Range<usize>) -> Model {
+    pub fn without(&self, scenario: &Scenario, gone: &Range<usize>) -> Scenario {
         let mut smaller = scenario.clone();
         (self.remove)(&mut smaller, gone);
         smaller
@@ -46,22 +47,27 @@ pub enum Shape {
 }
 
 /// The dimensions that every scenario has, coarsest first.
-pub const AXES: [Axis; 9] = [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, SAFETY_PHASE, OCCURRENCES, MESSAGES];
+pub const DIMENSIONS: [Dimension; 9] =
+    [FORKS, FAULTS, NODES, REQUESTS, KNOBS, TIMING, SAFETY_PHASE, OCCURRENCES, MESSAGES];
 
-const fn list(name: &'static str, count: fn(&Model) -> usize, remove: fn(&mut Model, &Range<usize>)) -> Axis {
-    Axis { name, shape: Shape::List, count, remove }
+const fn list(
+    name: &'static str,
+    count: fn(&Scenario) -> usize,
+    remove: fn(&mut Scenario, &Range<usize>),
+) -> Dimension {
+    Dimension { name, shape: Shape::List, count, remove }
 }
 
 /// Forks of the run.
-pub const FORKS: Axis =
+pub const FORKS: Dimension =
     list("forks", |scenario| scenario.forks.len(), |scenario, gone| drop(scenario.forks.drain(gone.clone())));
 
 /// Whole faults.
-pub const FAULTS: Axis =
+pub const FAULTS: Dimension =
     list("faults", |scenario| scenario.faults.len(), |scenario, gone| drop(scenario.faults.drain(gone.clone())));
 
 /// Knobs that the operator may change. An action that has none left is removed.
-pub const SETTINGS: Axis = list(
+pub const SETTINGS: Dimension = list(
     "settings",
     |scenario| named(scenario, |fault| fault.settings().len()),
     |scenario, gone| {
@@ -77,7 +83,7 @@ pub const SETTINGS: Axis = list(
 );
 
 /// Listed steps of the workloads.
-pub const STEPS: Axis = list(
+pub const STEPS: Dimension = list(
     "steps",
     |scenario| scenario.steps().map_or(0, |steps| steps.len()),
     |scenario, gone| {
@@ -88,7 +94,7 @@ pub const STEPS: Axis = list(
 );
 
 /// The keys of `[swarm]` for programs that are on.
-pub(super) const CONDITIONS: Axis = list(
+pub(super) const CONDITIONS: Dimension = list(
     "conditions",
     |scenario| switch_offs(scenario.conditions()).len(),
     |scenario, gone| {
@@ -101,7 +107,7 @@ pub(super) const CONDITIONS: Axis = list(
 );
 
 /// The numbers that `swarm.preempt` lists.
-pub(super) const PREEMPTIONS: Axis = list(
+pub(super) const PREEMPTIONS: Dimension = list(
     "preemptions",
     |scenario| scenario.conditions().preemptions.count_ones() as usize,
     |scenario, gone| {
@@ -115,10 +121,10 @@ pub(super) const PREEMPTIONS: Axis = list(
 );
 
 /// Client nodes beyond the first of each workload; the last ones are removed first. The system keeps its nodes.
-pub const NODES: Axis = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
+pub const NODES: Dimension = list("nodes", |scenario| scenario.groups.iter().map(spare).sum(), remove_nodes);
 
 /// Workload operations beyond the first.
-pub const REQUESTS: Axis = Axis {
+pub const REQUESTS: Dimension = Dimension {
     name: "requests",
     shape: Shape::Number,
     count: |scenario| scenario.limits.requests.saturating_sub(1) as usize,
@@ -126,7 +132,7 @@ pub const REQUESTS: Axis = Axis {
 };
 
 /// Knobs that the file sets; removing one restores its default.
-pub const KNOBS: Axis = list(
+pub const KNOBS: Dimension = list(
     "knobs",
     |scenario| scenario.groups.iter().map(|group| group.set.len()).sum(),
     |scenario, gone| {
@@ -138,7 +144,7 @@ pub const KNOBS: Axis = list(
 );
 
 /// Time spans with a width, and other departures from an even schedule.
-pub const TIMING: Axis = list(
+pub const TIMING: Dimension = list(
     "timing",
     |scenario| resets(scenario).len(),
     |scenario, gone| {
@@ -149,7 +155,7 @@ pub const TIMING: Axis = list(
 );
 
 /// The length of the safety phase, in steps.
-pub const SAFETY_PHASE: Axis = Axis {
+pub const SAFETY_PHASE: Dimension = Dimension {
     name: "storm",
     shape: Shape::Number,
     count: |scenario| (nanos(scenario.limits.safety).saturating_sub(1) / SAFETY_STEP) as usize,
@@ -160,14 +166,14 @@ pub const SAFETY_PHASE: Axis = Axis {
 };
 
 /// Occurrences that a fault lists explicitly.
-pub const OCCURRENCES: Axis = list(
+pub const OCCURRENCES: Dimension = list(
     "occurrences",
     |scenario| named(scenario, |fault| fault.occurrences.as_ref().map_or(0, BTreeSet::len)),
     |scenario, gone| remove_named(scenario, gone, |fault| fault.occurrences.as_mut()),
 );
 
 /// Messages that a fault lists explicitly.
-pub const MESSAGES: Axis = list(
+pub const MESSAGES: Dimension = list(
     "messages",
     |scenario| named(scenario, |fault| fault.messages.as_ref().map_or(0, BTreeSet::len)),
     |scenario, gone| remove_named(scenario, gone, |fault| fault.messages.as_mut()),
@@ -190,13 +196,13 @@ fn switch_offs(conditions: Conditions) -> Vec<fn(&mut Conditions)> {
     all.into_iter().filter(has_effect).collect()
 }
 
-fn named(scenario: &Model, count: impl Fn(&FaultEntry) -> usize) -> usize {
+fn named(scenario: &Scenario, count: impl Fn(&FaultEntry) -> usize) -> usize {
     scenario.faults.iter().map(count).sum()
 }
 
 /// Removes items from the lists of the faults; a fault whose list becomes empty is removed too.
 fn remove_named<T: Ord>(
-    scenario: &mut Model,
+    scenario: &mut Scenario,
     gone: &Range<usize>,
     list: impl Fn(&mut FaultEntry) -> Option<&mut BTreeSet<T>>,
 ) {
@@ -213,7 +219,7 @@ fn spare(group: &NodeGroup) -> usize {
     if group.role.kind == RoleKind::Workload && !group.is_command() { group.count.saturating_sub(1) } else { 0 }
 }
 
-fn remove_nodes(scenario: &mut Model, gone: &Range<usize>) {
+fn remove_nodes(scenario: &mut Scenario, gone: &Range<usize>) {
     let before = scenario.clone();
     let mut first = 0;
     for group in &mut scenario.groups {
@@ -225,7 +231,7 @@ fn remove_nodes(scenario: &mut Model, gone: &Range<usize>) {
 }
 
 /// Renumbers the nodes after groups have shrunk, and removes faults that refer only to nodes that are gone.
-fn renumber_nodes(before: &Model, after: &mut Model) {
+fn renumber_nodes(before: &Scenario, after: &mut Scenario) {
     let old = before.node_names();
     let new = after.node_names();
     let moved = |node: &NodeId| {
@@ -244,7 +250,7 @@ fn renumber_nodes(before: &Model, after: &mut Model) {
 
 /// Each entry resets one setting that makes a run uneven even without faults. Spans shrink to their minimum; other
 /// settings return to their defaults.
-const RESETS: [fn(&mut Model); 16] = [
+const RESETS: [fn(&mut Scenario); 16] = [
     |it| narrow(&mut it.hardware.network.latency),
     |it| narrow(&mut it.hardware.network.local),
     |it| narrow(&mut it.hardware.disk.read),
@@ -264,7 +270,7 @@ const RESETS: [fn(&mut Model); 16] = [
 ];
 
 /// `swarm.steps` and `swarm.threads` are simplest when they are set, and [`CONDITIONS`] has the other keys of programs.
-fn reset_switches(scenario: &mut Model) {
+fn reset_switches(scenario: &mut Scenario) {
     scenario.options.swarm.tempo = None;
     scenario.options.swarm.limits = None;
 }
@@ -274,10 +280,10 @@ fn narrow(span: &mut Span) {
 }
 
 /// The resets that would change this scenario.
-fn resets(scenario: &Model) -> Vec<fn(&mut Model)> {
-    let has_effect = |reset: &fn(&mut Model)| {
+fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
+    let has_effect = |reset: &fn(&mut Scenario)| {
         // Only the settings are copied, because this runs for every candidate.
-        let mut even = Model::default();
+        let mut even = Scenario::default();
         even.hardware.clone_from(&scenario.hardware);
         (even.limits, even.swarm, even.options) = (scenario.limits, scenario.swarm, scenario.options.clone());
         reset(&mut even);

@@ -1,9 +1,8 @@
 //! Moves a failure to the strongest disk on which it still happens, where it is hardest to dismiss.
 
 use contract::internal::LinuxFs;
-use kernel::internal::DiskProfile;
 use kernel::{FaultKind, Profile};
-use scenario::internal::Model;
+use scenario::Scenario;
 
 /// ext4 gives all guarantees of XFS. btrfs gives others, and comes last because its syncs cover the least.
 const LADDER: [LinuxFs; 3] = [LinuxFs::Ext4, LinuxFs::Xfs, LinuxFs::Btrfs];
@@ -14,16 +13,16 @@ const KEY_STEP: u32 = 1 << 8;
 
 /// The scenario on each stronger profile, the strongest first, with `draws` variants of its power losses.
 /// The envelope rejects those profiles that lack a guarantee of the one that the user has stated.
-pub(super) fn stronger(current: &Model, draws: u32) -> Vec<Model> {
+pub(super) fn stronger(current: &Scenario, draws: u32) -> Vec<Scenario> {
     // No real disk is stronger than `strict`.
-    if !current.cuts_power() || current.profile().base() == Profile::Strict {
+    if !current.cuts_power() || current.profile() == Profile::Strict {
         return Vec::new();
     }
-    let profiles = LADDER.map(DiskProfile::Linux).into_iter().take_while(|it| *it != current.profile());
+    let profiles = LADDER.map(Profile::Linux).into_iter().take_while(|it| *it != current.profile());
     profiles.flat_map(|profile| (0..draws).map(move |draw| candidate(current, profile, draw))).collect()
 }
 
-fn candidate(current: &Model, profile: DiskProfile, draw: u32) -> Model {
+fn candidate(current: &Scenario, profile: Profile, draw: u32) -> Scenario {
     let mut candidate = current.clone();
     candidate.set_profile(profile);
     for fault in candidate.faults.iter_mut().filter(|fault| fault.fault_kind() == Some(FaultKind::PowerLoss)) {

@@ -10,14 +10,14 @@ use contract::knobs::Knob;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::draw;
 use scenario::file::knob::reach;
-use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
+use scenario::internal::{FaultEntry, NodeGroup};
 use scenario::units::Bounds;
+use scenario::{Drawn, Scenario, draw};
 
 /// The original scenario, as a limit for candidates.
 #[derive(Clone, Copy)]
-pub struct Envelope<'a>(pub &'a Model);
+pub struct Envelope<'a>(pub &'a Scenario);
 
 /// The times at which a fault of the original scenario may occur.
 struct Timing {
@@ -31,7 +31,7 @@ struct Timing {
 impl Envelope<'_> {
     /// Whether the candidate's nodes, knobs, hardware and faults are allowed. What only its run can show is checked by
     /// [`Envelope::allows_checks`] and [`Envelope::allows_injections`].
-    pub fn allows(self, candidate: &Model) -> bool {
+    pub fn allows(self, candidate: &Scenario) -> bool {
         let origin = self.0;
         candidate.limits.liveness == origin.limits.liveness
             && candidate.groups.len() == origin.groups.len()
@@ -41,14 +41,14 @@ impl Envelope<'_> {
     }
 
     /// Whether no copy of the run is healed, with nodes left broken, before the original faults may begin.
-    pub fn allows_checks(self, candidate: &Model, drawn: &RunSetup) -> bool {
+    pub fn allows_checks(self, candidate: &Scenario, drawn: &Drawn) -> bool {
         let checks = candidate.draw_checks(drawn);
         checks.iter().all(|check| check.at.0.min(nanos(drawn.safety)) >= nanos(self.0.quiet()))
     }
 
     /// Whether each fault of the candidate can be attributed to an original one, so that the occurrences of each
     /// original fault keep their distance and their limit. One crash at a time must not become two at once.
-    pub fn allows_injections(self, candidate: &Model, injections: &[Injection]) -> bool {
+    pub fn allows_injections(self, candidate: &Scenario, injections: &[Injection]) -> bool {
         let mut claims = Vec::new();
         for (slot, fault) in candidate.faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled()) {
             let sources = self.sources(candidate, fault);
@@ -79,7 +79,7 @@ impl Envelope<'_> {
     }
 
     /// The earliest allowed start and the shortest allowed duration of a candidate's fault.
-    pub fn floor(self, candidate: &Model, fault: &FaultEntry) -> Floor {
+    pub fn floor(self, candidate: &Scenario, fault: &FaultEntry) -> Floor {
         let timings = self.sources(candidate, fault).into_iter().map(|source| self.timing(&self.0.faults[source]));
         let floors = timings.map(|it| Floor { first: it.first.least, gap: it.gap, lasts: it.lasts.least });
         floors.min_by_key(|floor| floor.first).unwrap_or_default()
@@ -96,7 +96,7 @@ impl Envelope<'_> {
             && group.role.knobs.iter().all(is_allowed)
     }
 
-    fn allows_hardware(self, candidate: &Model) -> bool {
+    fn allows_hardware(self, candidate: &Scenario) -> bool {
         let mine = &candidate.hardware;
         let theirs = &self.0.hardware;
         let is_open = |key: &str| self.0.swarm.capacities && !theirs.said.contains(key);
@@ -118,7 +118,7 @@ impl Envelope<'_> {
     }
 
     /// The slots of the original faults that allow this one. The one with the same key comes first: it is the likeliest.
-    fn sources(self, candidate: &Model, fault: &FaultEntry) -> Vec<usize> {
+    fn sources(self, candidate: &Scenario, fault: &FaultEntry) -> Vec<usize> {
         let among = |mine: &[NodeId], theirs: &[NodeId]| {
             mine.iter().all(|node| self.original_id(candidate, *node).is_some_and(|node| theirs.contains(&node)))
         };
@@ -151,7 +151,7 @@ impl Envelope<'_> {
     }
 
     /// The ID that a node had before clients were removed.
-    fn original_id(self, candidate: &Model, node: NodeId) -> Option<NodeId> {
+    fn original_id(self, candidate: &Scenario, node: NodeId) -> Option<NodeId> {
         let mut index = node.0 as usize;
         let mut first = 0;
         for (mine, theirs) in candidate.groups.iter().zip(&self.0.groups) {

@@ -3,11 +3,12 @@
 use contract::time::Duration;
 use kernel::Span;
 use scenario::file::{Hardware, Strategy, Swarm};
-use scenario::internal::{FaultEntry, Model, NodeGroup, RunSetup};
+use scenario::internal::{FaultEntry, NodeGroup};
 use scenario::units::Bounds;
+use scenario::{Drawn, Scenario};
 
 /// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
-pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
+pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     let scenario = &*scenario.sized(drawn.seed);
     let mut explicit = scenario.clone();
     explicit.seed = Some(drawn.seed);
@@ -16,7 +17,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     explicit.aim = None;
     explicit.like = None;
     explicit.hardware = Hardware::of(&drawn.settings);
-    explicit.set_profile(scenario.drawn_profile(drawn));
+    explicit.set_profile(drawn.settings.disk.profile);
     explicit.limits.restart = drawn.settings.restart;
     explicit.limits.safety = drawn.safety;
     // Three things still depend on the seed: the choices, the lowered limits, and the cores that copies heal.
@@ -38,10 +39,10 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     explicit.set_current_stamp();
     explicit.options.host = scenario.draw_host(drawn.seed);
     // An absent fault keeps its slot, because the fingerprint includes the slots of the others.
-    for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.slots).enumerate() {
+    for (slot, (fault, spec)) in explicit.faults.iter_mut().zip(&drawn.settings.faults).enumerate() {
         if drawn.present[slot] {
             *fault = fault.drawn(spec);
-            fault.key = Some(spec.key);
+            fault.key = Some(spec.key_in(slot));
         } else {
             *fault = disabled(fault, scenario.quiet());
         }
@@ -53,7 +54,7 @@ pub fn explicit(scenario: &Model, drawn: &RunSetup) -> Model {
     explicit
 }
 
-/// A fault that never occurs, but keeps [`Model::quiet`] at `quiet`.
+/// A fault that never occurs, but keeps [`Scenario::quiet`] at `quiet`.
 fn disabled(fault: &FaultEntry, quiet: Duration) -> FaultEntry {
     let mut disabled = fault.disabled();
     disabled.every = (!quiet.is_zero()).then(|| Span::exactly(quiet));

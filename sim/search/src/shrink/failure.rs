@@ -11,8 +11,8 @@ use contract::NodeId;
 use contract::time::Duration;
 use kernel::internal::cut_effect;
 use scenario::engine::{Alarm, End, Phase};
-use scenario::internal::{Blame, FinishedRun, Model, RunResult, RunSetup};
-use scenario::run::{self, Keep};
+use scenario::internal::Blame;
+use scenario::{Drawn, Finished, Scenario, Verdict, run, run::Keep};
 use scenario::{Exit, Registry};
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub struct Failure<'a> {
     /// The limit of the runs that confirm a result.
     checks: &'a RunLimit,
     controls: Controls<'a>,
-    verdict: &'a RunResult,
+    verdict: &'a Verdict,
     stall: Option<Stall>,
     /// How long a candidate may make no progress; `None` if it runs to the end of `limits.liveness`.
     pub patience: Option<Duration>,
@@ -55,7 +55,7 @@ pub struct Outcome {
 
 /// A finished run, with details that its verdict lacks.
 struct Observed {
-    finished: FinishedRun,
+    finished: Finished,
     failing: Failing,
     /// The healed nodes, if the run is a stall.
     stalled: Option<BTreeSet<NodeId>>,
@@ -64,7 +64,7 @@ struct Observed {
 
 /// The original run, repeated from the scenario that has its draws written out.
 pub struct Repetition {
-    drawn: RunSetup,
+    drawn: Drawn,
     observed: Observed,
     /// The least patience with which it fails as the original did.
     patience: Option<Duration>,
@@ -74,7 +74,7 @@ pub struct Repetition {
 
 impl Repetition {
     /// `None` if the failure does not repeat.
-    pub fn of(start: &Model, registry: &Registry, verdict: &RunResult) -> Option<Repetition> {
+    pub fn of(start: &Scenario, registry: &Registry, verdict: &Verdict) -> Option<Repetition> {
         let drawn = drawn(start)?;
         let mut patience = within(PATIENCE, start).filter(|_| verdict.exit == Exit::NotConverged);
         let observed = loop {
@@ -98,11 +98,11 @@ impl Repetition {
 impl<'a> Failure<'a> {
     /// The failure of a run of `origin` that is written out in `start`, and that run.
     pub fn new(
-        origin: &'a Model,
-        start: &Model,
+        origin: &'a Scenario,
+        start: &Scenario,
         registry: &'a Registry,
         schedule: &'a Schedule,
-        verdict: &'a RunResult,
+        verdict: &'a Verdict,
         repetition: Repetition,
     ) -> (Self, Failing) {
         let Repetition { drawn, observed: Observed { finished, failing, stalled, .. }, patience, events } = repetition;
@@ -136,7 +136,7 @@ impl<'a> Failure<'a> {
     }
 
     /// Runs a candidate that the envelope allows. It must show the failure within `events_max` events.
-    pub fn test(&self, candidate: &Model, events_max: u64, alarm: Option<Alarm>) -> Outcome {
+    pub fn test(&self, candidate: &Scenario, events_max: u64, alarm: Option<Alarm>) -> Outcome {
         let Some(mut drawn) = drawn(candidate).filter(|drawn| self.envelope.allows_checks(candidate, drawn)) else {
             return Outcome::default();
         };
@@ -160,7 +160,7 @@ impl<'a> Failure<'a> {
     }
 
     /// A stall does not count, because the search cuts runs short.
-    fn other(&self, candidate: &Model, verdict: &RunResult, failing: &Failing) -> Option<OtherFailure> {
+    fn other(&self, candidate: &Scenario, verdict: &Verdict, failing: &Failing) -> Option<OtherFailure> {
         let signature = verdict.signature.as_ref().filter(|it| Some(*it) != self.verdict.signature.as_ref())?;
         let is_bug = matches!(verdict.exit, Exit::Violated | Exit::Panicked)
             && verdict.is_reproducible()
@@ -178,7 +178,7 @@ impl<'a> Failure<'a> {
     /// Whether a failing candidate also fails that way if it gets all of `limits.liveness`.
     ///
     /// The file must reproduce the failure, so this run is made even if the time is up.
-    pub fn confirms(&self, candidate: &Model) -> bool {
+    pub fn confirms(&self, candidate: &Scenario) -> bool {
         self.patience.is_none()
             || self
                 .verdict_of(candidate, &self.checks.until(None))
@@ -186,13 +186,13 @@ impl<'a> Failure<'a> {
     }
 
     /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge; `None` if that run is given up.
-    pub fn is_stuck(&self, stalled: &Model) -> Option<bool> {
+    pub fn is_stuck(&self, stalled: &Scenario) -> Option<bool> {
         let mut extended = stalled.clone();
         extended.limits.liveness = extended.limits.liveness.saturating_mul(STALL_FACTOR);
         self.verdict_of(&extended, self.checks).map(|verdict| verdict.failed())
     }
 
-    fn verdict_of(&self, scenario: &Model, limit: &RunLimit) -> Option<RunResult> {
+    fn verdict_of(&self, scenario: &Scenario, limit: &RunLimit) -> Option<Verdict> {
         let drawn = drawn(scenario)?;
         let mut engine = scenario.checked_engine(self.registry, &drawn);
         engine.explains = false;
@@ -202,7 +202,7 @@ impl<'a> Failure<'a> {
 }
 
 /// A patience that is shorter than `limits.liveness`.
-fn within(patience: Duration, scenario: &Model) -> Option<Duration> {
+fn within(patience: Duration, scenario: &Scenario) -> Option<Duration> {
     Some(patience).filter(|patience| *patience < scenario.limits.liveness)
 }
 
@@ -211,14 +211,14 @@ fn with_slack(events: u64) -> u64 {
     events.saturating_mul(2).saturating_add(2_000)
 }
 
-fn drawn(scenario: &Model) -> Option<RunSetup> {
+fn drawn(scenario: &Scenario) -> Option<Drawn> {
     scenario.draw(scenario.seed.unwrap_or_default(), Keep::LITTLE.trace, false).ok()
 }
 
 fn observe(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
+    drawn: &Drawn,
     patience: Option<Duration>,
     alarm: Option<Alarm>,
 ) -> Observed {

@@ -43,8 +43,8 @@ mod steps;
 mod timeline;
 mod trial;
 
-pub use crate::compat::{Annotated, DIMENSIONS, Dimension, Shrunk, explicit, measure, shrink, until, with_step_counts};
 pub use dimension::Shape;
+pub use explicit::explicit;
 #[doc(hidden)]
 pub use others::OtherFailure;
 pub use size::Size;
@@ -54,9 +54,9 @@ use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::{Failure, Repetition};
-use scenario::internal::{Blame, DiskNeeds, FinishedRun, Model, RunSetup};
+use scenario::internal::{Blame, DiskNeeds};
 use scenario::run::Keep;
-use scenario::{Exit, Registry};
+use scenario::{Drawn, Exit, Finished, Registry, Scenario};
 use schedule::Schedule;
 use search::Search;
 use std::sync::atomic::AtomicBool;
@@ -96,12 +96,10 @@ pub struct Progress {
 /// The smallest scenario found.
 #[derive(Clone)]
 #[non_exhaustive]
-///
-/// Internal.
 #[doc(hidden)]
-pub struct Reduction {
+pub struct Shrunk {
     /// The scenario.
-    pub scenario: Model,
+    pub scenario: Scenario,
     /// Its text as a file.
     pub text: String,
     /// The signature of the failure.
@@ -127,7 +125,7 @@ pub struct Reduction {
     pub others: Vec<OtherFailure>,
 }
 
-impl Reduction {
+impl Shrunk {
     /// The sizes before and after, with their names. Listed steps override `limits.requests`, so they replace its row.
     pub fn rows(&self) -> Vec<(&'static str, u64, u64)> {
         let lists_steps = self.scenario.steps().is_some();
@@ -158,35 +156,27 @@ pub struct StepCounts {
     pub after: u64,
 }
 
-/// Shrinks the failing run of `seed`, and calls `on_progress` after each step that made progress. Ends with the smallest
-/// scenario so far when `stop` is set.
-///
-/// Internal.
-#[doc(hidden)]
-pub fn reduce(
-    stop: &AtomicBool,
-    scenario: &Model,
+/// Shrinks the failing run of `seed`, and calls `on_progress` after each step that made progress.
+pub fn shrink(
+    scenario: &Scenario,
     registry: &Registry,
     seed: u64,
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
-) -> Result<Reduction, Refusal> {
-    reduce_within(&RunLimit::new(Duration::ZERO), stop, scenario, registry, seed, options, on_progress)
+) -> Result<Shrunk, Refusal> {
+    shrink_within(&RunLimit::new(Duration::ZERO), &false.into(), scenario, registry, seed, options, on_progress)
 }
 
-/// Like [`reduce`], and gives up each run that exceeds `limit`.
-///
-/// Internal.
-#[doc(hidden)]
-pub fn reduce_within(
+/// Like [`shrink`], but gives up each run that exceeds `limit`, and ends with the smallest scenario so far when `stop` is set.
+pub fn shrink_within(
     limit: &RunLimit,
     stop: &AtomicBool,
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
     seed: u64,
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
-) -> Result<Reduction, Refusal> {
+) -> Result<Shrunk, Refusal> {
     let scenario = &*scenario.sized(seed);
     let usage = |why: String| Refusal { exit: Exit::Usage, why };
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
@@ -196,10 +186,10 @@ pub fn reduce_within(
     let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
         return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
     };
-    let size = Size::of_run(scenario, &drawn, &first.world, &first.verdict);
+    let size = Size::of(scenario, &drawn, &first.world, &first.verdict);
     // The first run and the very last one use no checkpoints, so they still show that the failure repeats.
     let scenario = &scenario.with_checkpoints();
-    let mut start = explicit::explicit(scenario, &drawn);
+    let mut start = explicit(scenario, &drawn);
     // A smaller run need not reach all marks that the original file demands.
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
@@ -228,7 +218,7 @@ pub fn reduce_within(
     let minimal = search.run() && !search.trials.has_given_up && !schedule.search.was_exceeded();
     let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
     let taken = search.failing.steps;
-    let found = Reduction {
+    let found = Shrunk {
         scenario: search.current,
         text: String::new(),
         signature,
@@ -247,12 +237,7 @@ pub fn reduce_within(
 }
 
 /// Makes the run that is to be shrunk. Refuses a failure that its seed does not decide.
-fn first_run(
-    limit: &RunLimit,
-    scenario: &Model,
-    registry: &Registry,
-    drawn: &RunSetup,
-) -> Result<FinishedRun, Refusal> {
+fn first_run(limit: &RunLimit, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Result<Finished, Refusal> {
     let what = format!("seed {}", drawn.seed);
     let first = scenario.finish(drawn.seed, limit.run(scenario, &what, scenario.checked_engine(registry, drawn)));
     if first.verdict.is_reproducible() {
@@ -267,12 +252,12 @@ fn first_run(
 /// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
 fn finish(
     limit: &RunLimit,
-    origin: &Model,
+    origin: &Scenario,
     registry: &Registry,
-    mut shrunk: Reduction,
+    mut shrunk: Shrunk,
     taken: &[kernel::Step],
     patience: Option<Duration>,
-) -> Result<Reduction, Refusal> {
+) -> Result<Shrunk, Refusal> {
     let lost = |why: String| {
         let why = format!("the shrunk file does not reproduce the failure: {why}");
         Refusal { exit: Exit::NotDeterministic, why }
@@ -283,15 +268,15 @@ fn finish(
     // The comments say when each crash came, so they need the events.
     let drawn = shrunk.scenario.draw(seed, Keep::ALL.trace, false).map_err(unbuilt)?;
     let mut last = shrunk.scenario.run_with_details(registry, &drawn);
-    let size = Size::of_run(&shrunk.scenario, &drawn, &last.world, &last.verdict);
+    let size = Size::of(&shrunk.scenario, &drawn, &last.world, &last.verdict);
     shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
     limit.diagnose_disk(&shrunk.scenario, registry, &mut last);
     shrunk.disk.clone_from(&last.verdict.disk);
     shrunk.text = comment::text(origin, &shrunk, &last, taken);
-    let read = Model::parse(&origin.path, &shrunk.text, registry);
+    let read = Scenario::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
     let drawn = shrunk.scenario.draw(seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
-    let FinishedRun { verdict: again, mut world, .. } = shrunk.scenario.run_with_details(registry, &drawn);
+    let Finished { verdict: again, mut world, .. } = shrunk.scenario.run_with_details(registry, &drawn);
     if again.signature.as_ref() != Some(&shrunk.signature) || again.fingerprint != last.verdict.fingerprint {
         return Err(lost(format!("it ends with {:?}", again.signature)));
     }

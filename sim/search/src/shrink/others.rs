@@ -1,26 +1,24 @@
 //! Keeps the other failures that the search meets, as Hypothesis does. Each may be another bug.
 
+use scenario::Scenario;
 use scenario::file::write::Comments;
-use scenario::internal::Model;
 use std::collections::BTreeMap;
 
 /// A broken system may fail in ever new words.
 const KEPT_MAX: usize = 8;
 
 /// A candidate that has failed with another signature.
-///
-/// Internal.
 #[doc(hidden)]
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct OtherFailure {
     pub signature: String,
-    scenario: Model,
+    scenario: Scenario,
     events: u64,
 }
 
 impl OtherFailure {
-    pub(super) fn new(signature: String, candidate: &Model, events: u64) -> OtherFailure {
+    pub(super) fn new(signature: String, candidate: &Scenario, events: u64) -> OtherFailure {
         let mut scenario = candidate.clone();
         scenario.expect.signature = Some(signature.clone());
         OtherFailure { signature, scenario, events }

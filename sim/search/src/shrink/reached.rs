@@ -7,10 +7,9 @@ use crate::run_limit::RunLimit;
 use contract::Observed;
 use contract::mark::Name;
 use contract::time::Duration;
-use scenario::Registry;
 use scenario::engine::{End, Engine};
-use scenario::internal::{Model, RunResult};
 use scenario::run::Keep;
+use scenario::{Registry, Scenario, Verdict};
 use std::cmp::Reverse;
 
 /// The most marks that are demanded. Each one is a chance for a false alarm.
@@ -25,8 +24,8 @@ const PASSING_MAX: usize = 4;
 /// `patience` is that of the search, which has ended the run of `shrunk` with the right failure.
 pub fn choose(
     limit: &RunLimit,
-    origin: &Model,
-    shrunk: &Model,
+    origin: &Scenario,
+    shrunk: &Scenario,
     registry: &Registry,
     seed: u64,
     patience: Option<Duration>,
@@ -58,7 +57,7 @@ pub fn choose(
 }
 
 /// The kinds of marks that the run reaches before it goes wrong, in the order of their first appearance.
-fn lead_up(runs: &Runs<'_>, shrunk: &Model, seed: u64) -> Vec<Name> {
+fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
     let ended = engine.recording().run();
     // A run goes on for a while after a violation, but its judge counts no more marks.
@@ -97,10 +96,9 @@ fn is_general(kind: &str) -> bool {
 }
 
 /// Runs with the seeds after `seed` that do not fail. A run in which no fault took effect has avoided the situation.
-fn passing_runs(runs: &Runs<'_>, scenario: &Model, seed: u64) -> Vec<RunResult> {
+fn passing_runs(runs: &Runs<'_>, scenario: &Scenario, seed: u64) -> Vec<Verdict> {
     let runs = (1..=SEEDS).filter_map(|nth| runs.verdict(scenario, seed.wrapping_add(nth)));
-    let had_faults =
-        |run: &RunResult| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
+    let had_faults = |run: &Verdict| scenario.faults.is_empty() || run.faults.iter().any(|(_, count)| count.fired > 0);
     runs.filter(|run| !run.failed() && had_faults(run)).take(PASSING_MAX).collect()
 }
 
@@ -111,7 +109,7 @@ struct Runs<'a> {
 }
 
 impl Runs<'_> {
-    fn engine(&self, scenario: &Model, seed: u64) -> Option<Engine> {
+    fn engine(&self, scenario: &Scenario, seed: u64) -> Option<Engine> {
         let mut engine = scenario.checked_engine(self.registry, &scenario.draw(seed, Keep::LITTLE.trace, false).ok()?);
         engine.explains = false;
         engine.set_patience(self.patience);
@@ -119,7 +117,7 @@ impl Runs<'_> {
     }
 
     /// `None` once the time is up.
-    fn verdict(&self, scenario: &Model, seed: u64) -> Option<RunResult> {
+    fn verdict(&self, scenario: &Scenario, seed: u64) -> Option<Verdict> {
         let engine = self.engine(scenario, seed).filter(|_| !self.limit.is_due())?;
         Some(scenario.finish(seed, self.limit.run(scenario, &format!("seed {seed}"), engine)).verdict)
     }

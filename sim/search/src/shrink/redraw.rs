@@ -3,12 +3,13 @@
 //! Removing requests one by one keeps the first ones. A failure that needs the fortieth request of a long run often
 //! needs just one request and an earlier fault. Such a schedule has to be drawn; it cannot be derived from the old one.
 
-use super::dimension::{Axis, KNOBS, NODES, TIMING};
+use super::dimension::{Dimension, KNOBS, NODES, TIMING};
 use super::envelope::{Envelope, Floor};
 use super::search::Search;
 use contract::time::Duration;
 use kernel::Span;
-use scenario::internal::{FaultEntry, Model};
+use scenario::Scenario;
+use scenario::internal::FaultEntry;
 
 /// Schedules tried for each amount of work.
 const DRAWS: u32 = 160;
@@ -31,8 +32,8 @@ pub fn redraw(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario and simpler variants, simplest first: one client of each workload, knobs at their defaults, even timing.
-pub(super) fn variants(envelope: Envelope<'_>, scenario: &Model) -> Vec<Model> {
-    let without_all = |from: &Model, dimension: Axis| {
+pub(super) fn variants(envelope: Envelope<'_>, scenario: &Scenario) -> Vec<Scenario> {
+    let without_all = |from: &Scenario, dimension: Dimension| {
         let mut variant = from.clone();
         for item in (0..(dimension.count)(from)).rev() {
             let smaller = dimension.without(&variant, &(item..item + 1));
@@ -47,7 +48,7 @@ pub(super) fn variants(envelope: Envelope<'_>, scenario: &Model) -> Vec<Model> {
     let mut variants = Vec::new();
     for variant in [without_all(&plain, NODES), without_all(&even, NODES), plain, even, scenario.clone()] {
         // Variants are equal if there is nothing to simplify. Each is tried once.
-        let is_new = |other: &Model| other.text() != variant.text();
+        let is_new = |other: &Scenario| other.text() != variant.text();
         if variants.iter().all(is_new) {
             variants.push(variant);
         }
@@ -56,7 +57,7 @@ pub(super) fn variants(envelope: Envelope<'_>, scenario: &Model) -> Vec<Model> {
 }
 
 /// Variants of the scenario with less work and newly drawn schedules.
-fn schedules(envelope: Envelope<'_>, variant: &Model, requests: u64) -> impl Iterator<Item = Model> + Send {
+fn schedules(envelope: Envelope<'_>, variant: &Scenario, requests: u64) -> impl Iterator<Item = Scenario> + Send {
     // A fault's key selects its random stream. Steps of this size keep the keys of all faults apart.
     let key_step = variant.faults.iter().filter_map(|fault| fault.key).max().unwrap_or(0).wrapping_add(1);
     (0..DRAWS).map(move |draw| {

@@ -11,8 +11,9 @@ use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{Scope, Span};
 use rand_chacha::ChaCha8Rng;
+use scenario::Scenario;
 use scenario::draw::{Draws, below};
-use scenario::internal::{FaultEntry, Model};
+use scenario::internal::FaultEntry;
 use scenario::units::Bounds;
 
 /// Runs tried in one restart ...
@@ -26,7 +27,7 @@ const FAULTS_MAX: u64 = 4;
 
 /// Adopts the shortest of many failing runs that resemble the current scenario or the original one. Each further call
 /// tries other seeds. Returns `false` if none is shorter.
-pub fn restart(search: &mut Search<'_>, start: &Model) -> bool {
+pub fn restart(search: &mut Search<'_>, start: &Scenario) -> bool {
     let envelope = search.envelope();
     let variants = [variants(envelope, start), variants(envelope, &search.current)].concat();
     let seeds_end = search.seeds + search.scaled(RUNS);
@@ -52,7 +53,7 @@ pub fn restart(search: &mut Search<'_>, start: &Model) -> bool {
 
 /// The variant at another seed, with a random part of its requests, processes and faults, and the faults at other times.
 /// Most steady knobs are set to their maximum: they enable the shortcuts of a component.
-fn random_candidate(envelope: Envelope<'_>, variant: &Model, seed: u64) -> Model {
+fn random_candidate(envelope: Envelope<'_>, variant: &Scenario, seed: u64) -> Scenario {
     let mut candidate = variant.clone();
     candidate.seed = Some(seed);
     candidate.widen_preemptions(envelope.0.conditions().preemptions);
@@ -96,7 +97,7 @@ fn random_candidate(envelope: Envelope<'_>, variant: &Model, seed: u64) -> Model
 }
 
 /// A node of the same role as the fault's target.
-fn neighbour(variant: &Model, fault: &FaultEntry, rng: &mut ChaCha8Rng) -> NodeId {
+fn neighbour(variant: &Scenario, fault: &FaultEntry, rng: &mut ChaCha8Rng) -> NodeId {
     let target = fault.targets[0];
     let alike = variant.members().map(|(_, nodes)| nodes).find(|nodes| nodes.contains(&target));
     alike.map_or(target, |nodes| nodes[below(rng, nodes.len() as u64) as usize])

@@ -5,7 +5,7 @@
 use super::failure::STALL_FACTOR;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
-use scenario::internal::Model;
+use scenario::Scenario;
 use std::time::Instant;
 
 /// The runs that choose `expect.reached` and label the disk's weaknesses cost about this many original runs.
@@ -30,7 +30,7 @@ impl Schedule {
     pub fn start(
         limit: &RunLimit,
         time: Option<Duration>,
-        scenario: &Model,
+        scenario: &Scenario,
         run: Duration,
         is_stall: bool,
     ) -> Schedule {

@@ -5,7 +5,8 @@ use super::trial::Injection;
 use contract::time::{Duration, nanos};
 use kernel::internal::NextEffect;
 use kernel::{Decision, Scope, Span};
-use scenario::internal::{FaultEntry, Model};
+use scenario::Scenario;
+use scenario::internal::FaultEntry;
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;
@@ -43,7 +44,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario with one occurrence moved out of its fault into a fault of its own.
-fn scripted(base: &Model, decision: &Decision, lasts: Duration, key: u32, before: Option<NextEffect>) -> Model {
+fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32, before: Option<NextEffect>) -> Scenario {
     let mut scenario = base.clone();
     let slot = decision.slot as usize;
     let old = &mut scenario.faults[slot];

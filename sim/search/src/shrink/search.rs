@@ -4,15 +4,16 @@
 //! starts with time intervals, so that steps go together with their faults. Among the results of several starts the
 //! lowest cost wins: one for each event, and four for each occurrence, message, step, request, client and setting.
 
-use super::dimension::{self, AXES, Axis, Shape};
+use super::dimension::{self, DIMENSIONS, Dimension, Shape};
 use super::envelope::Envelope;
 use super::failure::Failure;
 use super::trial::{Failing, Found, Injection, Trials};
 use super::{Progress, disk, knobs, redraw, restart, script, size, step_list};
 use contract::time::Duration;
 use kernel::Decision;
+use scenario::Scenario;
 use scenario::file::parse_fault::meets_messages;
-use scenario::internal::{FaultEntry, Model};
+use scenario::internal::FaultEntry;
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +53,7 @@ const COARSE_PARTS: usize = 4;
 struct Snapshot {
     cost: u64,
     minimal: bool,
-    scenario: Model,
+    scenario: Scenario,
     failing: Failing,
 }
 
@@ -65,7 +66,7 @@ impl Snapshot {
 /// A search in progress, with the smallest failing scenario so far.
 pub struct Search<'a> {
     pub(super) trials: Trials<'a>,
-    pub(super) current: Model,
+    pub(super) current: Scenario,
     pub(super) failing: Failing,
     /// Redrawn schedules already tried on this route.
     pub(super) schedules: usize,
@@ -89,7 +90,7 @@ impl<'a> Search<'a> {
     /// Starts from a scenario and its failing run.
     pub fn new(
         trials: Trials<'a>,
-        current: Model,
+        current: Scenario,
         failing: Failing,
         effort: u32,
         on_progress: &'a mut dyn FnMut(Progress),
@@ -142,7 +143,7 @@ impl<'a> Search<'a> {
     }
 
     /// Resumes from the last result of the trail that passes a test, given that all earlier ones do.
-    fn return_to_last(&mut self, start: &Snapshot, passes: fn(&Failure<'_>, &Model) -> bool) {
+    fn return_to_last(&mut self, start: &Snapshot, passes: fn(&Failure<'_>, &Scenario) -> bool) {
         // A binary search ends just after a result that it has seen pass.
         let kept = self.trail.partition_point(|it| passes(&self.trials.failure, &it.scenario));
         self.trail.truncate(kept);
@@ -268,7 +269,7 @@ impl<'a> Search<'a> {
     }
 
     /// Takes the first steps of a route. Returns `false` if no further schedule fails.
-    fn begin_route(&mut self, route: Route, start: &Model) -> bool {
+    fn begin_route(&mut self, route: Route, start: &Scenario) -> bool {
         if route == Route::OtherSeeds {
             return self.reported_step("elsewhere", events, |search| restart::restart(search, start));
         }
@@ -282,7 +283,7 @@ impl<'a> Search<'a> {
     fn cost(&self) -> u64 {
         let counts = |it: &&Injection| !it.decision.message || self.current.faults[it.slot()].is(meets_messages);
         let injections = self.failing.injections.iter().filter(counts);
-        let count = |dimensions: &[Axis]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
+        let count = |dimensions: &[Dimension]| dimensions.iter().map(|it| (it.count)(&self.current)).sum::<usize>();
         // A workload need not take its number of steps from the requests.
         let work = count(&[dimension::STEPS, dimension::REQUESTS]).max(self.failing.steps.len().saturating_sub(1));
         let items = work + count(&[dimension::NODES, dimension::KNOBS, dimension::TIMING, dimension::CONDITIONS]);
@@ -339,7 +340,7 @@ impl<'a> Search<'a> {
         let mut progressed = true;
         while progressed && !self.trials.is_stopped {
             progressed = false;
-            for dimension in [&dimension::STEPS].into_iter().chain(&AXES).chain(last) {
+            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain(last) {
                 progressed |= self.reduce(dimension);
             }
         }
@@ -347,12 +348,12 @@ impl<'a> Search<'a> {
 
     /// Delta debugging along one dimension: tries to remove all items, then halves, quarters and so on down to single
     /// ones. Returns whether it removed anything.
-    fn reduce(&mut self, dimension: &Axis) -> bool {
+    fn reduce(&mut self, dimension: &Dimension) -> bool {
         self.reduce_in_chunks(dimension, 1)
     }
 
     /// The same, but only down to chunks of this size.
-    fn reduce_in_chunks(&mut self, dimension: &Axis, least: usize) -> bool {
+    fn reduce_in_chunks(&mut self, dimension: &Dimension, least: usize) -> bool {
         let before = (dimension.count)(&self.current);
         let mut progressed = false;
         let mut chunk = before;
@@ -373,7 +374,7 @@ impl<'a> Search<'a> {
     }
 
     /// The first chunk of items at or after `from` that can be removed while the failure remains.
-    fn attempt(&mut self, dimension: &Axis, from: usize, chunk: usize) -> Option<Found> {
+    fn attempt(&mut self, dimension: &Dimension, from: usize, chunk: usize) -> Option<Found> {
         let current = &self.current;
         let count = (dimension.count)(current);
         let starts = match dimension.shape {
@@ -411,7 +412,7 @@ impl<'a> Search<'a> {
     pub(super) fn adopt_first(
         &mut self,
         events_max: u64,
-        candidates: impl IntoIterator<Item = Model, IntoIter: Send>,
+        candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
     ) -> bool {
         let Some(found) = self.trials.first_within(events_max, candidates) else { return false };
         self.adopt(found);

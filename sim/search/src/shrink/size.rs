@@ -2,9 +2,8 @@
 
 use kernel::World;
 use scenario::file::parse_fault::meets_messages;
-use scenario::internal::{Model, RunSetup};
-use scenario::verdict::Verdict;
 use scenario::verdict::seconds;
+use scenario::{Drawn, Scenario, Verdict};
 use serde::Serialize;
 
 /// How many events one fault, operation, node, knob or departure of timing is worth.
@@ -41,7 +40,7 @@ pub(super) fn cost(parts: u64, events: u64) -> u64 {
 
 impl Size {
     /// The size of a finished run.
-    pub(crate) fn of_run(scenario: &Model, drawn: &RunSetup, world: &World, verdict: &Verdict) -> Size {
+    pub fn of(scenario: &Scenario, drawn: &Drawn, world: &World, verdict: &Verdict) -> Size {
         let decisions = world.decisions();
         let is_single = |slot: u32| scenario.faults[slot as usize].is(meets_messages);
         let off_default = scenario.groups.iter().zip(&drawn.knobs).map(|(group, knobs)| {
@@ -49,7 +48,7 @@ impl Size {
         });
         let coverage = &verdict.coverage;
         Size {
-            faults: drawn.slots.iter().filter(|spec| spec.limit > 0).count() as u64,
+            faults: drawn.settings.faults.iter().filter(|spec| spec.limit > 0).count() as u64,
             occurrences: decisions.iter().filter(|decision| !decision.message).count() as u64,
             messages: decisions.iter().filter(|it| it.message && is_single(it.slot)).count() as u64,
             requests: scenario.limits.requests.max((super::dimension::STEPS.count)(scenario) as u64),

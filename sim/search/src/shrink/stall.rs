@@ -5,9 +5,8 @@
 
 use contract::plan::RoleKind;
 use contract::{NodeId, ProcessId};
-use scenario::internal::{FinishedRun, Model};
-use scenario::panics::{self, without_numbers};
 use scenario::stalls;
+use scenario::{Finished, Scenario, panics, panics::without_numbers};
 use std::collections::BTreeSet;
 
 /// The waits of a run that did not converge.
@@ -30,7 +29,7 @@ enum Wait {
 
 impl Stall {
     /// The waits at the end of a run in which `core` was healed.
-    pub fn of(scenario: &Model, finished: &FinishedRun, core: &BTreeSet<NodeId>) -> Stall {
+    pub fn of(scenario: &Scenario, finished: &Finished, core: &BTreeSet<NodeId>) -> Stall {
         let plan = finished.world.plan();
         let node = |process: ProcessId| plan.processes[process.0 as usize].node;
         let role = |process: ProcessId| without_numbers(&plan.processes[process.0 as usize].name);

@@ -1,7 +1,7 @@
 //! Compares the steps of a run.
 
 use kernel::Step;
-use scenario::internal::Model;
+use scenario::Scenario;
 
 /// A run with more steps is first shortened by `limits.requests`, because each candidate holds a copy of the list.
 pub const LISTED_MAX: usize = 2_000;
@@ -31,7 +31,7 @@ pub fn time(step: &Step) -> u64 {
     step.at.map_or(0, |at| at.0)
 }
 
-pub(super) fn with_steps(base: &Model, steps: &[Step]) -> Model {
+pub(super) fn with_steps(base: &Scenario, steps: &[Step]) -> Scenario {
     let mut scenario = base.clone();
     scenario.set_steps(Some(steps));
     scenario

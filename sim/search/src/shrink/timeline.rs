@@ -5,7 +5,7 @@
 use super::search::Search;
 use super::step_list::{LISTED_MAX, time, with_steps};
 use super::trial::Failing;
-use scenario::internal::Model;
+use scenario::Scenario;
 
 #[derive(Clone, Copy)]
 struct Moment {
@@ -97,7 +97,7 @@ fn moments(search: &Search<'_>) -> Vec<Moment> {
     moments_of(&search.current, &search.failing)
 }
 
-fn moments_of(scenario: &Model, failing: &Failing) -> Vec<Moment> {
+fn moments_of(scenario: &Scenario, failing: &Failing) -> Vec<Moment> {
     let mut moments = Vec::new();
     for (index, step) in scenario.steps().unwrap_or_default().iter().enumerate() {
         moments.push(Moment { at: time(step), item: Item::Step { index } });
@@ -114,7 +114,7 @@ fn moments_of(scenario: &Model, failing: &Failing) -> Vec<Moment> {
     moments
 }
 
-fn without(base: &Model, gone: &[Moment]) -> Model {
+fn without(base: &Scenario, gone: &[Moment]) -> Scenario {
     let mut scenario = base.clone();
     let mut steps: Vec<_> = base.steps().unwrap_or_default().into_iter().map(Some).collect();
     for moment in gone {

@@ -8,8 +8,7 @@ use contract::Time;
 use contract::time::Duration;
 use kernel::internal::NextEffect;
 use kernel::{Decision, Step};
-use scenario::internal::Model;
-use scenario::parallel;
+use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -75,7 +74,7 @@ impl Injection {
 pub struct Found {
     /// Its place in the list.
     pub index: usize,
-    pub scenario: Model,
+    pub scenario: Scenario,
     /// Its run.
     pub failing: Failing,
 }
@@ -126,7 +125,7 @@ impl<'a> Trials<'a> {
     }
 
     /// The first candidate, in the order of the list, that fails the same way.
-    pub fn first(&mut self, candidates: impl IntoIterator<Item = Model, IntoIter: Send>) -> Option<Found> {
+    pub fn first(&mut self, candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>) -> Option<Found> {
         self.first_within(u64::MAX, candidates)
     }
 
@@ -134,11 +133,11 @@ impl<'a> Trials<'a> {
     pub fn first_within(
         &mut self,
         events_max: u64,
-        candidates: impl IntoIterator<Item = Model, IntoIter: Send>,
+        candidates: impl IntoIterator<Item = Scenario, IntoIter: Send>,
     ) -> Option<Found> {
         // The limits are part of the hash, because a run that was cut short may fail if it goes on.
         let patience = self.failure.patience;
-        let text = |candidate: &Model| format!("{events_max} {patience:?}\n{}", candidate.text());
+        let text = |candidate: &Scenario| format!("{events_max} {patience:?}\n{}", candidate.text());
         // Functions with one seed need the same addresses, so their runs would only wait for each other.
         let jobs = if self.failure.has_functions { 1 } else { self.jobs };
         self.search(jobs, events_max, &mut candidates.into_iter(), &|candidate| {
@@ -150,7 +149,7 @@ impl<'a> Trials<'a> {
     pub fn first_of_new(
         &mut self,
         events_max: u64,
-        mut candidates: impl Iterator<Item = Model> + Send,
+        mut candidates: impl Iterator<Item = Scenario> + Send,
     ) -> Option<Found> {
         self.search(self.jobs, events_max, &mut candidates, &|_| None)
     }
@@ -159,8 +158,8 @@ impl<'a> Trials<'a> {
         &mut self,
         jobs: usize,
         events_max: u64,
-        candidates: &mut (dyn Iterator<Item = Model> + Send),
-        hash: &(dyn Fn(&Model) -> Option<u64> + Sync),
+        candidates: &mut (dyn Iterator<Item = Scenario> + Send),
+        hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
     ) -> Option<Found> {
         let mut attempts = Vec::new();
         parallel::in_order(
@@ -198,7 +197,7 @@ impl<'a> Trials<'a> {
         None
     }
 
-    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Model, events_max: u64) -> Attempt {
+    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Attempt {
         if self.is_stopped || self.limit.is_due() || self.stop.load(Ordering::Relaxed) {
             return Attempt::Stopped;
         }

@@ -13,11 +13,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "the sources belong to whoever starts the sweep")]
 
-pub use crate::compat::{choose, choose_and_tell};
-
 use super::ran::{Part, Records};
 use super::reach::{self, Reach};
-use scenario::internal::Model;
+use scenario::Scenario;
 use scenario::units::counted;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -70,11 +68,9 @@ struct Learned {
 /// # Errors
 /// When `ran.txt` or `reach.txt` cannot be read, or neither knows any of the scenarios.
 /// For each changed source file, `tell` gets a line that says how its scenarios were picked.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn apportion(
-    scenarios: &mut Vec<Model>,
+    scenarios: &mut Vec<Scenario>,
     changed: &[PathBuf],
     tell: &mut dyn FnMut(String),
 ) -> Result<Vec<Portion>, String> {
@@ -121,7 +117,7 @@ pub fn apportion(
 }
 
 /// Says how the scenarios for a source file are picked.
-fn method(parts: &[Part], scenarios: &[Model], learned: &Learned) -> String {
+fn method(parts: &[Part], scenarios: &[Scenario], learned: &Learned) -> String {
     if parts.iter().all(|part| *part == Part::Unknown) {
         return "not in ran.txt, so its scenarios are guessed from its marks".to_owned();
     }
@@ -159,7 +155,7 @@ pub(super) fn aim(aims: &[String], seed: u64) -> Option<&str> {
 }
 
 impl Learned {
-    fn read(scenarios: &[Model]) -> Result<Learned, String> {
+    fn read(scenarios: &[Scenario]) -> Result<Learned, String> {
         let paths = || scenarios.iter().map(|it| &*it.path);
         let reaches = reach::usual_of(paths())?;
         let records = Records::read(paths())?;
@@ -189,7 +185,7 @@ impl Change<'_> {
     }
 
     /// The relevance of each scenario to this change, from 0 to 1, so that each changed file counts the same.
-    fn weights(&self, scenarios: &[Model], learned: &Learned, parts: &[Part]) -> Vec<f64> {
+    fn weights(&self, scenarios: &[Scenario], learned: &Learned, parts: &[Part]) -> Vec<f64> {
         let mut guesses = self.guesses(scenarios, &learned.reaches);
         if self.is_source && guesses.iter().all(|guess| *guess == 0.0) {
             // Code that states no mark, such as a library, may matter to every scenario.
@@ -215,9 +211,9 @@ impl Change<'_> {
     }
 
     /// The relevance of each scenario, judged by the marks that it reaches.
-    fn guesses(&self, scenarios: &[Model], reaches: &[Reach]) -> Vec<f64> {
+    fn guesses(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
         let is_changed =
-            |it: &Model| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
+            |it: &Scenario| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
         if scenarios.iter().any(is_changed) {
             return scenarios.iter().map(|it| f64::from(is_changed(it))).collect();
         }

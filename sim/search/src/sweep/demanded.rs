@@ -2,13 +2,13 @@
 
 use super::Options;
 use contract::mark::Name;
-use scenario::internal::Model;
+use scenario::Scenario;
 use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The marks that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its marks,
 /// so it demands them only of a regression, whose own seed must reach them.
-pub(super) fn of(scenario: &Model, options: &Options) -> Vec<String> {
+pub(super) fn of(scenario: &Scenario, options: &Options) -> Vec<String> {
     if options.changed.is_none() || options.runs_once(scenario) { scenario.expect.reached.clone() } else { Vec::new() }
 }
 
@@ -34,7 +34,7 @@ pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name,
 }
 
 /// The marks that faults wait for.
-pub(super) fn triggers(scenario: &Model) -> BTreeSet<String> {
+pub(super) fn triggers(scenario: &Scenario) -> BTreeSet<String> {
     let enabled = scenario.faults.iter().filter(|fault| !fault.is_disabled());
     enabled.filter_map(|fault| fault.trigger().map(str::to_owned)).collect()
 }

@@ -51,7 +51,7 @@ impl<'t> Digest<'t> {
         if matches!(exit, Exit::Passed | Exit::Vacuous) {
             return None;
         }
-        let runs = self.0.groups.keys().map(|signature| self.0.first_failure(signature));
+        let runs = self.0.groups.values().map(|group| &group.first);
         match Digest::foremost(runs.map(|run| (run.blame.unwrap_or(Blame::Program), run.exit))) {
             Some(failure) if !self.0.is_negative() => Some(failure),
             // A negative scenario also fails if no run does, or if the wrong oracle objects.
@@ -70,7 +70,7 @@ impl<'t> Digest<'t> {
     /// How the runs ended, as in `12 runs, 9 passed, 2 excused, 1 failed`.
     pub fn runs(self) -> String {
         let tally = self.0;
-        let is_stopped = |signature: &str| tally.first_failure(signature).blame.is_some_and(|it| it != Blame::Program);
+        let is_stopped = |signature: &str| tally.groups[signature].first.blame.is_some_and(|it| it != Blame::Program);
         let stopped = tally.groups.iter().filter(|(signature, _)| is_stopped(signature)).map(|(_, it)| it.count).sum();
         let mut parts = vec![counted(tally.counts.runs, "run")];
         for (count, word) in [
@@ -127,21 +127,21 @@ impl<'t> Digest<'t> {
         let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
         let sample = group.count.min(DISK_SAMPLE);
         let needs = needs.map(|(label, runs)| format!("needed by {runs} of the first {sample} runs: {label}"));
-        group.lines().chain(needs).chain(self.0.first_failure(signature).blame.map(Blame::line)).collect()
+        group.lines().chain(needs).chain(group.first.blame.map(Blame::line)).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use scenario::verdict::Verdict;
+    use scenario::Verdict;
 
     #[test]
     fn no_warning_hides_another_and_a_mostly_inconclusive_pass_says_why() {
         let mut tally = Tally::default();
-        tally.add(&Verdict { warnings: ["a 1", "a 2", "b"].map(String::from).into(), ..Verdict::default() });
+        tally.count(&Verdict { warnings: ["a 1", "a 2", "b"].map(String::from).into(), ..Verdict::default() });
         for seed in [1, 2] {
-            tally.add(&Verdict { seed, exit: Exit::Vacuous, facts: vec!["missed".to_owned()], ..Verdict::default() });
+            tally.count(&Verdict { seed, exit: Exit::Vacuous, facts: vec!["missed".to_owned()], ..Verdict::default() });
         }
         let expected = [
             "1 of 3 runs passed with a warning, the first with seed 0: a 1",

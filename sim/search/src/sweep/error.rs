@@ -43,7 +43,7 @@ pub(crate) enum Error {
     Queue(String),
 }
 
-/// The public functions return their errors as text.
+/// The command line only prints these errors.
 impl From<Error> for String {
     fn from(error: Error) -> String {
         error.to_string()
@@ -51,8 +51,6 @@ impl From<Error> for String {
 }
 
 /// Why a sweep has no result, by what the user must do next.
-///
-/// Internal.
 #[derive(Debug, thiserror::Error)]
 #[doc(hidden)]
 #[non_exhaustive]

@@ -2,7 +2,7 @@
 
 use super::Options;
 use super::amounts::rest;
-use super::recipe::{RUNS_A_SEED, SeedRunner};
+use super::recipe::{RUNS_A_SEED, Recipe};
 use super::tally::Tally;
 use scenario::parallel;
 use std::sync::atomic::Ordering::Relaxed;
@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 const RUNS_MIN: u64 = 1_000;
 
 /// Looks for growth in the scenarios whose sweep was long enough and had no failure, or is to be learned.
-pub(super) fn look_for_growth(recipes: &[SeedRunner<'_>], tallies: &mut [Tally], options: &Options) {
+pub(super) fn look_for_growth(recipes: &[Recipe<'_>], tallies: &mut [Tally], options: &Options) {
     // A sweep that asks for no second runs gets no extra ones, and one with a strategy has not read `reach.txt`.
     let allows_extra_runs = options.recheck != 0 && options.strategy.is_none();
     let mut due = Vec::new();
@@ -20,7 +20,7 @@ pub(super) fn look_for_growth(recipes: &[SeedRunner<'_>], tallies: &mut [Tally],
             due.push((recipe, tally));
         }
     }
-    let look = |(recipe, tally): (&SeedRunner<'_>, &mut Tally)| {
+    let look = |(recipe, tally): (&Recipe<'_>, &mut Tally)| {
         if options.interrupted.load(Relaxed) {
             tally.cut_short = true;
             return;

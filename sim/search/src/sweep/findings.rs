@@ -3,20 +3,17 @@
 
 #![allow(clippy::disallowed_methods, reason = "the folders belong to whoever starts the sweep")]
 
-pub use crate::compat::{Finding, all};
-
 use crate::run_limit::RunLimit;
 use crate::shrink::{self, Options};
 use crate::sweep::tally::Tally;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::{Report, Story, Tracee, locate, page, story};
-use scenario::Registry;
-use scenario::internal::{Blame, Model, RunResult, RunSetup};
+use scenario::internal::Blame;
 use scenario::run::Keep;
 use scenario::token::Token;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
+use scenario::{Drawn, Registry, Scenario, Verdict};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -35,44 +32,35 @@ pub(super) const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
-///
-/// Internal.
 #[doc(hidden)]
-pub struct FirstFailure<'a> {
+pub struct Finding<'a> {
     /// Its scenario.
-    pub scenario: &'a Model,
+    pub scenario: &'a Scenario,
     /// The verdict of its run.
-    pub verdict: RunResult,
+    pub verdict: &'a Verdict,
     pub(crate) signature: &'a str,
 }
 
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
 /// that they hide no real one.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn first_failures<'a>(scenarios: &'a [Model], tallies: &'a [Tally]) -> Vec<FirstFailure<'a>> {
-    let failure = |(at, signature): (usize, &'a str)| FirstFailure {
-        scenario: &scenarios[at],
-        verdict: tallies[at].first_failure(signature),
-        signature,
-    };
-    firsts(scenarios, tallies).into_iter().map(failure).collect()
-}
-
-/// Each signature in that order, with the index of its scenario.
-pub(crate) fn firsts<'a>(scenarios: &[Model], tallies: &'a [Tally]) -> Vec<(usize, &'a str)> {
+pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
     let mut order: Vec<usize> = (0..scenarios.len().min(tallies.len())).collect();
     order.sort_by_key(|at| scenarios[*at].is_negative());
     let all = order.into_iter().flat_map(|at| tallies[at].failures().into_iter().map(move |(name, _)| (at, name)));
     let mut seen = BTreeSet::new();
-    all.filter(|(_, signature)| seen.insert(*signature)).collect()
+    let finding = |(at, signature): (usize, &'a str)| Finding {
+        scenario: &scenarios[at],
+        verdict: &tallies[at].groups[signature].first,
+        signature,
+    };
+    all.filter(|(_, signature)| seen.insert(*signature)).map(finding).collect()
 }
 
-impl FirstFailure<'_> {
+impl Finding<'_> {
     /// The scenario of the run, with the changes of its strategy and its forks.
-    fn planned(&self, registry: &Registry) -> Result<Model, PlanError> {
-        let Verdict { seed, strategy, aim, forks, .. } = &*self.verdict;
+    fn planned(&self, registry: &Registry) -> Result<Scenario, PlanError> {
+        let Verdict { seed, strategy, aim, forks, .. } = self.verdict;
         self.scenario.explored_again(registry, *seed, *strategy, aim.as_deref(), forks)
     }
 
@@ -114,7 +102,7 @@ impl FirstFailure<'_> {
         let planned = self.planned(registry).map_err(|error| error.to_string())?;
         let limit = RunLimit::new(run_limit);
         let shrunk =
-            shrink::reduce_within(&limit, &false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
+            shrink::shrink_within(&limit, &false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
         shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
 
@@ -177,7 +165,7 @@ impl FirstFailure<'_> {
     }
 
     fn facts(&self, not_shrunk: Option<&String>, report: Option<&(Report, Story)>) -> Vec<String> {
-        let Verdict { seed, facts, .. } = &*self.verdict;
+        let Verdict { seed, facts, .. } = self.verdict;
         let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
         lines.extend(facts.iter().cloned());
         lines.extend(self.verdict.blame.map(Blame::line));
@@ -195,14 +183,14 @@ impl FirstFailure<'_> {
     }
 
     /// The shrunk run, whose scenario will be in the folder `path`. If there is none, the original run.
-    fn shown_run(&self, path: &Path, minimal: Option<&String>, registry: &Registry) -> Option<(Model, RunSetup)> {
+    fn shown_run(&self, path: &Path, minimal: Option<&String>, registry: &Registry) -> Option<(Scenario, Drawn)> {
         if !self.repeats() {
             return None;
         }
         let (scenario, seed) = match minimal {
             Some(text) => {
                 // The folder does not exist yet, so the paths in the text are resolved as they were while shrinking.
-                let mut shrunk = Model::parse(&self.scenario.path, text, registry).ok()?;
+                let mut shrunk = Scenario::parse(&self.scenario.path, text, registry).ok()?;
                 shrunk.path = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
                 let seed = shrunk.seed.unwrap_or(self.verdict.seed);
                 (shrunk, seed)
@@ -230,7 +218,7 @@ impl FirstFailure<'_> {
                     return Ok(Some(path));
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                    let there = Model::load(&path.to_string_lossy(), registry);
+                    let there = Scenario::load(&path.to_string_lossy(), registry);
                     if there.is_ok_and(|there| there.expect.signature.as_deref() == Some(self.signature)) {
                         return Ok(None);
                     }
@@ -247,16 +235,16 @@ impl FirstFailure<'_> {
 }
 
 fn explain(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
-    drawn: &RunSetup,
+    drawn: &Drawn,
     tracee: impl FnOnce() -> Option<Tracee>,
 ) -> (Report, Story) {
-    let mut report = Report::of_run(scenario, registry, drawn, |_| {});
+    let mut report = Report::new(scenario, registry, drawn, |_| {});
     if guesses() {
         report = report.with_deciding_event(scenario, registry, drawn).with_spots(tracee().as_ref());
     }
-    let story = Story::of_run(&report, scenario, registry, drawn);
+    let story = Story::new(&report, scenario, registry, drawn);
     report.diagnose_disk(scenario, registry);
     (report, story)
 }

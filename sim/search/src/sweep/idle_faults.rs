@@ -2,8 +2,8 @@
 
 use contract::mark::Name;
 use kernel::{FaultCount, FaultKind};
-use scenario::internal::{Model, RunResult};
 use scenario::units::counted;
+use scenario::{Scenario, Verdict};
 use std::collections::BTreeMap;
 
 /// Each seed leaves out some faults, so fewer runs say too little.
@@ -24,7 +24,7 @@ struct Entry {
 }
 
 impl IdleFaults {
-    pub fn new(scenario: &Model) -> IdleFaults {
+    pub fn new(scenario: &Scenario) -> IdleFaults {
         let faults = &scenario.faults;
         // A fault with `at` that misses makes its run inconclusive instead.
         let random = faults.iter().enumerate().filter(|(_, fault)| !fault.is_disabled() && !fault.scripted);
@@ -36,7 +36,7 @@ impl IdleFaults {
         IdleFaults(entries.collect())
     }
 
-    pub fn add(&mut self, run: &RunResult) {
+    pub fn add(&mut self, run: &Verdict) {
         self.0.retain(|entry| run.idle_faults.contains(&entry.slot));
     }
 

@@ -6,15 +6,16 @@
 //! must go the same way. Usually one run has read them all.
 
 use super::error::Error;
-use super::recipe::SeedRunner;
-use scenario::internal::{HostInput, RunResult};
+use super::recipe::Recipe;
+use scenario::Verdict;
+use scenario::internal::HostInput;
 use std::collections::BTreeSet;
 
 /// The most inputs that are remembered, to bound memory. Further ones are listed by every run that has them.
 const KNOWN_MAX: usize = 1 << 18;
 
 /// Runs a seed, and lists all of its inputs in the result.
-pub(super) fn run_and_record(runner: &SeedRunner<'_>, seed: u64) -> Result<RunResult, Error> {
+pub(super) fn run_and_record(runner: &Recipe<'_>, seed: u64) -> Result<Verdict, Error> {
     let (result, inputs) = HostInput::record(|| runner.run_seed(seed));
     let mut result = result?;
     result.inputs = inputs;
@@ -27,13 +28,13 @@ pub(super) struct Known(BTreeSet<HostInput>);
 
 impl Known {
     /// Drops the inputs that an earlier result has listed. Python alone has hundreds.
-    pub(super) fn keep_new(&mut self, result: &mut RunResult) {
+    pub(super) fn keep_new(&mut self, result: &mut Verdict) {
         result.inputs.retain(|input| !self.0.contains(input));
         self.remember(result);
     }
 
     /// Fails if an input of a stored run has changed.
-    pub(super) fn check(&mut self, stored: &RunResult) -> Result<(), Error> {
+    pub(super) fn check(&mut self, stored: &Verdict) -> Result<(), Error> {
         if let Some(input) = stored.inputs.iter().find(|input| !self.0.contains(input) && input.has_changed()) {
             return Err(Error::ChangedInput {
                 path: stored.scenario.clone(),
@@ -45,7 +46,7 @@ impl Known {
         Ok(())
     }
 
-    fn remember(&mut self, result: &RunResult) {
+    fn remember(&mut self, result: &Verdict) {
         self.0.extend(result.inputs.iter().take(KNOWN_MAX - self.0.len()).cloned());
     }
 }
@@ -56,7 +57,7 @@ pub(super) struct Unchanged(BTreeSet<Vec<u8>>);
 
 impl Unchanged {
     /// Repeats a stored run unless all of its files have been checked. Fails if it goes differently now.
-    pub(super) fn check(&mut self, runner: &SeedRunner<'_>, stored: &RunResult) -> Result<(), Error> {
+    pub(super) fn check(&mut self, runner: &Recipe<'_>, stored: &Verdict) -> Result<(), Error> {
         // A run that is not reproducible fails the sweep anyway.
         if !stored.is_reproducible() || stored.host_files().all(|digest| self.0.contains(digest)) {
             return Ok(());

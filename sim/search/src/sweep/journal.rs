@@ -10,13 +10,11 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
-pub use crate::compat::header;
-
 use super::Options;
 use super::error::Error;
 use contract::time::nanos;
-use scenario::internal::{Model, RunResult};
 use scenario::verdict::hex;
+use scenario::{Scenario, Verdict};
 use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
@@ -35,10 +33,8 @@ pub const FAILURES: &str = "failures";
 
 /// The options that decide which runs a sweep does and in which order. All other options may change when it is resumed.
 /// Reading the whole program takes a while, so its hash is left out unless the header `is_kept`.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn header_of(scenarios: &[Model], options: &Options, is_kept: bool) -> Value {
+pub fn header(scenarios: &[Scenario], options: &Options, is_kept: bool) -> Value {
     let named: Vec<Value> = scenarios
         .iter()
         .map(|it| json!({ "path": it.path, "hash": hex(it.sweep_hash()), "negative": it.is_negative() }))
@@ -80,7 +76,7 @@ pub struct Past {
 
 impl Past {
     /// Reads the next result, which must be of this seed; `None` after the last. Cuts off a torn last line.
-    pub(crate) fn read(&mut self, scenario: &Model, seed: u64) -> Result<Option<RunResult>, Error> {
+    pub(crate) fn read(&mut self, scenario: &Scenario, seed: u64) -> Result<Option<Verdict>, Error> {
         self.buffer.clear();
         let unreadable = |error| Error::ReadResults { path: self.path.clone(), error };
         self.lines.read_until(b'\n', &mut self.buffer).map_err(unreadable)?;
@@ -91,7 +87,7 @@ impl Past {
         self.number += 1;
         self.length += self.buffer.len() as u64;
         let damaged = |why| Error::DamagedResults { path: self.path.clone(), line: self.number, why };
-        RunResult::read(&self.buffer, scenario, seed).map(Some).map_err(damaged)
+        Verdict::read(&self.buffer, scenario, seed).map(Some).map_err(damaged)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Workers take numbered chunks of seeds. Their results are processed in the order of the numbers, so that everything
 //! after that (results, groups, when to stop) sees one fixed sequence.
 //!
-//! Start reading at [`run_all`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
+//! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
 //! up the verdicts of a scenario. [`journal`] keeps them for resuming. `amounts` looks for too little work and too
 //! much state. Afterwards, [`findings`] shrinks and explains the
 //! failures, and [`reports`] and [`night`] write the summaries.
@@ -45,15 +45,12 @@ pub use options::Options;
 pub use pressure::Pressure;
 pub use schedule::{CHUNK, Shard};
 
-pub use crate::compat::{Watcher, sweep};
-
 use crate::watchdog::Watchdog;
 use contract::time::Duration;
 use error::Error;
 use journal::Past;
-use recipe::SeedRunner;
-use scenario::internal::{Model, RunResult};
-use scenario::{Registry, parallel};
+use recipe::Recipe;
+use scenario::{Registry, Scenario, Verdict, parallel};
 use schedule::Schedule;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -61,12 +58,10 @@ use std::time::Instant;
 use tally::Tally;
 
 /// Receives the result of each run, in seed order.
-///
-/// Internal.
 #[doc(hidden)]
-pub trait Listener {
+pub trait Watcher {
     /// Called for each finished run, with the index of its scenario.
-    fn finished(&mut self, index: usize, scenario: &Model, verdict: &RunResult) -> std::io::Result<()>;
+    fn finished(&mut self, index: usize, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
     /// Called after each chunk: with the number of runs done, planned (if known) and failed.
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64);
     /// Called when the queue fails, and when it works again.
@@ -75,7 +70,7 @@ pub trait Listener {
 
 /// The state that the workers of a sweep share. Each list has one entry per scenario.
 struct Sweep<'a> {
-    recipes: Vec<SeedRunner<'a>>,
+    recipes: Vec<Recipe<'a>>,
     schedule: Schedule,
     interrupted: &'a AtomicBool,
     /// Scenarios that need no more runs.
@@ -95,7 +90,7 @@ struct Chunk {
 /// The results of a chunk.
 struct ChunkResult {
     index: usize,
-    verdicts: Result<Vec<RunResult>, Error>,
+    verdicts: Result<Vec<Verdict>, Error>,
     wall: Duration,
 }
 
@@ -141,18 +136,16 @@ impl Sweep<'_> {
 /// results cannot be written, or if `past` belongs to another sweep.
 ///
 /// If a handler never returns and runs have a time limit, this prints the seed and exits the process with code 3.
-///
-/// Internal.
 #[doc(hidden)]
-pub fn run_all(
-    scenarios: &[Model],
+pub fn sweep(
+    scenarios: &[Scenario],
     registry: &Registry,
     options: &Options,
     past: Option<Past>,
-    watcher: &mut dyn Listener,
+    watcher: &mut dyn Watcher,
 ) -> Result<Vec<Tally>, Stopped> {
     let watchdog = Watchdog::start(options.run_limit);
-    let recipe = |scenario: &Model| SeedRunner::watched(scenario.clone(), registry, options, watchdog.clone());
+    let recipe = |scenario: &Scenario| Recipe::watched(scenario.clone(), registry, options, watchdog.clone());
     let sweep = Sweep {
         recipes: scenarios.iter().map(recipe).collect::<Result<_, _>>().map_err(Stopped::Failed)?,
         schedule: Schedule::new(scenarios, options),
@@ -235,7 +228,7 @@ impl Totals<'_> {
     }
 
     /// Adds the runs of the next chunk, as far as they are needed.
-    fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Listener) -> Result<(), Error> {
+    fn add_chunk(&mut self, result: ChunkResult, watcher: &mut dyn Watcher) -> Result<(), Error> {
         let ChunkResult { index, verdicts, wall } = result;
         let verdicts = verdicts?;
         self.tallies[index].wall += wall;
@@ -256,7 +249,7 @@ impl Totals<'_> {
         Ok(())
     }
 
-    fn add(&mut self, index: usize, verdict: &RunResult) {
+    fn add(&mut self, index: usize, verdict: &Verdict) {
         let tally = &mut self.tallies[index];
         tally.count(verdict);
         if tally.is_over() {

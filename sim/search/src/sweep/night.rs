@@ -1,8 +1,6 @@
 //! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
-pub use crate::compat::write;
-
 use super::digest::{Detail, Digest};
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
@@ -19,8 +17,6 @@ const NIGHTS_MAX: usize = 365;
 const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the three files. `summary` is the sweep as `--json` prints it.
-///
-/// Internal.
 #[doc(hidden)]
 pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept: Value) -> Result<(), String> {
     summary["kept"] = kept;

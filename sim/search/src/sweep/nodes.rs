@@ -8,8 +8,7 @@
 
 use contract::NodeId;
 use kernel::World;
-use scenario::Registry;
-use scenario::internal::{Model, RunSetup};
+use scenario::{Drawn, Registry, Scenario};
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::path::{Component, Path};
@@ -23,7 +22,7 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 const BLOCK_BYTES: usize = 4096;
 
 /// Repeats a run, and writes what its nodes have at its end.
-pub(super) fn write(folder: &Path, scenario: &Model, registry: &Registry, drawn: &RunSetup) -> io::Result<()> {
+pub(super) fn write(folder: &Path, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result<()> {
     let (ended, logs) = scenario.run_with_logs(registry, drawn);
     let mut names = String::new();
     for ((id, node), mut log) in (0..).map(NodeId).zip(&drawn.plan.nodes).zip(logs) {

@@ -1,10 +1,9 @@
 //! Groups what the runs of a scenario report without failing: warnings, excuses and the error exits of servers.
 
-use scenario::Exit;
-use scenario::internal::RunResult;
 use scenario::panics::without_numbers;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
+use scenario::{Exit, Verdict};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +46,7 @@ impl Notices {
         Notices { stored, ..Notices::default() }
     }
 
-    pub fn add(&mut self, run: &RunResult) {
+    pub fn add(&mut self, run: &Verdict) {
         if let Some(stored) = self.stored.take_if(|stored| stored.seed == run.seed) {
             self.correction = stored.notice(run);
         }

@@ -6,7 +6,7 @@
 //! new traits at once, the estimate is too high, never too low. (I. J. Good, Biometrika 40, 1953; for fuzzers M.
 //! Boehme, "STADS", ACM TOSEM 27, 2018.)
 
-use scenario::verdict::Verdict;
+use scenario::Verdict;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -6,8 +6,7 @@ use super::{CHUNK, Shard};
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use scenario::file::Strategy;
-use scenario::internal::Model;
-use scenario::{parallel, units};
+use scenario::{Scenario, parallel, units};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -104,12 +103,12 @@ impl Options {
     }
 
     /// Whether a scenario is an old failure in a sweep for a change, and so runs only its own seed.
-    pub(super) fn runs_once(&self, scenario: &Model) -> bool {
+    pub(super) fn runs_once(&self, scenario: &Scenario) -> bool {
         self.portions.iter().any(|portion| portion.scenario == scenario.path && portion.time == 0.0)
     }
 
     /// Whether a scenario is swept as a regression test: it has a signature, or stores a run and gets only that seed.
-    pub(super) fn is_regression(&self, scenario: &Model) -> bool {
+    pub(super) fn is_regression(&self, scenario: &Scenario) -> bool {
         let seeds = self.seeds.as_ref().or(scenario.seeds.as_ref());
         let is_endless = self.time.is_some() || self.events.is_some() || self.until_quiet.is_some();
         let only_seed = seeds.filter(|it| !is_endless && it.end.saturating_sub(it.start) == 1).map(|it| it.start);
@@ -122,11 +121,11 @@ impl Options {
     }
 
     /// Seeds that a worker takes at once.
-    pub(super) fn chunk(&self, scenarios: &[Model]) -> u64 {
+    pub(super) fn chunk(&self, scenarios: &[Scenario]) -> u64 {
         match (&self.queue, &self.changed) {
             (Some(_), _) => self.range,
             // One such run may take seconds.
-            (None, _) if scenarios.iter().any(Model::has_executables) => 1,
+            (None, _) if scenarios.iter().any(Scenario::has_executables) => 1,
             (None, Some(_)) => SHORT_TURN,
             (None, None) => CHUNK,
         }

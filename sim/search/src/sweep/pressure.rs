@@ -2,10 +2,9 @@
 
 use contract::history::INVOKE;
 use scenario::file::procedure::Procedure;
-use scenario::internal::Model;
 use scenario::run::UNDER_FAULTS;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
+use scenario::{Scenario, Verdict};
 
 /// Fewer runs say too little for a warning.
 const RUNS_LEAST: u64 = 16;
@@ -45,7 +44,7 @@ pub(super) enum Obstacle {
 }
 
 impl Obstacle {
-    pub fn of(scenario: &Model) -> Obstacle {
+    pub fn of(scenario: &Scenario) -> Obstacle {
         let faults: Vec<_> = scenario.faults.iter().filter(|fault| !fault.is_disabled()).collect();
         let limited = faults.iter().filter(|fault| fault.limit.is_some()).count();
         let timed = faults.iter().filter(|fault| fault.every.is_some() && fault.options.operations.is_none()).count();

@@ -1,7 +1,5 @@
 //! How the seeds of one scenario are run, on this machine or on another.
 
-pub use crate::compat::Recipe;
-
 use super::changed;
 use super::error::Error;
 use crate::sweep::Options;
@@ -9,16 +7,16 @@ use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
 use contract::time::{Duration, Time};
 use explain::determinism;
-use scenario::Registry;
 use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Fork, Strategy};
-use scenario::internal::{Blame, FinishedRun, Model, RunResult};
+use scenario::internal::Blame;
 use scenario::program;
 use scenario::run::{self, Keep};
 use scenario::token::Token;
 use scenario::verdict::{Explored, TOO_LONG};
+use scenario::{Finished, Registry, Scenario, Verdict};
 use std::borrow::Cow;
 
 const UNEXPLAINED: &str =
@@ -37,12 +35,10 @@ const REHEARSAL_TIMES: [Duration; 5] = [
 ];
 
 /// How the seeds of a scenario are run.
-///
-/// Internal.
 #[derive(Clone)]
 #[doc(hidden)]
-pub struct SeedRunner<'a> {
-    pub scenario: Model,
+pub struct Recipe<'a> {
+    pub scenario: Scenario,
     pub(super) registry: &'a Registry,
     /// The strategy and what it has learned; `None` for uniform runs.
     pub strategy: Option<(Strategy, Lessons)>,
@@ -55,14 +51,14 @@ pub struct SeedRunner<'a> {
     pub(super) watchdog: Watchdog,
 }
 
-impl<'a> SeedRunner<'a> {
+impl<'a> Recipe<'a> {
     /// Lets the strategy learn. Fails if the plan cannot be built.
-    pub fn new(scenario: Model, registry: &'a Registry, options: &Options) -> Result<Self, String> {
-        SeedRunner::watched(scenario, registry, options, Watchdog::start(options.run_limit))
+    pub fn new(scenario: Scenario, registry: &'a Registry, options: &Options) -> Result<Self, String> {
+        Recipe::watched(scenario, registry, options, Watchdog::start(options.run_limit))
     }
 
     pub(super) fn watched(
-        scenario: Model,
+        scenario: Scenario,
         registry: &'a Registry,
         options: &Options,
         watchdog: Watchdog,
@@ -77,15 +73,15 @@ impl<'a> SeedRunner<'a> {
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
         let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
         let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
-        Ok(SeedRunner { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
+        Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
     }
 
     /// Runs a seed, and a sample of the seeds a second time to check determinism. Fails if the plan cannot be built.
-    pub fn run(&self, seed: u64) -> Result<RunResult, String> {
+    pub fn run(&self, seed: u64) -> Result<Verdict, String> {
         Ok(self.run_seed(seed)?)
     }
 
-    pub(crate) fn run_seed(&self, seed: u64) -> Result<RunResult, Error> {
+    pub(crate) fn run_seed(&self, seed: u64) -> Result<Verdict, Error> {
         let verdict =
             self.run_and_check(seed).map_err(|error| Error::Plan { path: self.scenario.path.clone(), error })?;
         if verdict.failed() {
@@ -95,7 +91,7 @@ impl<'a> SeedRunner<'a> {
     }
 
     /// The scenario with the changes that the strategy or the aims make for this seed.
-    fn planned(&self, seed: u64) -> Cow<'_, Model> {
+    fn planned(&self, seed: u64) -> Cow<'_, Scenario> {
         match (&self.strategy, changed::aim(&self.aims, seed)) {
             (Some((strategy, lessons)), _) => self.scenario.planned(*strategy, seed, lessons),
             (None, Some(mark)) => Cow::Owned(self.scenario.aimed(seed, mark)),
@@ -103,7 +99,7 @@ impl<'a> SeedRunner<'a> {
         }
     }
 
-    fn run_and_check(&self, seed: u64) -> Result<RunResult, PlanError> {
+    fn run_and_check(&self, seed: u64) -> Result<Verdict, PlanError> {
         let scenario = &*self.planned(seed);
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
         let rehearsed = scenario.tests_checkpoints().then(|| self.rehearsed(scenario, seed, &guard)).transpose()?;
@@ -112,7 +108,7 @@ impl<'a> SeedRunner<'a> {
     }
 
     /// The scenario with the checkpoints of a run that begins like this seed's, and then departs from it.
-    fn rehearsed(&self, scenario: &Model, seed: u64, guard: &Guard<'_>) -> Result<Model, PlanError> {
+    fn rehearsed(&self, scenario: &Scenario, seed: u64, guard: &Guard<'_>) -> Result<Scenario, PlanError> {
         let scenario = scenario.with_checkpoints();
         let at = Time::ZERO + REHEARSAL_TIMES[seed as usize % REHEARSAL_TIMES.len()];
         let mut other = scenario.clone();
@@ -127,7 +123,7 @@ impl<'a> SeedRunner<'a> {
     }
 
     /// Adds to a failure what it needs from its disk, which takes a few reruns.
-    pub(super) fn diagnose_disk(&self, failure: &mut RunResult) {
+    pub(super) fn diagnose_disk(&self, failure: &mut Verdict) {
         let seed = failure.seed;
         let scenario = &*self.planned(seed);
         scenario.diagnose_disk(self.registry, failure, None, &|mut engine| {
@@ -138,8 +134,8 @@ impl<'a> SeedRunner<'a> {
     }
 
     /// The result of a run, after a second run if its seed is in the sample.
-    fn rechecked(&self, scenario: &Model, first: FinishedRun, guard: &Guard<'_>) -> Result<RunResult, PlanError> {
-        let FinishedRun { mut verdict, mut world, .. } = first;
+    fn rechecked(&self, scenario: &Scenario, first: Finished, guard: &Guard<'_>) -> Result<Verdict, PlanError> {
+        let Finished { mut verdict, mut world, .. } = first;
         let seed = verdict.seed;
         if !self.rechecks(seed) || !verdict.is_reproducible() {
             return Ok(verdict);
@@ -175,7 +171,7 @@ impl<'a> SeedRunner<'a> {
         self.recheck != 0 && seed.is_multiple_of(self.recheck)
     }
 
-    fn run_once(&self, scenario: &Model, seed: u64, guard: &Guard<'_>) -> Result<FinishedRun, PlanError> {
+    fn run_once(&self, scenario: &Scenario, seed: u64, guard: &Guard<'_>) -> Result<Finished, PlanError> {
         let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
         let mut engine = scenario.checked_engine(self.registry, &drawn);
         engine.alarm = self.alarm(guard);
@@ -202,14 +198,14 @@ impl<'a> SeedRunner<'a> {
 }
 
 /// Builds the verdict. Its coverage also counts the operations by kind, so that these counts pass through results and queues.
-fn finish(scenario: &Model, seed: u64, ended: Ended) -> FinishedRun {
+fn finish(scenario: &Scenario, seed: u64, ended: Ended) -> Finished {
     let mut finished = scenario.finish(seed, ended);
     finished.judge.work().add_to(&mut finished.verdict.coverage);
     finished
 }
 
 /// Names a run and its replay command, in case it gets stuck.
-fn describe(scenario: &Model, seed: u64) -> String {
+fn describe(scenario: &Scenario, seed: u64) -> String {
     let token = Token::unfinished(scenario, seed, TOO_LONG).quoted();
     format!("seed {seed} of {}\nreplay: {}", scenario.path, program::command(&format!("replay {token}")))
 }

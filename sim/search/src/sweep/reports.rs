@@ -27,10 +27,10 @@ fn scenario(tally: &Tally) -> Value {
         json!({
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
-            "blame": tally.first_failure(signature).blame,
+            "blame": group.first.blame,
             "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
             "disk_sample": group.count.min(super::tally::DISK_SAMPLE),
-            "oracle": group.first.oracle, "replay": tally.first_failure(signature).replay(),
+            "oracle": group.first.oracle, "replay": group.first.replay(),
         })
     };
     let explored = |Exploration { strategy, lesson_events, runs, known, new }: &Exploration| {
@@ -83,7 +83,7 @@ fn other_culprit(tally: &Tally) -> Option<Blame> {
 
 /// Describes the failures with one signature, and ends with the command that repeats the first.
 fn failure_lines(tally: &Tally, signature: &str) -> Vec<String> {
-    [Digest::of(tally).failure_lines(signature), vec![tally.first_failure(signature).replay()]].concat()
+    [Digest::of(tally).failure_lines(signature), vec![tally.groups[signature].first.replay()]].concat()
 }
 
 fn test_case(tally: &Tally) -> String {
@@ -97,7 +97,7 @@ fn test_case(tally: &Tally) -> String {
         case += "      <skipped/>\n";
     } else if exit != Exit::Passed {
         let mut signatures: Vec<&str> = tally.failures().into_iter().map(|(signature, _)| signature).collect();
-        signatures.sort_by_cached_key(|signature| tally.first_failure(signature).blame != Some(Blame::Program));
+        signatures.sort_by_cached_key(|signature| tally.groups[*signature].first.blame != Some(Blame::Program));
         let headline = signatures.first().map_or_else(|| why.join("; "), |signature| (*signature).to_owned());
         let mut details = why;
         for signature in signatures {
@@ -168,7 +168,7 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         lines.extend(tally.outcome().1.iter().map(|reason| format!("- {}", markdown(reason))));
         for (signature, group) in tally.failures() {
             let runs = counted(group.count, "run");
-            let first = tally.first_failure(signature);
+            let first = &tally.groups[signature].first;
             let blame = first.blame.map_or(String::new(), |blame| format!("; {}", blame.line()));
             lines.push(format!("- {}: {runs}, first seed {}{blame}\n", markdown(signature), first.seed));
             let replay = first.replay();

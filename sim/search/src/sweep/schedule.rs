@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a sweep may be limited by the machine's time")]
 
 use crate::sweep::{Options, changed};
-use scenario::internal::Model;
+use scenario::Scenario;
 use std::ops::Range;
 use std::time::Instant;
 
@@ -65,11 +65,11 @@ struct Turn {
 
 impl Schedule {
     /// The chunks of a sweep.
-    pub fn new(scenarios: &[Model], options: &Options) -> Schedule {
+    pub fn new(scenarios: &[Scenario], options: &Options) -> Schedule {
         let endless = options.time.is_some()
             || options.events.is_some()
             || (options.until_quiet.is_some() && options.seeds.is_none());
-        let range = |scenario: &Model| {
+        let range = |scenario: &Scenario| {
             if options.runs_once(scenario)
                 && let Some(seed) = scenario.seed
             {

@@ -7,20 +7,19 @@ use crate::sweep::notices::Notices;
 use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
-use crate::sweep::{Options, SeedRunner, demanded};
+use crate::sweep::{Options, Recipe, demanded};
 use contract::mark::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
-use scenario::Exit;
 use scenario::explore::Lessons;
 use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{Blame, RunResult, Tested, how_to_decide};
+use scenario::internal::{Blame, Tested, how_to_decide};
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
+use scenario::{Exit, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
@@ -113,8 +112,6 @@ pub struct Tally {
     aimed: u64,
     quiet_below: Option<f64>,
     negative: Option<Negative>,
-    /// The whole result of the first failure in each of the `groups`.
-    firsts: BTreeMap<String, RunResult>,
     /// For each of the `groups`, how many of its sampled runs need each set of weaknesses from the disk.
     pub(super) disk_needs: BTreeMap<String, BTreeMap<String, u64>>,
 }
@@ -164,7 +161,7 @@ struct Negative {
     defect: &'static str,
     caught_by: Option<&'static str>,
     /// The first failure.
-    found: Option<RunResult>,
+    found: Option<Verdict>,
     /// Whether to keep searching after it.
     goes_on: bool,
 }
@@ -201,7 +198,7 @@ impl Counts {
 
 impl Tally {
     /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
-    pub(super) fn of_recipes(recipes: &[SeedRunner<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
+    pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
@@ -209,7 +206,7 @@ impl Tally {
         Ok(recipes.iter().map(|recipe| Tally::new(recipe, reaches.next().unwrap_or_default(), options)).collect())
     }
 
-    fn new(recipe: &SeedRunner<'_>, learned: reach::Learned, options: &Options) -> Tally {
+    fn new(recipe: &Recipe<'_>, learned: reach::Learned, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
         let requested_faults: BTreeSet<FaultKind> = enabled().filter_map(|fault| fault.fault_kind()).collect();
@@ -248,7 +245,7 @@ impl Tally {
     }
 
     /// Adds the next run.
-    pub(crate) fn count(&mut self, verdict: &RunResult) {
+    pub(crate) fn count(&mut self, verdict: &Verdict) {
         assert!(!self.is_over(), "nothing is added to a search that is over");
         self.novelty.add(verdict);
         self.pressure.add(verdict);
@@ -423,30 +420,20 @@ impl Tally {
         self.negative.is_some()
     }
 
-    /// The first failure of one of the `groups`.
-    ///
-    /// Internal.
-    #[doc(hidden)]
-    pub fn first_failure(&self, signature: &str) -> RunResult {
-        // The groups are public, so a caller may have added this one.
-        self.firsts.get(signature).cloned().unwrap_or_else(|| (&self.groups[signature].first).into())
-    }
-
     /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
-    pub(super) fn samples_disk_of(&self, run: &RunResult) -> bool {
+    pub(super) fn samples_disk_of(&self, run: &Verdict) -> bool {
         let earlier = run.signature.as_ref().and_then(|signature| self.groups.get(signature));
         let has_room =
             earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE && !self.is_costly);
         run.failed() && has_room && !self.is_negative()
     }
 
-    fn fail(&mut self, verdict: &RunResult) {
+    fn fail(&mut self, verdict: &Verdict) {
         let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
         if let Some(group) = self.groups.get_mut(&signature) {
             group.count += 1;
         } else if self.groups.len() < GROUPS_MAX {
-            self.groups.insert(signature.clone(), Group { count: 1, first: verdict.clone().into() });
-            self.firsts.insert(signature.clone(), verdict.clone());
+            self.groups.insert(signature.clone(), Group { count: 1, first: verdict.clone() });
         } else {
             self.unlisted += 1;
         }
@@ -573,7 +560,7 @@ mod tests {
             |idle: &[&'static str]| Verdict { idle: idle.iter().map(|&it| it.into()).collect(), ..Verdict::default() };
         let mut tally = Tally::default();
         for idle in [&["often", "always"][..], &["often", "always"], &["always", "once"]] {
-            tally.add(&verdict(idle));
+            tally.count(&verdict(idle));
         }
         let named = "oracle often judged nothing in 2 of 3 runs: raise `requests`";
         assert_eq!(tally.warnings(), [named]);

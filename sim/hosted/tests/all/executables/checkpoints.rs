@@ -1,7 +1,7 @@
 //! Runs that share a beginning run it once, and are still the same runs.
 
 use super::linux::client;
-use scenario::internal::Model;
+use scenario::Scenario;
 use serde_json::json;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -15,7 +15,7 @@ static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| super::build("checkpoints",
 struct Fixture {
     folder: TempDir,
     registry: scenario::Registry,
-    scenario: Model,
+    scenario: Scenario,
 }
 
 impl Fixture {
@@ -24,14 +24,14 @@ impl Fixture {
         fs::write(folder.path().join("version"), "a").unwrap();
         let sim = client(&PROGRAM, &[memory]).with(&format!("mounts.'/data' = {}", json!(folder.path())));
         let registry = sim.registry();
-        let mut scenario = Model::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|it| panic!("{it}"));
+        let mut scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|it| panic!("{it}"));
         scenario.limits.requests = 3;
         scenario.swarm.liveness = false;
         Fixture { folder, registry, scenario }
     }
 
     /// The fingerprint of a run in which each sync takes this long, and what its program said.
-    fn run(&self, scenario: &Model, sync_millis: u64) -> (u64, Vec<String>) {
+    fn run(&self, scenario: &Scenario, sync_millis: u64) -> (u64, Vec<String>) {
         let mut scenario = scenario.clone();
         scenario.hardware.disk.sync = kernel::Span::exactly(Duration::from_millis(sync_millis));
         let ended = scenario.checked_engine(&self.registry, &scenario.draw(1, 16, false).unwrap()).recording().run();

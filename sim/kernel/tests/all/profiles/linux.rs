@@ -3,21 +3,15 @@
 use super::{Desk, State, act, all_states, drawn, op, state};
 use contract::ProcessId;
 use contract::internal::LinuxFs;
-use contract::machine::DiskGuarantees;
 use kernel::Profile;
 use kernel::disk::{Doer, ROOT};
-use kernel::internal::DiskProfile;
 use proptest::prelude::*;
 
 const SECOND: u64 = 1_000_000_000;
 const ALL: &str = "ext4 xfs btrfs";
 
 fn desk_of(linux: LinuxFs) -> Desk {
-    let mut desk = Desk::new(DiskProfile::Linux(linux).base());
-    let mut guarantees = DiskGuarantees::default();
-    guarantees.linux = Some(linux);
-    desk.disk.set_guarantees(guarantees);
-    desk
+    Desk::new(Profile::Linux(linux))
 }
 
 /// Runs a script on a disk with the durable files `old` and `log`, each with two sectors of ones.
@@ -135,10 +129,8 @@ fn a_stronger_profile_leaves_no_other_states() {
     let changes = ["append old", "write old 0", "truncate old", "sync old"];
     let pairs = changes.iter().flat_map(|first| changes.map(|second| format!("create new; {first}; {second}")));
     for script in pairs.map(|start| format!("{start}; rename old log")) {
-        let states = |profile: DiskProfile| {
-            all_states(&after(profile.linux().map_or(Desk::new(profile.base()), desk_of), &script).disk, SECOND)
-        };
-        let all: Vec<_> = DiskProfile::all().map(|(_, profile)| (profile, states(profile))).collect();
+        let states = |profile: Profile| all_states(&after(Desk::new(profile), &script).disk, SECOND);
+        let all: Vec<_> = Profile::all().map(|profile| (profile, states(profile))).collect();
         for (weaker, allowed) in &all {
             for (stronger, left) in all.iter().filter(|(it, _)| it.is_at_least(*weaker)) {
                 assert!(left.is_subset(allowed), "{stronger:?} and {weaker:?} after {script}");

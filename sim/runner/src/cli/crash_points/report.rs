@@ -7,10 +7,9 @@ use crate::show;
 use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
-use scenario::Exit;
-use scenario::internal::{Blame, RunResult};
+use scenario::internal::Blame;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
+use scenario::{Exit, Verdict};
 use search::crash_points::{
     Background, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group,
 };
@@ -135,8 +134,8 @@ fn object(base: &BaseRun<'_>, exit: Exit, replay: &str) -> Value {
     })
 }
 
-fn failure_object(verdict: &RunResult, at: &[String]) -> Value {
-    let Verdict { exit, signature, oracle, invariant, facts, .. } = &**verdict;
+fn failure_object(verdict: &Verdict, at: &[String]) -> Value {
+    let Verdict { exit, signature, oracle, invariant, facts, .. } = verdict;
     json!({
         "at": at, "verdict": exit, "signature": signature, "oracle": oracle, "invariant": invariant, "facts": facts,
         "blame": verdict.blame,
@@ -161,9 +160,9 @@ fn summary(console: &mut Console<'_>, base: &BaseRun<'_>, certificate: &Certific
 }
 
 /// The result of a failure and a description of each crash, with details from a narrated run.
-fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> (RunResult, Vec<String>) {
+fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> (Verdict, Vec<String>) {
     let (again, met) = base.subject.replay(points).map(|again| (again.finished.verdict, again.met)).unwrap_or_default();
-    let mut result = RunResult::from(&failure.verdict);
+    let mut result = failure.verdict.clone();
     if again.signature == result.signature {
         result.blame = again.blame;
     }

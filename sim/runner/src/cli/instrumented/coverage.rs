@@ -6,9 +6,8 @@ use crate::cli::{Error, check_folder, listen_for_interrupt, write_file};
 use crate::console::Tone;
 use clap::Args;
 use cover::coverage::{Coverage, Gap, Totals};
-use scenario::internal::Model;
 use scenario::units::counted;
-use scenario::{Exit, units};
+use scenario::{Exit, Scenario, units};
 use search::checkout::{self, Changes};
 use search::sweep::tally::{Counts, Tally};
 use search::sweep::{self, Options, Shard, ran};
@@ -95,7 +94,7 @@ fn merged(paths: &[String]) -> Result<Coverage, Error> {
 fn sweep(
     session: &mut Session<'_, '_>,
     args: &CoverArgs,
-    scenarios: &[Model],
+    scenarios: &[Scenario],
     coverage: &mut Coverage,
 ) -> Result<Vec<Tally>, Error> {
     let interrupt = listen_for_interrupt()?;
@@ -106,7 +105,7 @@ fn sweep(
         return learn::sweep(session, scenarios, &options, coverage);
     }
     let mut progress = Progress::new(session.console);
-    sweep::run_all(scenarios, session.registry, &options, None, &mut progress).map_err(Error::infrastructure)
+    sweep::sweep(scenarios, session.registry, &options, None, &mut progress).map_err(Error::infrastructure)
 }
 
 fn report(

@@ -3,11 +3,10 @@
 use super::Session;
 use crate::cli::{Error, Pace};
 use cover::coverage::{Coverage, take_counts};
-use scenario::internal::{Model, RunResult};
-use scenario::parallel;
 use scenario::units::counted;
+use scenario::{Scenario, Verdict, parallel};
 use search::sweep::tally::Tally;
-use search::sweep::{self, Listener, Options, ran};
+use search::sweep::{self, Options, Watcher, ran};
 use std::collections::BTreeMap;
 
 /// The sweep of one scenario.
@@ -19,7 +18,7 @@ struct Counted {
 /// Sweeps the scenarios, adds their counts to `coverage`, and writes their records.
 pub fn sweep(
     session: &mut Session<'_, '_>,
-    scenarios: &[Model],
+    scenarios: &[Scenario],
     options: &Options,
     coverage: &mut Coverage,
 ) -> Result<Vec<Tally>, Error> {
@@ -29,8 +28,8 @@ pub fn sweep(
     // Counters belong to a thread, so each scenario stays on one.
     let alone = Options { jobs: Some(1), ..options.clone() };
     let registry = session.registry;
-    let count = |scenario: &Model| {
-        let tallies = sweep::run_all(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)
+    let count = |scenario: &Scenario| {
+        let tallies = sweep::sweep(std::slice::from_ref(scenario), registry, &alone, None, &mut Silent)
             .map_err(|error| error.to_string())?;
         Ok::<_, String>(Counted { tallies, counts: take_counts() })
     };
@@ -68,8 +67,8 @@ pub fn sweep(
 /// Progress is shown by scenario.
 struct Silent;
 
-impl Listener for Silent {
-    fn finished(&mut self, _: usize, _: &Model, _: &RunResult) -> std::io::Result<()> {
+impl Watcher for Silent {
+    fn finished(&mut self, _: usize, _: &Scenario, _: &Verdict) -> std::io::Result<()> {
         Ok(())
     }
 

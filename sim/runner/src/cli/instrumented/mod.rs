@@ -116,7 +116,7 @@ impl BuildArgs {
 }
 
 /// Loads scenarios in which correct code must pass.
-fn load_sound(session: &mut Session<'_, '_>, paths: &[String]) -> Result<Vec<scenario::internal::Model>, Error> {
+fn load_sound(session: &mut Session<'_, '_>, paths: &[String]) -> Result<Vec<scenario::Scenario>, Error> {
     let scenarios = session.load_all(paths)?;
     match scenarios.iter().find(|it| it.is_negative()) {
         Some(it) => Err(Error::usage(format!("{} plants a defect: name only sound scenarios", it.path))),

@@ -6,9 +6,8 @@ use clap::Args;
 use cover::mutants::trial::Trials;
 use cover::mutants::{Journal, Judgement, Mutant, ProbedSample, Suite};
 use cover::project::Project;
-use scenario::internal::Model;
 use scenario::units::counted;
-use scenario::{Exit, parallel, units};
+use scenario::{Exit, Scenario, parallel, units};
 use search::sweep::options::time_or_zero;
 use search::sweep::{ran, reach};
 use serde_json::json;
@@ -114,7 +113,7 @@ pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
 }
 
 /// A hash of all that the outcome of a sweep depends on.
-fn basis(args: &MutantsArgs, project: &Project, scenarios: &[Model]) -> Result<String, Error> {
+fn basis(args: &MutantsArgs, project: &Project, scenarios: &[Scenario]) -> Result<String, Error> {
     let hashes: Vec<u64> = scenarios.iter().map(|scenario| scenario.hash).collect();
     let sources = project.hash().map_err(Error::infrastructure)?;
     let all = json!([sources, project.arguments(), hashes, args.time, args.shrink_time]);

@@ -5,13 +5,13 @@ use scenario::units::{show_ppm, show_span};
 
 /// The default of each key that sets the fault's timing or strength.
 pub fn defaults(kind: FaultKind) -> Vec<(&'static str, String)> {
-    let usual = kind.usual(Vec::new());
+    let (usual, fault) = (kind.usual(Vec::new()), kind.usual_fault());
     let mut defaults = vec![("every", show_span(usual.every)), ("lasts", show_span(usual.lasts))];
-    if usual.chance_ppm > 0 {
-        defaults.push(("chance", show_ppm(usual.chance_ppm.into())));
+    if fault.chance_ppm > 0 {
+        defaults.push(("chance", show_ppm(fault.chance_ppm.into())));
     }
-    if !usual.amount.most.is_zero() {
-        defaults.push(("amount", show_span(usual.amount)));
+    if !fault.amount.most.is_zero() {
+        defaults.push(("amount", show_span(fault.amount)));
     }
     defaults
 }

@@ -47,7 +47,7 @@ impl Summary<'_, '_> {
         }
         for tally in detailed {
             for (signature, _) in tally.failures() {
-                self.console.say(format!("replay: {}", tally.first_failure(signature).replay()));
+                self.console.say(format!("replay: {}", tally.groups[signature].first.replay()));
             }
         }
     }
@@ -87,7 +87,7 @@ impl Summary<'_, '_> {
             self.console.say(format!("  {line}"));
         }
         for (signature, group) in tally.failures() {
-            let tone = tally.first_failure(signature).blame.map_or(Tone::Bad, show::blame_tone);
+            let tone = tally.groups[signature].first.blame.map_or(Tone::Bad, show::blame_tone);
             self.console.say_as(if digest.has_found_defect() { Tone::Faint } else { tone }, format!("  {signature}"));
             let lines =
                 if self.is_mere_find(tally) { group.first.facts.clone() } else { digest.failure_lines(signature) };

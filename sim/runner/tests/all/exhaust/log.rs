@@ -127,7 +127,8 @@ fn a_careful_log_is_right_under_every_profile() {
 
 #[test]
 fn an_ack_before_the_sync_is_caught_under_every_profile() {
-    for (_, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let _ = profile.name();
         let failure = caught(&Log(Way::AckFirst), profile);
         assert_eq!(failure.steps, ["1. 1 -> Ok(())"]);
         assert_eq!(failure.crash.unwrap().changes, ["write of bytes 0..36 in log: lost"]);
@@ -144,7 +145,7 @@ fn a_torn_tail_that_stays_is_caught_by_one_more_append() {
 #[test]
 fn a_file_whose_name_is_never_synced_is_caught() {
     // A strict disk writes the name before the first synced record.
-    for (_, profile) in Profile::ALL.into_iter().filter(|(_, profile)| *profile != Profile::Strict) {
+    for profile in Profile::ABSTRACT.into_iter().filter(|profile| *profile != Profile::Strict) {
         let failure = caught(&Log(Way::NoDirectorySync), profile);
         assert!(failure.crash.unwrap().changes.contains(&"add log in .: lost".to_owned()));
     }

@@ -9,9 +9,8 @@ use crate::fixture::{command, registry};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
 use kernel::Profile;
-use kernel::internal::DiskProfile;
-use runner::exhaust::{Failure, Options, Report, Subject, explore};
 use runner::{Exit, Registry};
+use scenario::exhaust::{Failure, Options, Report, Subject, explore};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -22,7 +21,8 @@ fn run<P: FileProtocol>(protocol: &P, profile: Profile) -> Report {
 
 /// Asserts that the protocol passes under every profile, with nothing left out.
 fn assert_right<P: FileProtocol>(protocol: &P) {
-    for (word, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let word = profile.name();
         let report = run(protocol, profile);
         assert_eq!(report.failure, None, "{} under {word}", protocol.name());
         assert_eq!(report.counts.omitted, 0, "{} under {word}", protocol.name());
@@ -115,7 +115,7 @@ fn without_a_name_the_protocols_are_listed() {
 fn a_careful_protocol_passes_under_every_profile() {
     let printed = command(&counters(), &["exhaust", "careful", "--profile", "all"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.out);
-    assert_eq!(printed.out.matches("RECOVERED").count(), DiskProfile::all().count(), "{}", printed.out);
+    assert_eq!(printed.out.matches("RECOVERED").count(), Profile::all().count(), "{}", printed.out);
     assert!(
         printed.out.contains("careful  up to 3 operations, one call refused, under ext4-noauto"),
         "{}",

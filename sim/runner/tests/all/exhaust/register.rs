@@ -4,8 +4,7 @@ use super::{assert_right, caught, run};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, FileProtocol, Open};
 use kernel::Profile;
-use kernel::internal::DiskProfile;
-use runner::exhaust::Options;
+use scenario::exhaust::Options;
 use std::collections::BTreeSet;
 
 const NAME: &str = "value";
@@ -148,7 +147,8 @@ fn a_rename_that_relies_on_auto_da_alloc_is_right_where_that_is_on_and_nowhere_e
 
 #[test]
 fn a_rename_whose_directory_was_not_synced_is_caught_under_every_profile() {
-    for (_, profile) in Profile::ALL {
+    for profile in Profile::ABSTRACT {
+        let _ = profile.name();
         let failure = caught(&Register(Way::NoDirectorySync), profile);
         assert_eq!(failure.steps, ["1. 1 -> ()"]);
         let crash = failure.crash.unwrap();
@@ -191,14 +191,11 @@ fn a_recovery_that_reports_what_only_the_page_cache_has_is_caught_by_a_second_cr
 #[test]
 fn each_linux_file_system_has_its_own_weaknesses() {
     let failing = |way: Way| {
-        let fails = |&(_, profile): &(_, DiskProfile)| {
-            let options = Options { length: 2, profile: profile.base(), ..Options::default() };
-            runner::exhaust::Subject::explore_profile(&Register(way), profile, &options, &mut |_| {})
-                .unwrap()
-                .failure
-                .is_some()
+        let fails = |&profile: &Profile| {
+            let options = Options { length: 2, profile, ..Options::default() };
+            scenario::exhaust::explore(&Register(way), &options, &mut |_| {}).failure.is_some()
         };
-        Vec::from_iter(DiskProfile::all().filter(|(_, it)| it.linux().is_some()).filter(fails).map(|(name, _)| name))
+        Vec::from_iter(Profile::all().filter(|it| it.linux().is_some()).filter(fails).map(Profile::name))
     };
     assert_eq!(failing(Way::Careful), [""; 0]);
     assert_eq!(failing(Way::NoFileSync), ["xfs", "btrfs"]);

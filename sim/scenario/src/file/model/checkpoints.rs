@@ -1,6 +1,6 @@
 //! Turns on the checkpoints of executables, for commands that make many similar runs. See decision 0102.
 
-use super::Model;
+use super::Scenario;
 use contract::internal::Checkpoints;
 use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -11,8 +11,6 @@ use std::sync::{Arc, LazyLock, OnceLock};
 static SETTING: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("STORMPROOF_CHECKPOINTS").ok());
 
 /// Refuses a value of `STORMPROOF_CHECKPOINTS` that would otherwise be ignored.
-///
-/// Internal.
 pub fn check_checkpoint_setting() -> Result<(), String> {
     match SETTING.as_deref() {
         None | Some("" | "0" | "1") => Ok(()),
@@ -25,8 +23,6 @@ pub fn check_checkpoint_setting() -> Result<(), String> {
 type Store = OnceLock<Box<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>;
 
 /// What the host of executables keeps for these checkpoints. Only the host knows its type.
-///
-/// Internal.
 pub fn checkpoint_store<T>(checkpoints: &Checkpoints) -> Option<&T>
 where
     T: Any + Default + Send + Sync + UnwindSafe + RefUnwindSafe,
@@ -36,11 +32,11 @@ where
     contents.downcast_ref()
 }
 
-impl Model {
+impl Scenario {
     /// The same scenario, whose runs and those of its clones resume their programs from checkpoints.
     ///
     /// Two such runs cannot show that a program is deterministic, because the second may never start it.
-    pub fn with_checkpoints(&self) -> Model {
+    pub fn with_checkpoints(&self) -> Scenario {
         let mut model = self.clone();
         if SETTING.as_deref() == Some("0") || self.executables().all(|it| it.checkpoints.0.is_some()) {
             return model;

@@ -1,22 +1,18 @@
 //! Which `disk.profile` a scenario states, and which one it has otherwise.
 
-use crate::file::{Model, NodeGroup};
+use crate::file::{NodeGroup, Scenario};
 use contract::internal::LinuxFs;
 use kernel::Profile;
-use kernel::internal::DiskProfile;
 
-impl Model {
+impl Scenario {
     /// The profile of the runs that draw none.
-    pub fn profile(&self) -> DiskProfile {
-        let base = self.hardware.disk.profile;
-        let linux = if self.defaults_to_linux() { Some(LinuxFs::Ext4) } else { self.stated_linux(base) };
-        linux.map_or(DiskProfile::Abstract(base), DiskProfile::Linux)
+    pub fn profile(&self) -> Profile {
+        if self.defaults_to_linux() { Profile::Linux(LinuxFs::Ext4) } else { self.hardware.disk.profile }
     }
 
     /// Sets `disk.profile` in a scenario that draws no hardware.
-    pub fn set_profile(&mut self, profile: DiskProfile) {
-        self.hardware.disk.profile = profile.base();
-        self.linux = profile.linux();
+    pub fn set_profile(&mut self, profile: Profile) {
+        self.hardware.disk.profile = profile;
         // For executables `posix-min` is not the default, so their files must state it.
         if self.has_executables() {
             self.hardware.said.insert("profile");
@@ -29,10 +25,5 @@ impl Model {
         self.groups.iter().any(NodeGroup::is_executable_server)
             && !self.hardware.said.contains("profile")
             && self.hardware.disk.profile == Profile::default()
-    }
-
-    /// A caller of the released interface may have set another base, which then replaces the file system.
-    pub(crate) fn stated_linux(&self, base: Profile) -> Option<LinuxFs> {
-        self.linux.filter(|linux| DiskProfile::Linux(*linux).base() == base)
     }
 }

@@ -7,8 +7,7 @@ use crate::file::slot::{ActionSpec, Setting};
 use crate::file::value::Count;
 use crate::units::Bounds;
 use contract::NodeId;
-use kernel::internal::{Slot, SlotKind};
-use kernel::{FaultKind, FaultVariant, Scope, Span};
+use kernel::{FaultKind, FaultSpec, FaultVariant, Scope, SlotKind, Span};
 use std::collections::BTreeSet;
 
 /// A fault or an action. If a field is `None`, the kind's default applies or each seed draws a value.
@@ -172,9 +171,9 @@ impl FaultEntry {
     }
 
     /// The kernel's slot with this index, with the usual schedule and strength. An action has the schedule of a crash.
-    pub fn usual_slot(&self, index: usize) -> Slot {
+    pub fn usual_slot(&self, index: usize) -> FaultSpec {
         let kind = self.fault_kind().unwrap_or(FaultKind::ProcessCrash);
-        let mut slot = Slot::usual(kind, self.targets.clone(), self.key.unwrap_or(index as u32));
+        let mut slot = FaultSpec { key: Some(self.key.unwrap_or(index as u32)), ..kind.usual(self.targets.clone()) };
         match (&self.kind, slot.fault_mut()) {
             (EntryKind::Fault { variant, after, peers, .. }, Some(fault)) => {
                 fault.variant = *variant;
@@ -189,7 +188,7 @@ impl FaultEntry {
     }
 
     /// The same entry with the values that a seed drew for it.
-    pub fn drawn(&self, slot: &Slot) -> FaultEntry {
+    pub fn drawn(&self, slot: &FaultSpec) -> FaultEntry {
         let mut scheduled = FaultEntry {
             targets: slot.targets.clone(),
             every: Some(slot.every),

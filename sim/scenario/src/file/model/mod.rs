@@ -1,6 +1,4 @@
-//! A parsed and checked scenario: everything that defines a run except its seed. See decision 0077.
-//!
-//! Only `internal` exports these types, so they may change in any release. `compat` converts the released structs.
+//! A parsed and checked scenario: everything that defines a run except its seed.
 
 mod checkpoints;
 mod disk;
@@ -22,7 +20,6 @@ use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::prepared;
 use crate::stamp::Migration;
 use crate::units::Bounds;
-use contract::internal::LinuxFs;
 use contract::internal::{Application, Main};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
@@ -36,7 +33,7 @@ use steps::ListedStep;
 
 /// A scenario.
 #[derive(Clone, Default)]
-pub struct Model {
+pub struct Scenario {
     /// Its path as given on the command line, with `/` between components.
     pub path: String,
     /// A hash of the file and of the files that it names. Shows a replay whether they have changed.
@@ -49,8 +46,6 @@ pub struct Model {
     pub limits: Limits,
     /// How machines, disks and links behave without faults.
     pub hardware: Hardware,
-    /// The file system that `disk.profile` names, if it names a real one. `hardware` then has its base.
-    pub(crate) linux: Option<LinuxFs>,
     /// What each seed draws.
     pub swarm: Swarm,
     /// The faults and the operator's actions. The index is the fault's slot.
@@ -85,7 +80,7 @@ pub struct Model {
     pub(crate) prepared: prepared::Cache,
 }
 
-impl Model {
+impl Scenario {
     /// Builds the plan with these knobs, one set per group.
     pub fn build(&self, knobs: &[Knobs]) -> Result<Plan, PlanError> {
         assert_eq!(knobs.len(), self.groups.len(), "each group has its knobs");
@@ -118,8 +113,8 @@ impl Model {
     }
 
     /// The same scenario for fresh seeds. Shrinking makes latencies exact, and then all seeds may be the same run.
-    pub fn loosened(&self) -> Model {
-        let mut loose = Model { forks: Vec::new(), ..self.clone() };
+    pub fn loosened(&self) -> Scenario {
+        let mut loose = Scenario { forks: Vec::new(), ..self.clone() };
         let Hardware { network, disk, .. } = &mut loose.hardware;
         for span in [&mut network.latency, &mut network.local, &mut disk.read, &mut disk.write, &mut disk.sync] {
             span.loosen();
@@ -193,7 +188,7 @@ impl Model {
         self.executables().fold(self.hash, add_to_hash)
     }
 
-    /// The files that [`Model::sweep_hash`] reads.
+    /// The files that [`Scenario::sweep_hash`] reads.
     pub fn executable_files(&self) -> Vec<PathBuf> {
         self.executables().flat_map(|it| [it.path.clone()].into_iter().chain(it.other_path.clone())).collect()
     }
@@ -282,7 +277,7 @@ impl Model {
     }
 
     /// The same scenario without faults, actions and forks.
-    pub fn fault_free(&self) -> Model {
-        Model { faults: Vec::new(), forks: Vec::new(), ..self.clone() }
+    pub fn fault_free(&self) -> Scenario {
+        Scenario { faults: Vec::new(), forks: Vec::new(), ..self.clone() }
     }
 }

@@ -1,6 +1,6 @@
 //! The listed steps of a scenario.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use contract::{NodeId, Time};
 use kernel::Step;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub(crate) struct ListedStep {
     draws: Vec<u64>,
 }
 
-impl Model {
+impl Scenario {
     /// The listed steps, without those of nodes that are gone. `None` if the workloads draw their own.
     pub fn steps(&self) -> Option<Vec<Step>> {
         let listed = self.steps.as_ref()?;

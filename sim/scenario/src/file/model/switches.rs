@@ -1,10 +1,10 @@
 //! The values of the switches whose defaults depend on other keys.
 
-use crate::file::Model;
+use crate::file::Scenario;
 use crate::file::value::Preemptions;
 use contract::machine::Conditions;
 
-impl Model {
+impl Scenario {
     /// The keys of `[swarm]` that concern programs, and the guarantees of `[disk]`, without a seed.
     pub fn conditions(&self) -> Conditions {
         let swarm = &self.options.swarm;

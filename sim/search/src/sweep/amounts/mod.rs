@@ -11,7 +11,7 @@ mod successes;
 
 use growth::Growth;
 use rates::{Band, Rates};
-use scenario::verdict::Verdict;
+use scenario::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use successes::Successes;
 

@@ -6,11 +6,10 @@ use contract::plan::{PlanError, RoleKind};
 use contract::time::Duration;
 use contract::{NodeId, ProcessId};
 use kernel::World;
-use scenario::Registry;
 use scenario::engine::{Alarm, End, Engine, Phase};
 use scenario::file::procedure::Procedure;
-use scenario::internal::Model;
 use scenario::run::{self, Keep};
+use scenario::{Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For how long the system is left alone before it is measured, so that timeouts fire and cleanups run.
@@ -45,12 +44,12 @@ pub(in crate::sweep) enum Unmeasured {
 }
 
 pub(in crate::sweep) fn measure(
-    scenario: &Model,
+    scenario: &Scenario,
     registry: &Registry,
     alarm: Option<&Alarm>,
     load: Load,
 ) -> Result<Measured, Unmeasured> {
-    let start = |scenario: &Model| {
+    let start = |scenario: &Scenario| {
         let mut drawn = scenario.draw(load.seed, Keep::LITTLE.trace, Keep::LITTLE.narrate)?;
         // No fault ends with this phase, so the clients get the time of both.
         drawn.safety = scenario.limits.safety + scenario.limits.liveness;
@@ -88,7 +87,7 @@ fn waits_for(engine: &Engine, watchers: &BTreeSet<ProcessId>) -> Option<String> 
 }
 
 /// The scenario with that load. A crash would empty the memory, and a drawn knob could move a bound out of reach.
-fn loaded(scenario: &Model, Load { seed, percent }: Load) -> Model {
+fn loaded(scenario: &Scenario, Load { seed, percent }: Load) -> Scenario {
     let mut loaded = scenario.sized(seed).into_owned();
     let limits = &mut loaded.limits;
     limits.requests = scenario.limits.requests.saturating_mul(u64::from(percent)).div_ceil(100);

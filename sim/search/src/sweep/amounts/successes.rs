@@ -1,8 +1,8 @@
 //! Finds kinds of operations that never or hardly ever succeed in a sweep, and runs in which nothing succeeds.
 
 use super::Baseline;
+use scenario::Verdict;
 use scenario::units::counted;
-use scenario::verdict::Verdict;
 use scenario::work::{INVOKED, OPERATIONS_MIN, SUCCEEDED};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,7 +7,7 @@ use super::{Keep, OUTAGE_TIMEOUT, Posted, Posting, RECOVERED};
 use crate::sweep::error::Error;
 use crate::sweep::{Chunk, ChunkResult, Position, Sweep, inputs};
 use contract::time::Duration;
-use scenario::internal::RunResult;
+use scenario::Verdict;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -222,7 +222,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
     }
 
     /// Stores a finished chunk, and passes on all that are next in order.
-    fn finish(&mut self, number: u64, index: usize, verdicts: Vec<RunResult>, wall: Duration) -> Result<(), Stop> {
+    fn finish(&mut self, number: u64, index: usize, verdicts: Vec<Verdict>, wall: Duration) -> Result<(), Stop> {
         self.done.insert(number, ChunkResult { index, verdicts: Ok(verdicts), wall });
         while let Some(done) = self.done.remove(&self.next) {
             self.next += 1;

@@ -1,7 +1,7 @@
 //! The hash of a scenario, which both sides of the queue need for every range. Its executables are read again only if they
 //! have changed.
 
-use scenario::internal::Model;
+use scenario::Scenario;
 use scenario::verdict::hex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ struct Version {
     modified: SystemTime,
 }
 
-pub(super) fn of(scenario: &Model) -> String {
+pub(super) fn of(scenario: &Scenario) -> String {
     hex(cached(scenario.hash, scenario.executable_files(), || scenario.sweep_hash()))
 }
 

@@ -1,7 +1,7 @@
 //! The messages in the queue: a range of seeds, and its result with its runs, both as JSON objects.
 
 use contract::time::Duration;
-use scenario::internal::{Model, RunResult};
+use scenario::{Scenario, Verdict};
 use serde::{Deserialize, Serialize};
 
 /// Why a message in the queue cannot be used.
@@ -31,7 +31,7 @@ pub(super) struct Range {
 
 impl Range {
     /// The range of these seeds, which are evenly spaced.
-    pub fn new(number: u64, scenario: &Model, seeds: &[u64]) -> Range {
+    pub fn new(number: u64, scenario: &Scenario, seeds: &[u64]) -> Range {
         let step = if let [first, second, ..] = seeds { second - first } else { 1 };
         Range {
             number,
@@ -65,7 +65,7 @@ pub(super) struct Outcome {
     pub worker: String,
     pub wall_nanos: u64,
     /// Its runs, in the order of the seeds, or why there are none.
-    pub runs: Result<Vec<RunResult>, String>,
+    pub runs: Result<Vec<Verdict>, String>,
 }
 
 impl Outcome {
@@ -74,7 +74,7 @@ impl Outcome {
     }
 
     /// Reads the runs of exactly these seeds of the scenario, and the time that they took.
-    pub fn read(body: &[u8], scenario: &Model, seeds: &[u64]) -> Result<(Vec<RunResult>, Duration), BadMessage> {
+    pub fn read(body: &[u8], scenario: &Scenario, seeds: &[u64]) -> Result<(Vec<Verdict>, Duration), BadMessage> {
         let Outcome { worker, wall_nanos, runs } = serde_json::from_slice(body).map_err(BadMessage::Outcome)?;
         let checked = runs.and_then(|runs| {
             if runs.len() != seeds.len() {

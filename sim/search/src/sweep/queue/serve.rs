@@ -4,14 +4,13 @@
 
 use super::message::{Outcome, Range};
 use super::{ATTEMPTS_MAX, Lease, OUTAGE_TIMEOUT, RECOVERED, WorkQueue};
-use crate::sweep::recipe::{RUNS_A_SEED, SeedRunner};
+use crate::sweep::recipe::{RUNS_A_SEED, Recipe};
 use crate::sweep::{Options, inputs};
 use crate::watchdog::Watchdog;
 use contract::time::{Duration, nanos};
 use scenario::file::Strategy;
-use scenario::internal::{Model, RunResult};
 use scenario::verdict::hex;
-use scenario::{Registry, parallel};
+use scenario::{Registry, Scenario, Verdict, parallel};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -108,7 +107,7 @@ struct Named {
 #[derive(Default)]
 struct Shared<'a> {
     /// For each open sweep, how its scenarios are run, or why they cannot be run here.
-    sweeps: BTreeMap<String, Result<Arc<Vec<SeedRunner<'a>>>, Mismatch>>,
+    sweeps: BTreeMap<String, Result<Arc<Vec<Recipe<'a>>>, Mismatch>>,
     /// Since when the queue has been unreachable.
     outage_since: Option<Instant>,
     /// Whether the end of an outage is still to be reported.
@@ -222,7 +221,7 @@ impl<'a> Worker<'a> {
     }
 
     /// Reads the scenarios of a sweep; an error says why it cannot be run here.
-    fn prepare(&self, header: &str) -> Result<Vec<SeedRunner<'a>>, Mismatch> {
+    fn prepare(&self, header: &str) -> Result<Vec<Recipe<'a>>, Mismatch> {
         let Header { build, scenarios, strategy, recheck, run_limit_nanos } = serde_json::from_str(header)?;
         if build.is_none() || build != self.build {
             let name = |build: Option<String>| build.unwrap_or_else(|| "?".to_owned());
@@ -232,21 +231,21 @@ impl<'a> Worker<'a> {
         let options = Options { strategy, recheck, run_limit, ..Options::default() };
         let watchdog = Watchdog::start(run_limit);
         let recipe = |named| {
-            SeedRunner::watched(self.load(named)?, self.registry, &options, watchdog.clone()).map_err(Mismatch::Plan)
+            Recipe::watched(self.load(named)?, self.registry, &options, watchdog.clone()).map_err(Mismatch::Plan)
         };
         scenarios.iter().map(recipe).collect()
     }
 
-    fn load(&self, named: &Named) -> Result<Model, Mismatch> {
+    fn load(&self, named: &Named) -> Result<Scenario, Mismatch> {
         let Named { path, hash } = named;
         let file = std::env::current_dir().map_or_else(|_| path.clone(), |dir| format!("{path} in {}", dir.display()));
-        let Ok(scenario) = Model::load(path, self.registry) else { return Err(Mismatch::Unreadable(file)) };
+        let Ok(scenario) = Scenario::load(path, self.registry) else { return Err(Mismatch::Unreadable(file)) };
         let ours = hex(scenario.sweep_hash());
         if ours == *hash { Ok(scenario) } else { Err(Mismatch::Changed { file, theirs: hash.clone(), ours }) }
     }
 
     /// Runs a range and posts its results, unless it was interrupted.
-    fn serve(&self, recipes: &[SeedRunner<'_>], lease: &dyn Lease) -> Result<Option<News>, Trouble> {
+    fn serve(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Option<News>, Trouble> {
         let start = Instant::now();
         let runs = if lease.attempt() > ATTEMPTS_MAX {
             let attempts = lease.attempt() - 1;
@@ -275,10 +274,10 @@ impl<'a> Worker<'a> {
     }
 
     /// The runs of a range, up to an interruption, or why there are none.
-    fn run(&self, recipes: &[SeedRunner<'_>], lease: &dyn Lease) -> Result<Vec<RunResult>, String> {
+    fn run(&self, recipes: &[Recipe<'_>], lease: &dyn Lease) -> Result<Vec<Verdict>, String> {
         let range = Range::read(lease.body()).map_err(|error| error.to_string())?;
         let is_named =
-            |it: &&SeedRunner<'_>| it.scenario.path == range.scenario && super::hash::of(&it.scenario) == range.hash;
+            |it: &&Recipe<'_>| it.scenario.path == range.scenario && super::hash::of(&it.scenario) == range.hash;
         let recipe = recipes.iter().find(is_named);
         let recipe = recipe.ok_or_else(|| format!("the sweep's header names no {} with this hash", range.scenario))?;
         let mut known = inputs::Known::default();

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use contract::plan::Directory;
 use futures::FutureExt;
-use runner::{Scenario, run};
+use scenario::Scenario;
+use scenario::run::Keep;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use stormproof::actor::{Ctx, Halt, ProcessId, Service, config, facts, message, roles};
@@ -21,7 +22,7 @@ fn main() -> ExitCode {
         let text = include_str!("../duel.toml").replace("defect = 0", &format!("defect = {number}"));
         let (scenario, registry) = (Scenario::parse("duel.toml", &text, &registry).expect("it is valid"), &registry);
         move |seed| {
-            let verdict = run::run(&scenario, registry, seed, run::Keep::LITTLE).expect("it has a plan").verdict;
+            let verdict = scenario.run(registry, seed, Keep::LITTLE).expect("it has a plan").verdict;
             if verdict.failed() { Err(verdict.signature.unwrap_or_default()) } else { Ok(()) }
         }
     });

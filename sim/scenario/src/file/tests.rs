@@ -1,12 +1,10 @@
-//! The released types hold all of the model, and own what they hold.
+//! Every declared key is read, written and in the schema.
 
 #![allow(clippy::disallowed_methods, reason = "one test reads the size of its process")]
 
 use crate::file::executable::ROLE;
 use crate::file::keys::{FAULT, Form, Key, OPERATOR, PROGRAM, TOP, WORKLOAD};
 use crate::file::settings::{FaultOptions, OperatorOptions, ProgramOptions, WorkloadOptions};
-use crate::internal::{Model, RunResult};
-use crate::verdict::Verdict;
 use crate::{Registry, Scenario, schema};
 use contract::plan::{Core, PlanError, Role, RoleKind};
 
@@ -27,17 +25,16 @@ fn registry() -> Registry {
     Registry { roles: vec![role], ..Registry::default() }
 }
 
-/// The text of a scenario, which must be the same after it has been through the released type.
+/// The scenario with these keys, as the writer formats it.
 fn written(keys: &str) -> String {
-    let model = Model::parse("t.toml", &format!("{HEAD}{keys}"), &registry()).unwrap_or_else(|error| panic!("{error}"));
-    let back = Model::from(&Scenario::from(model.clone()));
-    assert_eq!((back.text(), back.fallback_warnings()), (model.text(), model.fallback_warnings()));
-    assert!(back.needs_other_files());
-    model.text()
+    let scenario =
+        Scenario::parse("t.toml", &format!("{HEAD}{keys}"), &registry()).unwrap_or_else(|error| panic!("{error}"));
+    assert!(scenario.needs_other_files());
+    scenario.text()
 }
 
 #[test]
-fn a_declared_key_is_read_written_converted_and_in_the_schema() {
+fn a_declared_key_is_read_written_and_in_the_schema() {
     let schema = schema::schema(&registry());
     for table in TOP {
         let Form::Table(keys) = table.form else { continue };
@@ -58,7 +55,7 @@ fn a_declared_key_is_read_written_converted_and_in_the_schema() {
 const CLIENT: &str = "program.client.path = './Cargo.toml'\n[[workload]]\nname = 'client'\n";
 
 #[test]
-fn a_declared_key_of_a_repeated_table_is_read_written_and_converted() {
+fn a_declared_key_of_a_repeated_table_is_read_and_written() {
     for (table, keys, rows) in [
         ("[[fault]]\nkind = 'process_crash'\n", FAULT, FaultOptions::default().rows()),
         ("[[fault]]\nkind = 'process_crash'\nafter = 'log.synced'\n", FAULT, FaultOptions::default().rows()),
@@ -78,7 +75,7 @@ fn a_declared_key_of_a_repeated_table_is_read_written_and_converted() {
 }
 
 #[test]
-fn declared_keys_are_written_as_the_releases_wrote_them() {
+fn declared_keys_are_written_in_order_and_without_defaults() {
     assert_eq!(written(&format!("{CLIENT}on_demand = false\nends_bootstrap = false")), written(CLIENT));
     for table in [
         "[[fault]]\nkind = \"process_crash\"\nevery = \"1s\"\noperations = 5\nlasts = \"2s\"\n",
@@ -89,7 +86,7 @@ fn declared_keys_are_written_as_the_releases_wrote_them() {
 }
 
 #[test]
-fn programs_and_steps_survive_the_released_type() {
+fn programs_and_steps_are_written() {
     let text = written(
         "date = 2030-01-02\nbehaviour = 2\nlimits.requests = '3..9'\nswarm.preempt = [1, 5]\n\
          steps = [{ node = 'server-1', at = '1ms', draws = [7] }]\n\
@@ -105,23 +102,12 @@ fn programs_and_steps_survive_the_released_type() {
 #[test]
 fn an_unknown_behaviour_is_refused() {
     for (version, why) in [(0, "must lie in 1..="), (1_000, "upgrade Stormproof")] {
-        let errors = Model::parse("t.toml", &format!("{HEAD}behaviour = {version}"), &registry()).err().unwrap();
+        let errors = Scenario::parse("t.toml", &format!("{HEAD}behaviour = {version}"), &registry()).err().unwrap();
         assert!(errors.render(false).contains(why), "{errors}");
     }
 }
 
-#[test]
-fn digests_of_host_files_reach_the_token_and_both_keys_of_json() {
-    let result = RunResult { host_files: Some("a-3".to_owned()), ..RunResult::default() };
-    assert_eq!(result.record()["coverage"], serde_json::json!({ "system.host_files=a-3": 1 }));
-    assert_eq!(result.record()["host_files"], "a-3");
-    assert_eq!(RunResult::read(result.record().to_string().as_bytes(), &Model::default(), 0).as_ref(), Ok(&result));
-    let released = Verdict::from(result.clone());
-    assert!(released.replay().ends_with(":files=a-3"));
-    assert_eq!(RunResult::from(&released), result);
-}
-
-/// The released loader parses a model and converts it, so this covers both. The programs have 5 MB together.
+/// The programs have 5 MB together.
 #[test]
 #[cfg(target_os = "linux")]
 fn loading_many_programs_leaves_memory_flat() {

@@ -1,9 +1,4 @@
-//! Slots: the faults and the operator's actions of a run, each with its schedule.
-//!
-//! A slot's index identifies it in the trace. [`crate::compat`] makes slots of the public `FaultSpec`, which also
-//! documents the fields.
-
-#![allow(missing_docs, reason = "`FaultSpec` documents the fields")]
+//! The faults and the operator's actions of a run, each with its schedule.
 
 use crate::effect::NextEffect;
 use crate::fault::{FaultKind, FaultVariant, Scope};
@@ -13,50 +8,69 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Slot {
+/// A fault or an action, with its schedule. Its index among those of a run is its *slot*, which identifies it in the
+/// trace. Each occurrence draws from its own random stream.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultSpec {
+    /// What an occurrence does.
     pub kind: SlotKind,
-    /// Keys all random draws of the slot.
-    pub key: u32,
+    /// Keys its random draws in place of its slot, so that they stay the same when a scenario drops other faults.
+    pub key: Option<u32>,
+    /// The possible targets. Each occurrence draws one.
     pub targets: Vec<NodeId>,
+    /// Whether an occurrence also affects other targets.
     pub scope: Scope,
+    /// Time from the start of the run, or the end of the previous occurrence, to the next.
     pub every: Span,
+    /// How long an occurrence lasts.
     pub lasts: Span,
+    /// The most occurrences in a run.
     pub limit: u32,
+    /// If set, only these occurrences happen, counted from 1; the others are skipped.
     pub occurrences: Option<Arc<BTreeSet<u32>>>,
 }
 
-#[derive(Clone, Debug)]
-#[non_exhaustive]
+/// What the occurrences of a slot do.
+#[derive(Clone, Debug, PartialEq)]
 pub enum SlotKind {
     /// The kernel injects each occurrence.
     Fault(Fault),
     /// The kernel hands each occurrence to the operator.
-    Action { name: Arc<str> },
+    Action {
+        /// The name of the action in scenario files.
+        name: Arc<str>,
+    },
 }
 
-#[derive(Clone, Debug)]
-#[non_exhaustive]
+/// What the kernel injects, and how strongly.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Fault {
+    /// The kind of fault.
     pub kind: FaultKind,
+    /// The variant of that kind, if it is one.
     pub variant: Option<FaultVariant>,
-    /// The kind of mark that each occurrence waits for.
+    /// If set, a fault that is due waits for the next mark of this kind by a target and begins right after it.
+    /// [`FaultSpec::every`] then counts from the start of the previous occurrence, so that the fault can occur again
+    /// during the restart after a crash.
     pub after: Option<Arc<str>>,
     /// An occurrence comes early once the clients have begun this many operations since the previous one ended.
     pub operations: Option<RangeInclusive<u64>>,
     /// The effect that a crash waits for. Otherwise each occurrence draws that.
     pub before: Option<NextEffect>,
+    /// The other ends of a link fault; empty means all other nodes.
     pub peers: Vec<NodeId>,
+    /// Probability per message or disk operation inside an occurrence, in parts per million.
     pub chance_ppm: u32,
+    /// The size of the effect, if it has one (delays, offsets).
     pub amount: Span,
+    /// If set, only messages with these identities are affected.
     pub messages: Option<Arc<BTreeSet<u64>>>,
 }
 
-impl Slot {
-    /// A fault with the usual schedule and strength of its kind.
-    pub fn usual(kind: FaultKind, targets: Vec<NodeId>, key: u32) -> Slot {
-        kind.usual(targets).to_slot(key as usize)
+impl FaultSpec {
+    /// The key of its random draws when it is in this slot.
+    pub fn key_in(&self, slot: usize) -> u32 {
+        self.key.unwrap_or(slot as u32)
     }
 
     /// The name of its action or of its variant, if it has one.
@@ -64,6 +78,7 @@ impl Slot {
         self.fault().map_or(Some(self.name()), |fault| fault.variant.map(FaultVariant::name))
     }
 
+    /// Like [`FaultSpec::fault`], for changing it.
     pub fn fault_mut(&mut self) -> Option<&mut Fault> {
         match &mut self.kind {
             SlotKind::Fault(fault) => Some(fault),
@@ -71,6 +86,7 @@ impl Slot {
         }
     }
 
+    /// The name of its action or of its kind.
     pub fn name(&self) -> &str {
         match &self.kind {
             SlotKind::Fault(fault) => fault.kind.name(),
@@ -78,6 +94,7 @@ impl Slot {
         }
     }
 
+    /// The fault; `None` for an action.
     pub fn fault(&self) -> Option<&Fault> {
         match &self.kind {
             SlotKind::Fault(fault) => Some(fault),
@@ -85,6 +102,7 @@ impl Slot {
         }
     }
 
+    /// Whether it is a fault of this kind.
     pub fn injects(&self, kind: FaultKind) -> bool {
         self.fault().is_some_and(|fault| fault.kind == kind)
     }
@@ -94,6 +112,7 @@ impl Slot {
         self.limit == 1 && self.every.least == self.every.most
     }
 
+    /// The kind of mark that each occurrence waits for.
     pub fn awaited_mark(&self) -> Option<&str> {
         self.fault()?.after.as_deref()
     }
@@ -103,6 +122,7 @@ impl Slot {
         self.fault().is_some_and(|fault| fault.kind.damages() || fault.kind == FaultKind::ProcessLoss)
     }
 
+    /// Whether this occurrence is left out.
     pub fn skips(&self, occurrence: u32) -> bool {
         self.occurrences.as_ref().is_some_and(|only| !only.contains(&occurrence))
     }
