@@ -103,8 +103,5 @@ pub fn certificate() -> PathBuf {
 pub fn tls() -> Arc<rustls::ServerConfig> {
     let chain = vec![CertificateDer::from_pem_file(certificate()).unwrap()];
     let key = PrivateKeyDer::from_pem_file(certificate().with_extension("key")).unwrap();
-    #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
-    Arc::new(config.with_no_client_auth().with_single_cert(chain, key).unwrap())
+    Arc::new(rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap())
 }

@@ -7,6 +7,7 @@
 use crate::stats::End;
 use crate::wire::{self, ReadHalf, WriteHalf};
 use contract::ProcessId;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, ResolvesServerCertUsingSni, WebPkiClientVerifier};
@@ -19,6 +20,12 @@ use std::sync::Arc;
 use std::{fmt, io};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, rustls, server};
+
+/// The cryptography for all TLS. Callers name it, because rustls has no default in a program that links two providers.
+#[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
+pub fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 /// A certificate with its key, and the authorities that it trusts. Its `Debug` shows only names.
 #[derive(Clone)]
@@ -66,8 +73,7 @@ impl Credentials {
         let mut roots = RootCertStore::empty();
         authorities.into_iter().try_for_each(|authority| roots.add(authority)).map_err(|error| unusable(&error))?;
         let roots = Arc::new(roots);
-        #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let verifier = verifier.clear_root_hint_subjects().build().map_err(|error| unusable(&error))?;
         let build = || -> Result<Credentials, rustls::Error> {

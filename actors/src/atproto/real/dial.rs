@@ -10,8 +10,6 @@ use hyper::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
 use std::future::Future;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -23,6 +21,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_util::either::Either;
 
 /// How long a connection may take.
@@ -88,19 +87,9 @@ impl Dialer {
     /// # Errors
     /// If there are none.
     pub fn new(reach: Reach) -> Result<Dialer, String> {
-        let found = rustls_native_certs::load_native_certs();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(found.certs);
-        if roots.is_empty() && reach == Reach::Public {
-            let why = found.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
-            return Err(format!(
-                "this machine trusts no certificates{why}: install ca-certificates, or set SSL_CERT_FILE"
-            ));
-        }
-        #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let config = config.map_err(|error| error.to_string())?.with_root_certificates(roots).with_no_client_auth();
+        let untrusting = |_| "this machine trusts no certificates: install ca-certificates, or set SSL_CERT_FILE";
+        let config =
+            if reach == Reach::Public { Tls::default().config().map_err(untrusting)? } else { Tls::fallback()? };
         Ok(Dialer { tls: TlsConnector::from(Arc::new(config)), reach, private: None, stream_waits: Waits::default() })
     }
 

@@ -54,8 +54,7 @@ impl Connector {
 
 /// Trusts the certificates that this machine trusts, or those in `SSL_CERT_FILE`.
 pub(super) fn with_tls<C>(connector: C) -> std::io::Result<HttpsConnector<C>> {
-    #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-    let tls = HttpsConnectorBuilder::new().with_provider_and_native_roots(rustls::crypto::ring::default_provider())?;
+    let tls = HttpsConnectorBuilder::new().with_provider_and_native_roots(host::tls::provider())?;
     Ok(tls.https_or_http().enable_http1().wrap_connector(connector))
 }
 

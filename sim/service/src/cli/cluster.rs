@@ -13,6 +13,7 @@ use crate::obstacles::Obstacles;
 use crate::{Catalog, folder};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use jiff::fmt::friendly::{Spacing, SpanPrinter};
 use rustix::process::Signal;
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
@@ -376,14 +377,9 @@ fn under_replicated<'a>(cluster: &Cluster, nodes: &[&'a Node]) -> impl Iterator<
     nodes.iter().copied().filter(|node| machine::state_of(cluster, node).is_under_replicated())
 }
 
-/// A number of seconds in its two largest units.
+/// Such as `26h5m3s`: without spaces, so that it stays one column.
 fn duration(seconds: u64) -> String {
-    match seconds {
-        0..60 => format!("{seconds}s"),
-        60..3_600 => format!("{}m{}s", seconds / 60, seconds % 60),
-        3_600..86_400 => format!("{}h{}m", seconds / 3_600, seconds % 3_600 / 60),
-        _ => format!("{}d{}h", seconds / 86_400, seconds % 86_400 / 3_600),
-    }
+    SpanPrinter::new().spacing(Spacing::None).unsigned_duration_to_string(&Duration::from_secs(seconds))
 }
 
 fn logs(cluster: &Cluster, nodes: &[&Node], lines: usize, grep: &str, follow: bool) -> Result<()> {

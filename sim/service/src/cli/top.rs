@@ -5,6 +5,10 @@ use crate::cluster::Node;
 use crate::{Address, Catalog, Cluster};
 use clap::Parser;
 use host::tls::Credentials;
+use http_body_util::{BodyExt, Limited};
+use hyper::Request;
+use hyper::header::HOST;
+use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -12,7 +16,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -26,8 +30,8 @@ Without a terminal it prints one screen, and exits with 1 unless all nodes are r
 
 /// The time between two screens, and the longest wait for a node.
 const EVERY: Duration = Duration::from_secs(1);
-/// No more of a node's answer is read, in bytes.
-const ANSWER_MAX: u64 = 1 << 20;
+/// The longest answer of a node, in bytes.
+const ANSWER_MAX: usize = 1 << 20;
 
 #[derive(Parser)]
 #[command(bin_name = "stormproof top", about = ABOUT, max_term_width = 110, after_help = AFTER)]
@@ -114,20 +118,27 @@ async fn read(node: Node, address: Option<Address>, credentials: Option<Credenti
     let address =
         address.ok_or_else(|| io::Error::other("the node serves no metrics: add its address under [metrics]"))?;
     let stream = TcpStream::connect(&*address.resolve().await?).await?;
-    match credentials {
-        Some(credentials) => get(credentials.connect(&node.name, stream).await?).await,
-        None => get(stream).await,
-    }
+    let text = match credentials {
+        Some(credentials) => get_metrics(credentials.connect(&node.name, stream).await?, &address).await,
+        None => get_metrics(stream, &address).await,
+    };
+    text.map(|text| values(&text))
+        .map_err(|_| io::Error::other("the node sent no metrics: use a certificate with the role `metrics`"))
 }
 
-async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<Values> {
-    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await?;
-    let mut answer = String::new();
-    // However the connection ends, the last line says whether all has arrived.
-    let _ = stream.take(ANSWER_MAX).read_to_string(&mut answer).await;
-    let body = answer.strip_suffix("# EOF\n").and_then(|answer| answer.split_once("\r\n\r\n"));
-    body.map(|(_, body)| values(body))
-        .ok_or_else(|| io::Error::other("the node sent no metrics: use a certificate with the role `metrics`"))
+async fn get_metrics(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    address: &Address,
+) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    let request = Request::get("/metrics").header(HOST, address.to_string()).body(String::new())?;
+    let response = sender.send_request(request).await?;
+    if !response.status().is_success() {
+        return Err(response.status().to_string().into());
+    }
+    let body = Limited::new(response.into_body(), ANSWER_MAX).collect().await?;
+    Ok(String::from_utf8(body.to_bytes().into())?)
 }
 
 fn values(text: &str) -> Values {

@@ -2,7 +2,7 @@
 
 use super::variable;
 use anyhow::{Context, Result, anyhow, bail};
-use rustls::crypto::CryptoProvider;
+use host::tls::provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
@@ -66,11 +66,6 @@ impl Collector {
         }
         Ok(Agent::config_builder().timeout_global(Some(TIMEOUT)).tls_config(tls.build()).build().into())
     }
-}
-
-#[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-fn provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
 }
 
 impl Setting {

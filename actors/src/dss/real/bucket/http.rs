@@ -45,8 +45,7 @@ impl Connector {
             }
             Some(_) => {
                 // A provider that the program has installed stays.
-                #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-                let _ = rustls::crypto::ring::default_provider().install_default();
+                let _ = host::tls::provider().install_default();
                 None
             }
             None if is_secure => Some(tls.config().map_err(anyhow::Error::msg)?),

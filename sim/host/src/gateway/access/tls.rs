@@ -45,8 +45,7 @@ impl Tls {
     }
 
     fn trusting(&self, roots: RootCertStore) -> anyhow::Result<ClientConfig> {
-        #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder = ClientConfig::builder_with_provider(Arc::new(net::tls::provider()));
         let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots);
         let Some(Identity { certificate, key }) = &self.identity else { return Ok(builder.with_no_client_auth()) };
         let private = PrivateKeyDer::from_pem_slice(read(key)?.as_bytes());
