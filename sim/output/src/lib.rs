@@ -9,8 +9,10 @@ mod file;
 mod github;
 mod html;
 mod stdout;
+mod table;
 
 pub use file::{Replacement, check, check_folder, overwrites, replace};
 pub use github::{Escaped, is_github_job};
 pub use html::escape_html;
 pub use stdout::{Stdout, UNWRITABLE, finish, finish_with, is_loss, say, track};
+pub use table::table;

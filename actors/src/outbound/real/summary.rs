@@ -1,5 +1,6 @@
 //! The cost of a transmission, and sums of transmissions.
 
+use bytesize::ByteSize;
 use outbound::cost::{Amount, MONEY_UNIT};
 use outbound::evidence::{Declaration, Evidence, Job, Piece};
 use outbound::message::Outcome;
@@ -194,12 +195,7 @@ impl Sum {
 }
 
 pub(super) fn size(bytes: u64) -> String {
-    match bytes.max(1).ilog(1_000).min(4) {
-        0 => format!("{bytes} B"),
-        power => {
-            format!("{:.1} {}B", bytes as f64 / 1e3_f64.powi(power as i32), ["k", "M", "G", "T"][power as usize - 1])
-        }
-    }
+    ByteSize(bytes).display().si().to_string()
 }
 
 /// Money in the policy's currency.

@@ -326,10 +326,7 @@ struct StatusRow {
 fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |now| now.as_secs());
     let up_for = |since: u64| if since == 0 { String::new() } else { duration(now.saturating_sub(since)) };
-    output::say(format_args!(
-        "{:<16} {:<10} {:>8} {:>8}  {:<22} {:<6} DETAILS",
-        "NODE", "STATE", "PID", "UP FOR", "ADDRESS", "READY"
-    ));
+    let mut lines = "NODE\tSTATE\tPID\tUP FOR\tADDRESS\tREADY\tDETAILS".to_owned();
     let mut bad = Vec::new();
     let mut explanations = Vec::new();
     for node in nodes {
@@ -363,8 +360,9 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
         let StatusRow { state, pid, uptime, ready, details } = row;
         let name = &node.name;
         let address = cluster.address_of(node);
-        output::say(format_args!("{name:<16} {state:<10} {pid:>8} {uptime:>8}  {address:<22} {ready:<6} {details}"));
+        lines += &format!("\n{name}\t{state}\t{pid}\t{uptime}\t{address}\t{ready}\t{details}");
     }
+    output::say(output::table(&lines));
     let reporting: Vec<&str> = under_replicated(cluster, nodes).map(|node| &*node.name).collect();
     if !reporting.is_empty() {
         eprintln!("warning: under-replicated data, reported by {}: see `cluster check`", reporting.join(", "));

@@ -181,22 +181,19 @@ impl Row {
 
 fn screen(cluster: &str, rows: &[(&str, Row)]) -> String {
     let ready = rows.iter().filter(|(_, row)| row.ready).count();
-    let width = rows.iter().map(|(name, _)| name.len()).fold(4, usize::max);
-    let mut text = format!("{cluster}: {ready} of {} nodes are ready\n\n", rows.len());
-    text += &format!("{:width$}  STATE     STARTS   IN/s  OUT/s QUEUED SYNC/s SYNC ms\n", "NODE");
+    let mut lines = "NODE\tSTATE\tSTARTS\tIN/s\tOUT/s\tQUEUED\tSYNC/s\tSYNC ms\t\n".to_owned();
     for (name, row) in rows {
         if let Some(error) = &row.error {
-            text += &format!("{name:width$}  SILENT    {error}\n");
+            lines += &format!("{name}\tSILENT\t\t\t\t\t\t\t{error}\n");
             continue;
         }
         let state = if row.ready { "ready" } else { "NOT READY" };
-        let counts =
-            [row.starts, row.received, row.sent, row.waiting, row.syncs].map(|it| format!(" {it:6.0}")).concat();
+        let counts = [row.starts, row.received, row.sent, row.waiting, row.syncs].map(|it| format!("{it:.0}"));
         let sync = row.sync_ms.map_or(String::new(), |ms| format!("{ms:.1}"));
-        let numbers: String = row.numbers.iter().map(|(name, value)| format!(" {name}={value:.0}")).collect();
-        text += &format!("{name:width$}  {state:9}{counts} {sync:>7} {numbers}\n");
+        let numbers: Vec<String> = row.numbers.iter().map(|(name, value)| format!("{name}={value:.0}")).collect();
+        lines += &format!("{name}\t{state}\t{}\t{sync}\t{}\n", counts.join("\t"), numbers.join(" "));
     }
-    text
+    format!("{cluster}: {ready} of {} nodes are ready\n\n{}", rows.len(), output::table(&lines))
 }
 
 #[cfg(test)]

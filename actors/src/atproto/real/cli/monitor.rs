@@ -149,8 +149,7 @@ fn table(hosts: &[Host], found: Option<&Found>) -> String {
     let missing = |host: &Host| missing.get(&*host.address).copied().unwrap_or(0);
     let mut rows: Vec<&Host> = hosts.iter().collect();
     rows.sort_by_key(|host| std::cmp::Reverse((missing(host), host.accounts, host.seq)));
-    let mut text =
-        format!("\n{:<44} {:>12} {:>9} {:>8} {:>8}  state\n", "server", "last event", "accounts", "refused", "missing");
+    let mut text = "\nserver\tlast event\taccounts\trefused\tmissing\tstate\n".to_owned();
     for host in rows.iter().take(ROWS) {
         let state = match host {
             Host { is_slowed: true, .. } => "throttled",
@@ -158,10 +157,10 @@ fn table(hosts: &[Host], found: Option<&Found>) -> String {
             _ => "connected",
         };
         let Host { address, seq, accounts, refused, .. } = host;
-        let _ = writeln!(text, "{address:<44} {seq:>12} {accounts:>9} {refused:>8} {:>8}  {state}", missing(host));
+        let _ = writeln!(text, "{address}\t{seq}\t{accounts}\t{refused}\t{}\t{state}", missing(host));
     }
     if rows.len() > ROWS {
         let _ = writeln!(text, "and {} more", rows.len() - ROWS);
     }
-    text
+    output::table(&text)
 }

@@ -83,19 +83,8 @@ pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
         (Some(leader), Some(state)) => format!("{leader} leads in term {}\n", state.term),
         _ => "no leader is known\n".to_owned(),
     };
-    // Terms and revisions have 16 digits after a restore.
-    let digits = newest.map_or(0, |state| state.term.to_string().len());
-    text += &format!(
-        "{:<10} {:<21} {:<10} {} {:>10}\n",
-        "member",
-        "address",
-        "state",
-        counters("term", "revision", digits),
-        "commit"
-    );
-    for member in &members {
-        text += &line(cluster, member, digits);
-    }
+    let lines: String = members.iter().map(|member| line(cluster, member)).collect();
+    text += &output::table(&format!("member\taddress\tstate\tterm\trevision\tcommit\n{lines}"));
     let objects: Vec<Value> = members.iter().map(|member| member_object(cluster, member)).collect();
     let json = json!({ "leader": leader, "members": objects });
     let _ = common.print(text.as_bytes(), &json);
@@ -114,23 +103,15 @@ fn part(member: &Member, state: &State) -> &'static str {
     }
 }
 
-fn counters<T: std::fmt::Display>(term: T, revision: T, digits: usize) -> String {
-    format!("{term:>0$} {revision:>1$}", digits.max(6), digits.max(10))
-}
-
-fn line(cluster: &Cluster, member: &Member, digits: usize) -> String {
+fn line(cluster: &Cluster, member: &Member) -> String {
     let name = &member.node.name;
     let address = cluster.address_of(&member.node);
     match &member.state {
         Ok(state) => {
             let State { term, revision, commit, .. } = state;
-            format!(
-                "{name:<10} {address:<21} {:<10} {} {commit:>10}\n",
-                part(member, state),
-                counters(term, revision, digits)
-            )
+            format!("{name}\t{address}\t{}\t{term}\t{revision}\t{commit}\n", part(member, state))
         }
-        Err(why) => format!("{name:<10} {address:<21} {why}\n"),
+        Err(why) => format!("{name}\t{address}\t\t\t\t{why}\n"),
     }
 }
 

@@ -78,10 +78,7 @@ pub(super) async fn status(common: &Common) -> Result<ExitCode, Failure> {
 /// Each territory with its host, and the migrations that have not ended.
 pub(super) async fn territories(graph: &Graph) -> Result<(String, Value), Failure> {
     let (view, hosts) = graph.status().await?;
-    let mut text = format!(
-        "{:<9} {:<12} {:>5} {:<9} {:>9} {:>9} {:>10}  subgraphs\n",
-        "territory", "host", "epoch", "state", "entry", "snapshot", "edges"
-    );
+    let mut lines = "territory\thost\tepoch\tstate\tentry\tsnapshot\tedges\tsubgraphs\n".to_owned();
     let mut territories = Vec::new();
     for (territory, post) in &view.posts {
         let serves = Some((*territory, post.record.epoch));
@@ -91,20 +88,21 @@ pub(super) async fn territories(graph: &Graph) -> Result<(String, Value), Failur
         let status = status.filter(|status| status.report.serves == serves);
         let host = host.map_or("-", |(node, _)| &*node.name);
         let state = status.map_or("lost".to_owned(), |status| format!("{:?}", status.phase).to_lowercase());
-        text += &format!("{territory:<9} {host:<12} {epoch:>5} {state:<9}");
+        let mut contents = "\t\t\t".to_owned();
         let mut json = json!({ "territory": territory, "host": host, "epoch": epoch, "state": state });
         if let Some(Status { lsn: (entry, snapshot), subgraphs, .. }) = status {
             let edges: u64 = subgraphs.iter().map(|(_, _, edges)| edges).sum();
             let mut numbers: Vec<String> =
                 subgraphs.iter().take(SHOWN).map(|(number, ..)| number.to_string()).collect();
             numbers.extend((subgraphs.len() > SHOWN).then(|| format!("... ({})", subgraphs.len())));
-            text += &format!(" {entry:>9} {snapshot:>9} {edges:>10}  {}", numbers.join(" "));
+            contents = format!("{entry}\t{snapshot}\t{edges}\t{}", numbers.join(" "));
             (json["entry"], json["snapshot"], json["edges"]) = (json!(entry), json!(snapshot), json!(edges));
             json["subgraphs"] = subgraphs.iter().map(|(number, ..)| *number).collect();
         }
-        text.push('\n');
+        lines += &format!("{territory}\t{host}\t{epoch}\t{state}\t{contents}\n");
         territories.push(json);
     }
+    let mut text = output::table(&lines);
     let is_idle = |status: &Result<Status, String>| status.as_ref().is_ok_and(|status| status.phase == Phase::Idle);
     let idle: Vec<&str> = hosts.iter().filter(|(_, status)| is_idle(status)).map(|(node, _)| &*node.name).collect();
     text += &format!("without a territory: {}\n", if idle.is_empty() { "none".to_owned() } else { idle.join(", ") });
