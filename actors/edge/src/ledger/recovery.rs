@@ -104,8 +104,7 @@ fn open_log(
     };
     let log = (LOG, config.file_bytes);
     let log = if config.planted.has(Defect::TrustsPageCache) {
-        #[expect(deprecated, reason = "this is the defect that it exists for")]
-        Log::recover_trusting(log, random, &mut ctx.disk(), each)
+        Log::recover_with_defect(log, random, &mut ctx.disk(), each)
     } else {
         Log::reopen(log, random, &mut ctx.disk(), each)
     }?;

@@ -90,8 +90,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
     /// # Errors
     /// Same as [`Log::open`].
     #[doc(hidden)]
-    #[deprecated(note = "it loses data on purpose, to test the simulator: use `Log::recover`")]
-    pub fn recover_trusting(
+    pub fn recover_with_defect(
         (log, file_bytes): (&'static str, u64),
         random: u64,
         disk: &mut Disk<'_>,
@@ -213,7 +212,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         self.rewrite_what_fits(newest, contents, disk)
     }
 
-    /// The faulty repair of [`Log::recover_trusting`].
+    /// The faulty repair of [`Log::recover_with_defect`].
     fn only_sync(&mut self, newest: Segment, _: &Contents<T>, disk: &mut Disk<'_>) -> Result<(), Failure> {
         self.files.push(newest.resume(disk)?);
         Ok(())
