@@ -1,6 +1,6 @@
 //! Other protocols that the nodes of a cluster file can serve.
 
-use service::{Addresses, Cluster, Frontend, Running};
+use stormproof::node::{Addresses, Cluster, Frontend, Running};
 use stormproof_systems::consensus;
 #[cfg(feature = "grpc")]
 use stormproof_systems::consensus::real::etcd;

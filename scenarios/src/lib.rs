@@ -67,26 +67,23 @@ pub fn registry() -> Registry {
 /// The commands that operate a cluster. Each summary fits into one line of an 80-column `--help`.
 #[cfg(feature = "real")]
 fn cluster_commands() -> Vec<runner::Extra> {
+    use stormproof::node::cli;
     vec![
         runner::Extra {
             name: "cluster",
             about: "Starts, shows and stops a cluster's nodes on this machine",
-            main: |args| service::cli::cluster_with_cordons(&services(), removal::check_for, removal::uncordon, args),
+            main: |args| cli::cluster_with_cordons(&services(), removal::check_for, removal::uncordon, args),
         },
         runner::Extra {
             name: "node",
             about: "Runs one node until SIGTERM or Ctrl-C",
-            main: |args| service::cli::node(&services(), args),
+            main: |args| cli::node(&services(), args),
         },
-        runner::Extra {
-            name: "top",
-            about: service::cli::TOP_ABOUT,
-            main: |args| service::cli::top(&services(), args),
-        },
+        runner::Extra { name: "top", about: cli::TOP_ABOUT, main: |args| cli::top(&services(), args) },
         runner::Extra {
             name: "certs",
             about: "Makes development certificates for nodes and clients",
-            main: |args| service::cli::certs(&services(), args),
+            main: |args| cli::certs(&services(), args),
         },
         runner::Extra {
             name: "judge",
@@ -151,7 +148,7 @@ fn system_commands() -> Vec<runner::Extra> {
 
 /// What can run as services, with the roles in the registry's order.
 #[cfg(feature = "real")]
-pub fn services() -> service::Catalog {
+pub fn services() -> stormproof::node::Catalog {
     let metrics = [
         edge::METRICS,
         intake::METRICS,
@@ -164,7 +161,7 @@ pub fn services() -> service::Catalog {
     ]
     .concat();
     // Programs that share a workspace lock each other out by their OS process.
-    service::Catalog {
+    stormproof::node::Catalog {
         roles: roles(),
         metrics,
         apart: &["workspace"],

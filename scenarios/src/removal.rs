@@ -2,11 +2,11 @@
 //!
 //! The services are asked over the network, so the answer is the same on every machine. If they do not reply, it is no.
 
-use service::Cluster;
-use service::cli::{Intent, Lift, Removal, RemovalCheck};
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
+use stormproof::node::Cluster;
+use stormproof::node::cli::{Intent, Lift, Removal, RemovalCheck};
 use stormproof_systems::edge::real::{CordonControl, Cordoned};
 use stormproof_systems::territory::real::Phase;
 use stormproof_systems::{consensus, dss, edge, rls, territory};
@@ -60,7 +60,7 @@ fn check(cluster: &Cluster, node: usize, removal: Removal, intent: Intent) -> An
     })
 }
 
-/// See [`service::cli::Uncordon`].
+/// See [`stormproof::node::cli::Uncordon`].
 pub(crate) fn uncordon(cluster: &Cluster, node: usize, lift: Lift) -> Result<Option<Duration>, Box<dyn Error>> {
     if cluster.plan.nodes[node].role != edge::real::ROLE {
         return Ok(None);

@@ -32,6 +32,6 @@ fn every_cluster_file_can_be_used() {
     let files: Vec<_> = files.filter(|file| file.extension().is_some_and(|it| it == "toml")).collect();
     assert!(files.len() > 1, "{files:?}");
     for file in files {
-        service::Cluster::load(&file, &scenarios::services()).unwrap_or_else(|error| panic!("{error}"));
+        stormproof::node::Cluster::load(&file, &scenarios::services()).unwrap_or_else(|error| panic!("{error}"));
     }
 }

@@ -11,6 +11,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
+use stormproof::node;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const NODES: [&str; 5] = ["rcs-0", "rcs-1", "rcs-2", "edge-0", "primary-0"];
@@ -19,7 +20,7 @@ const ALERT: usize = 7;
 
 struct Secured {
     running: Running,
-    cluster: service::Cluster,
+    cluster: node::Cluster,
     _ports: [ReservedPort; 5],
 }
 
@@ -33,10 +34,10 @@ impl Secured {
         let file = running.folder.join("cluster.toml");
         fs::write(&file, format!("tls = \"certs\"\n{}", fs::read_to_string(&file).unwrap())).unwrap();
         running.check(&["certs", "--client", "shop=edge"], 0);
-        Secured { cluster: service::Cluster::load(&file, &scenarios::services()).unwrap(), running, _ports: ports }
+        Secured { cluster: node::Cluster::load(&file, &scenarios::services()).unwrap(), running, _ports: ports }
     }
 
-    fn node(&self) -> &service::cluster::Node {
+    fn node(&self) -> &node::Node {
         &self.cluster.nodes[self.cluster.index_of("rcs-0").unwrap()]
     }
 
@@ -154,7 +155,7 @@ fn a_certificate_gives_only_the_rights_that_it_names() {
 
     // The same names from another authority, whose holder trusts both.
     let (ours, theirs) = (running.folder.join("certs"), running.folder.join("theirs"));
-    service::certs::issue(&theirs, &service::certs::holders(&secured.cluster, &[]).unwrap(), 1).unwrap();
+    node::certs::issue(&theirs, &node::certs::holders(&secured.cluster, &[]).unwrap(), 1).unwrap();
     fs::write(theirs.join("ca.pem"), [&ours, &theirs].map(|it| fs::read(it.join("ca.pem")).unwrap()).concat()).unwrap();
     assert!(
         over_tls(&Credentials::load(&theirs, "rights", "rcs-1").unwrap(), "rcs-0", address, &greeting, 1).is_empty()

@@ -6,8 +6,6 @@ use archive::identities::{Identity, Name, Server, Status};
 use atproto::message::{Batch, Follow, Sighting, Subscribe};
 use atproto::stream::parts::Joiner;
 use atproto::stream::store::keys::Keys;
-use client::Cluster;
-use client::blocking::Client;
 use contract::calls::Retry;
 use contract::{Blob, Disk, Duration, Wall, codec};
 use host::storage::DirStorage;
@@ -16,6 +14,8 @@ use search::sweep::reach;
 use search::sweep::reach::Share;
 use serde::de::DeserializeOwned;
 use std::fs;
+use stormproof_client::Cluster;
+use stormproof_client::blocking::Client;
 
 pub const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(5), deadline: Some(TIMEOUT) };

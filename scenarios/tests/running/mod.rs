@@ -103,5 +103,13 @@ pub fn certificate() -> PathBuf {
 pub fn tls() -> Arc<rustls::ServerConfig> {
     let chain = vec![CertificateDer::from_pem_file(certificate()).unwrap()];
     let key = PrivateKeyDer::from_pem_file(certificate().with_extension("key")).unwrap();
-    Arc::new(rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap())
+    let config = rustls::ServerConfig::builder_with_provider(host::tls::provider().into());
+    Arc::new(
+        config
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .unwrap(),
+    )
 }

@@ -7,8 +7,6 @@
     reason = "a test of the real world uses it, and fails by panicking"
 )]
 
-use client::rig::{Rig, in_system};
-use client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 use component::{Ask, Ctx, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
@@ -17,6 +15,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
+use stormproof_client::rig::{Rig, in_system};
+use stormproof_client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 
 /// Asks an echo for this number.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -75,16 +75,8 @@ pub mod metrics {
     pub use component::metrics::{Level, Metric, Role, count, last, level, spread, switch};
 }
 
-/// Runs the nodes of a cluster file: as a program with [`main`](node::main), or inside yours with [`Embedded`](node::Embedded).
 #[cfg(feature = "real")]
-pub mod node {
-    #[doc(inline)]
-    pub use service::cli::{Removal, RemovalCheck, cluster_with, main};
-    #[doc(inline)]
-    pub use service::cluster::Node;
-    #[doc(inline)]
-    pub use service::{Address, Catalog, Cluster, Embedded, ExitStatus, FileError, StartError, UnknownNode};
-}
+pub mod node;
 
 /// The layer beneath [`Service`](actor::Service): a plain [`Actor`](contract::Actor) handles reply addresses and retries
 /// itself, and a [`FileProtocol`](contract::FileProtocol) describes storage code for exhaustive crash tests.

@@ -10,13 +10,13 @@ use oracles::{OracleKind, Panel, Violation};
 use runner::internal::{Tested, is_history, judge_history, oracles_named};
 use runner::{Exit, Registry};
 use serde_json::json;
-use service::{Catalog, Cluster, recordings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use stormproof_node::node::{Catalog, Cluster, recordings};
 
 /// The command's description in the help.
 pub const ABOUT: &str = "Checks a history in a file, or a real cluster whose nodes run with --record.";

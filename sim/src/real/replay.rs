@@ -5,7 +5,7 @@ use contract::plan::Plan;
 use host::recording::{Ending, Event, Replay, Step};
 use runner::{Console, Exit, Inputs, Registry};
 use serde_json::json;
-use service::{Catalog, recordings};
+use stormproof_node::node::{Catalog, recordings};
 
 /// No more of an effect is printed, in characters.
 const EFFECT_MAX: usize = 300;

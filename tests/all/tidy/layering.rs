@@ -85,16 +85,10 @@ const LAYERS: &[Layer] = &[
     },
     Layer { folder: "sim/host", may_know: &["contract", "input", "net"], tests_may_know: &["conformance"], real: true },
     Layer {
-        folder: "sim/service",
-        may_know: &["component", "contract", "host", "input", "output"],
+        folder: "sim/node",
+        may_know: &["component", "contract", "host", "input", "journal", "output"],
         tests_may_know: &[],
         real: true,
-    },
-    Layer {
-        folder: "sim/node",
-        may_know: &["component", "contract", "journal", "service"],
-        tests_may_know: &[],
-        real: false,
     },
     Layer {
         folder: "sim",
@@ -110,7 +104,6 @@ const LAYERS: &[Layer] = &[
             "host",
             "hosted",
             "kit",
-            "service",
             "shared",
             "sources",
             "stormproof-node",
@@ -128,7 +121,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         folder: "book/",
         may_know: &["component", "journal", "stormproof", "stormproof-node", "stormproof-systems"],
-        tests_may_know: &["client", "host"],
+        tests_may_know: &["host", "stormproof-client"],
         real: false,
     },
     // The systems for users, with their libraries for ordinary programs.
@@ -137,7 +130,6 @@ const LAYERS: &[Layer] = &[
         may_know: &[
             "archive",
             "atproto",
-            "client",
             "component",
             "consensus",
             "contract",
@@ -151,8 +143,9 @@ const LAYERS: &[Layer] = &[
             "outbound",
             "output",
             "rls",
-            "service",
             "shared",
+            "stormproof-client",
+            "stormproof-node",
             "territory",
             "workspace",
         ],

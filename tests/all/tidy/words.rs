@@ -22,7 +22,7 @@ const CLIENT: (&str, &str) = ("sim/client/", "is for programs of the real world"
 const REAL_SIDE: (&str, &str) = ("actors/src/", "has the systems for programs of the real world");
 const REAL_TESTS: (&str, &str) = ("actors/tests/", "run those systems on this machine");
 const REAL_EXAMPLES: (&str, &str) = ("actors/examples/", "use or measure those systems");
-const SERVICE: (&str, &str) = ("sim/service/", "runs nodes on real machines");
+const NODE: (&str, &str) = ("sim/node/", "runs nodes on real machines");
 const RUNNER: (&str, &str) = ("sim/runner/", "is the command line: it reads files and shows progress");
 const SEARCH: (&str, &str) = ("sim/search/", "keeps results in files, and limits searches by the machine's time");
 const EXPLAIN: (&str, &str) = ("sim/explain/", "reads source files, and repeats a run in another process");
@@ -67,7 +67,7 @@ const BANS: [Ban; 7] = [
             REAL_EXAMPLES,
             NET,
             HOST,
-            SERVICE,
+            NODE,
             RUNNER,
             SEARCH,
             FACADE,
@@ -94,7 +94,7 @@ const BANS: [Ban; 7] = [
             REAL_EXAMPLES,
             NET,
             HOST,
-            SERVICE,
+            NODE,
             RUNNER,
             SCENARIO,
             FACADE,
@@ -119,7 +119,7 @@ const BANS: [Ban; 7] = [
             REAL_EXAMPLES,
             NET,
             HOST,
-            SERVICE,
+            NODE,
             RUNNER,
             SEARCH,
             EXPLAIN,
@@ -160,7 +160,7 @@ const BANS: [Ban; 7] = [
             REAL_EXAMPLES,
             NET,
             HOST,
-            SERVICE,
+            NODE,
             RUNNER,
             SCENARIO,
             OUTSIDE,

@@ -1,7 +1,6 @@
 //! `stormproof outbound serve` with its four nodes. No request leaves twice, and each answered one has its evidence.
 
 use crate::{Share, machine};
-use service::Catalog;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
@@ -12,6 +11,7 @@ use std::sync::Mutex;
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 use stormproof::hosted::Result;
+use stormproof_node::node::Catalog;
 
 const POLICY: &str = "version = 1\n[destinations.vendor]\nurl = \"http://vendor-0:80\"\ntrust = \"own\"\n";
 const CLUSTER: &str = include_str!("../../../actors/src/outbound/real/cluster.toml");

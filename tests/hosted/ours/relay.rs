@@ -4,14 +4,14 @@
 use crate::{Share, machine};
 use atproto::message::{Change, Write};
 use atproto::wire::frame::Frame;
-use client::Client;
 use futures_util::StreamExt;
-use service::{Catalog, Cluster, Embedded};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use stormproof::actor::Retry;
 use stormproof::hosted::Result;
+use stormproof_client::Client;
+use stormproof_node::node::{Catalog, Cluster, Embedded};
 use stormproof_systems::atproto::real::dial::{Dialer, Reach};
 use stormproof_systems::atproto::real::front;
 use tokio::net::{TcpListener, TcpStream};
@@ -32,7 +32,7 @@ fn write_cluster_file() -> Result {
 
 fn client_of(role: &str) -> Result<Client> {
     write_cluster_file()?;
-    Ok(Client::new(&client::Cluster::read(FILE)?.role(role)?))
+    Ok(Client::new(&stormproof_client::Cluster::read(FILE)?.role(role)?))
 }
 
 pub fn host(nodes: &[&str]) -> Result {

@@ -2,7 +2,6 @@
 
 use super::summary::{self, money, removed};
 use super::{PolicyFile, UNNAMED, failure, now, read, show, vault};
-use client::cli::{Failure, USAGE};
 use outbound::placeholder::Naming;
 use outbound::policy::Trust;
 use outbound::reduction::Reducer;
@@ -10,6 +9,7 @@ use outbound::request::{Examined, Prepared, Request, examine};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use stormproof_client::cli::{Failure, USAGE};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     pub(super) json: bool,
 }
 
-pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {
+pub(super) fn run(args: &Arguments, catalog: &stormproof_node::node::Catalog) -> Result<ExitCode, Failure> {
     let file = PolicyFile::read(&args.policy)?;
     file.check(&args.policy, &[])?;
     let policy = file.policy;
@@ -57,9 +57,9 @@ pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCo
     accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
     if args.json {
         let mut json = show::object(&declaration, uninspected);
-        client::cli::bytes(&mut json, "payload", &payload);
+        stormproof_client::cli::bytes(&mut json, "payload", &payload);
         output::say(json);
-        return Ok(client::cli::finish(ExitCode::SUCCESS, args.json));
+        return Ok(stormproof_client::cli::finish(ExitCode::SUCCESS, args.json));
     }
     output::track(std::io::stdout().write_all(&payload).and_then(|()| std::io::stdout().flush()));
     eprintln!(
@@ -79,5 +79,5 @@ pub(super) fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCo
     if declaration.most.tokens > 0 || declaration.most.money > 0 {
         eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
     }
-    Ok(client::cli::finish(ExitCode::SUCCESS, args.json))
+    Ok(stormproof_client::cli::finish(ExitCode::SUCCESS, args.json))
 }

@@ -24,7 +24,6 @@ mod vault;
 mod write_timeout;
 
 use clap::Subcommand;
-use client::cli::{Common, Failure, USAGE, parse};
 use component::Question;
 use contract::calls::Retry;
 use contract::{Duration, Wall};
@@ -34,6 +33,7 @@ use std::fmt::Display;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::SystemTime;
+use stormproof_client::cli::{Common, Failure, USAGE, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "outbound";
@@ -74,7 +74,7 @@ The id is in the header x-outbound-id of each reply, and in `stormproof outbound
 }
 
 /// Runs `stormproof outbound ...`; `args` begins with the program's name and `outbound`.
-pub fn main(catalog: &service::Catalog, args: &[OsString]) -> ExitCode {
+pub fn main(catalog: &stormproof_node::node::Catalog, args: &[OsString]) -> ExitCode {
     match parse(args, "stormproof outbound", ABOUT, EXIT_CODES) {
         Ok(Command::Serve(args)) => serve::run(&args, catalog).unwrap_or_else(|failure| failure.report(false)),
         Ok(Command::Check(args)) => check::run(&args, catalog).unwrap_or_else(|failure| failure.report(args.json)),
@@ -150,13 +150,13 @@ fn within(deadline: Duration) -> Retry {
 
 /// The primary's ledger.
 struct Ledger {
-    client: client::Client,
+    client: stormproof_client::Client,
     deadline: Duration,
 }
 
 impl Ledger {
-    fn new(cluster: &client::Cluster, common: &Common) -> Result<Ledger, Failure> {
-        Ok(Ledger { client: client::Client::new(&cluster.role("primary")?), deadline: common.deadline() })
+    fn new(cluster: &stormproof_client::Cluster, common: &Common) -> Result<Ledger, Failure> {
+        Ok(Ledger { client: stormproof_client::Client::new(&cluster.role("primary")?), deadline: common.deadline() })
     }
 
     async fn ask<Q: Question>(&self, question: Q) -> Result<Q::Answer, Failure> {

@@ -4,8 +4,6 @@ use super::page::Page;
 use super::sorter::Sorter;
 use super::summary::{Sum, Transmission, currency, money, size};
 use super::{Ledger, history, now, within, write};
-use client::cli::{Common, Failure};
-use client::{AskError, Client, Cluster};
 use component::Question;
 use contract::{Duration, Wall};
 use edge_protocol::message::Locate;
@@ -17,6 +15,8 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
+use stormproof_client::cli::{Common, Failure};
+use stormproof_client::{AskError, Client, Cluster};
 
 /// How long a report tries to reach nodes other than the primary. It does not need them.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);

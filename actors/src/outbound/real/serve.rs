@@ -6,21 +6,21 @@ use super::proxy::Connector;
 use super::vault::Vault;
 use super::write_timeout::WriteTimeout;
 use super::{PolicyFile, failure, headers, now, write};
-use client::cli::{Failure, USAGE};
 use contract::NodeId;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use outbound::policy::{Policy, PolicyError};
-use service::log::LogFormat;
-use service::{Catalog, Cluster, Embedded, ExitStatus};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use stormproof_client::cli::{Failure, USAGE};
+use stormproof_node::node::log::LogFormat;
+use stormproof_node::node::{Catalog, Cluster, Embedded, ExitStatus};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -68,7 +68,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failure> {
-    service::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
+    stormproof_node::node::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
     // Earlier releases ran with rules that can never apply, and an upgrade must not keep the gateway down.

@@ -2,7 +2,6 @@
 
 use super::summary::{Transmission, currency, money, removed, uninspected};
 use super::{Ledger, PolicyFile, failure, history, read, vault};
-use client::cli::{Common, Failure, USAGE};
 use component::date::iso;
 use edge_protocol::message::Fetch;
 use outbound::evidence::{Declaration, Job, Piece, TRANSMISSIONS, record_ids};
@@ -13,6 +12,8 @@ use outbound::request::{Request, examine};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use stormproof_client::cli::{Common, Failure, USAGE};
+use stormproof_node::node;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -37,7 +38,7 @@ fn id(text: &str) -> Result<u64, &'static str> {
         .ok_or("copy the 16 digits of x-outbound-id")
 }
 
-pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<ExitCode, Failure> {
+pub(super) async fn run(args: &Arguments, catalog: &node::Catalog) -> Result<ExitCode, Failure> {
     let ledger = Ledger::new(&args.common.read_cluster()?, &args.common)?;
     let mut found = Transmission::default();
     for id in record_ids(args.id) {
@@ -75,12 +76,7 @@ pub(super) async fn run(args: &Arguments, catalog: &service::Catalog) -> Result<
     Ok(ExitCode::from(u8::from(matches == Some(false))))
 }
 
-fn matches(
-    declared: &Declaration,
-    payload: &Path,
-    args: &Arguments,
-    catalog: &service::Catalog,
-) -> Result<bool, Failure> {
+fn matches(declared: &Declaration, payload: &Path, args: &Arguments, catalog: &node::Catalog) -> Result<bool, Failure> {
     let payload = &read(payload)?;
     let Some(PolicyFile { policy, .. }) = args.policy.as_deref().map(PolicyFile::read).transpose()? else {
         return Ok(blake3::hash(payload) == declared.hash);

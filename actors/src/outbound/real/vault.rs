@@ -7,7 +7,6 @@
 //! Each upload in parts has such a file too, with the ends of its parts.
 
 use super::failure;
-use client::cli::{Failure, USAGE};
 use contract::Wall;
 use data_encoding::BASE64;
 use outbound::placeholder::Values;
@@ -19,6 +18,8 @@ use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use stormproof_client::cli::{Failure, USAGE};
+use stormproof_node::node;
 
 /// The folder's name in the cluster's data.
 const FOLDER: &str = "placeholders";
@@ -225,9 +226,9 @@ impl Owner {
 }
 
 /// The key of a cluster's gateways on this machine; `None` if none has run here.
-pub(super) fn existing_key(cluster: &Path, catalog: &service::Catalog) -> Result<Option<[u8; 32]>, Failure> {
+pub(super) fn existing_key(cluster: &Path, catalog: &node::Catalog) -> Result<Option<[u8; 32]>, Failure> {
     // The cluster file of a client need not be one from which nodes can start.
-    let Ok(cluster) = service::Cluster::load(cluster, catalog) else { return Ok(None) };
+    let Ok(cluster) = node::Cluster::load(cluster, catalog) else { return Ok(None) };
     let folder = cluster.data.join(FOLDER);
     match read_key(&folder) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => Ok(None),

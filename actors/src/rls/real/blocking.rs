@@ -3,8 +3,8 @@
 //! Connections are served by a thread of their own. Do not use this module in async code: it panics there.
 
 use super::{Cluster, Entry, Error, Holder, owner, tail};
-use client::blocking::Runtime;
 use contract::Duration;
+use stormproof_client::blocking::Runtime;
 
 /// A [`Log`](super::Log) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! Errors, grouped by the caller's next step.
 
 use crate::consensus::real as routing;
-use client::AskError;
+use stormproof_client::AskError;
 
 /// Why a request did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -64,5 +64,5 @@ fn keys_of_absent_components_are_free_and_the_disk_of_a_running_node_is_not() {
     for dir in ["data/rcs-0/disk", "data/rcs-0"] {
         setup.check(&["archive", "ingest", "--dir", dir], 3);
     }
-    assert!(service::folder::holder(&setup.folder.join("data/rcs-0")).is_some());
+    assert!(stormproof::node::folder::holder(&setup.folder.join("data/rcs-0")).is_some());
 }

@@ -29,7 +29,9 @@ pub struct Refusal {
 /// An enterprise server: its address, and the certificate that it has signed itself.
 pub fn start_private() -> (String, String) {
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let config = ServerConfig::builder().with_no_client_auth();
+    #[allow(deprecated, reason = "the other provider, aws-lc, is a large C build")]
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let key = signed.signing_key.serialize_der().try_into().unwrap();
     let config = Arc::new(config.with_single_cert(vec![signed.cert.der().clone()], key).unwrap());
     let (listener, mut hub) = (TcpListener::bind("127.0.0.1:0").unwrap(), Hub::default());

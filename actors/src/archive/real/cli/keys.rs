@@ -5,7 +5,6 @@ use crate::archive::real::{IdentityFiles, opening};
 use archive::identities::{Identity, Key, Name, Server, Status};
 use atproto::identity::directory::Entry;
 use atproto::stream::store::Import;
-use client::cli::{Failure, USAGE, finish};
 use contract::host::Host;
 use contract::{Disk, Wall};
 use serde_json::json;
@@ -13,6 +12,7 @@ use std::fmt::Display;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use stormproof_client::cli::{Failure, USAGE, finish};
 
 /// The size of a new table, which doubles as needed.
 const FIRST_ACCOUNTS: usize = 1_000;

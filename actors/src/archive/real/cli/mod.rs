@@ -6,12 +6,12 @@ mod show;
 use super::folder::{Error, Folder};
 use archive::message::Proven;
 use clap::{Args, Subcommand};
-use client::cli::{Failure, USAGE, finish, parse};
 use serde_json::{Value, json};
 use std::ffi::OsString;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use stormproof_client::cli::{Failure, USAGE, finish, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "archive";

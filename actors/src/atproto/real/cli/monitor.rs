@@ -2,13 +2,13 @@
 
 use super::{RETRY, role, unreachable};
 use atproto::message::{Findings, Found, Host, Hosts};
-use client::cli::{Common, Failure, redraw};
-use client::{AskError, Client, Cluster};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::Instant;
+use stormproof_client::cli::{Common, Failure, redraw};
+use stormproof_client::{AskError, Client, Cluster};
 
 /// Servers in the table.
 const ROWS: usize = 20;

@@ -4,14 +4,14 @@ use super::{RETRY, failure, role, unreachable};
 use atproto::audit::{AccountFinding, AccountFindings};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
-use client::Client;
-use client::cli::{Common, Failure, USAGE};
 use output::escape_html as escape;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
+use stormproof_client::Client;
+use stormproof_client::cli::{Common, Failure, USAGE};
 
 /// Missing posts that the page lists for each reason.
 const LISTED: usize = 200;

@@ -5,7 +5,6 @@ use crate::atproto::real::dial::{Dialer, Target};
 use crate::atproto::real::directory::Directory;
 use atproto::identity::document::address;
 use atproto::message::{Crawl, Host, Hosts, Repo, Repos};
-use client::{AskError, Client};
 use contract::calls::Retry;
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -15,6 +14,7 @@ use hyper::{Method, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use stormproof_client::{AskError, Client};
 
 /// For requests to processes of the cluster.
 pub(crate) const RETRY: Retry = Retry {

@@ -6,10 +6,10 @@ mod show;
 
 use super::{Client, Error, Keys};
 use clap::{Args, Subcommand};
-use client::cli::{Common, Failure, parse};
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use stormproof_client::cli::{Common, Failure, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "rcs";

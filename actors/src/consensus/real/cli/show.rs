@@ -4,10 +4,10 @@ use super::{GetArgs, Which, connect, failure};
 use crate::consensus::real::status::{Member, State};
 use crate::consensus::real::{Change, Cluster, Row};
 use clap::Args;
-use client::cli::{Common, Failure, bytes};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::ExitCode;
+use stormproof_client::cli::{Common, Failure, bytes};
 
 #[derive(Args)]
 pub(super) struct WatchArgs {

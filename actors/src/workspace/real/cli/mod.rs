@@ -348,7 +348,10 @@ fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
     let workspace = Workspace::open_to_restore(&args.common.dir, args.common.options())?;
     let manifest = workspace.restore(&args.snapshot).inspect_err(|_| {
         if workspace.sessions.look(::workspace::snapshot::restore::is_unfinished) == Ok(true) {
-            client::cli::warn("a restore has begun, and the next command will finish it", args.common.how.json);
+            stormproof_client::cli::warn(
+                "a restore has begun, and the next command will finish it",
+                args.common.how.json,
+            );
         }
     })?;
     let text = format!("restored {}, of {}: {} files", args.snapshot, manifest.created_at, manifest.files.len());

@@ -1,0 +1,37 @@
+//! A roster beside the data directory, which `cluster up` and `cluster down` keep.
+//!
+//! If the whole directory is copied back by hand, its nodes agree with each other, and only this file shows the loss.
+//! It is optional, because its place may be read-only.
+
+use super::{peers, stored};
+use crate::node::{Cluster, folder};
+use contract::admission::{Cookie, Roster};
+use std::path::PathBuf;
+
+pub(super) fn path(cluster: &Cluster) -> Option<PathBuf> {
+    let mut name = cluster.data.file_name()?.to_owned();
+    name.push(".roster");
+    Some(cluster.data.with_file_name(name))
+}
+
+pub(super) fn read(cluster: &Cluster) -> Roster {
+    path(cluster).and_then(|path| stored::read(&path).ok()?).unwrap_or_default()
+}
+
+/// Records the folders on this machine, unless they are outdated or disagree.
+pub(crate) fn record(cluster: &Cluster) {
+    let last = read(cluster);
+    let cookies = peers::local(cluster);
+    let Some(path) = path(cluster).filter(|_| !cookies.is_empty()) else { return };
+    let mut all = Cookie::new("", None, Roster::default());
+    if cookies.iter().all(|cookie| !cookie.is_behind(&last) && all.meet(cookie).is_ok()) {
+        let _ = folder::replace(&path, &stored::encode(&all.roster), false);
+    }
+}
+
+/// A restore goes back on purpose.
+pub(crate) fn forget(cluster: &Cluster) {
+    if let Some(path) = path(cluster) {
+        let _ = std::fs::remove_file(path);
+    }
+}
