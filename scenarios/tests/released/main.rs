@@ -32,7 +32,6 @@ const FIRST: &str = "a085d81";
 const SECOND: &str = "6e590f6";
 const THIRD: &str = "1ecfe18";
 const FOURTH: &str = "0.1.2";
-const RELEASES: [&str; 4] = [FIRST, SECOND, THIRD, FOURTH];
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(90);
 

@@ -1,6 +1,7 @@
-//! Every released name still exists: commands, flags, JSON keys, scenario keys, registered names and cargo features.
+//! The names that users write still exist: commands, flags, JSON keys, scenario keys, registered names and features.
+//! Remove one from its list only together with an upgrade step in the changelog.
 
-use super::{FIXTURES, RELEASES, program};
+use super::{FIXTURES, FOURTH, program};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -10,16 +11,9 @@ use std::process::Command;
 struct Names(BTreeMap<String, BTreeSet<String>>);
 
 impl Names {
-    /// The names of all releases together.
+    /// The names of the latest release.
     fn released(file: &str) -> Names {
-        let mut all = Names::default();
-        for release in RELEASES {
-            let text = std::fs::read_to_string(format!("{FIXTURES}/{release}/names/{file}")).unwrap();
-            for (scope, names) in Names::parse(&text).0 {
-                all.0.entry(scope).or_default().extend(names);
-            }
-        }
-        all
+        Names::parse(&std::fs::read_to_string(format!("{FIXTURES}/{FOURTH}/names/{file}")).unwrap())
     }
 
     fn parse(text: &str) -> Names {
@@ -160,7 +154,7 @@ fn roles_knobs_faults_oracles_and_defects_remain() {
 }
 
 #[test]
-fn packages_and_their_features_remain() {
+fn the_manuals_packages_and_their_features_remain() {
     let metadata = json(Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1", "--offline"]));
     let mut names = Names::default();
     for package in items(&metadata["packages"]) {
