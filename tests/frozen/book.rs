@@ -31,57 +31,39 @@ fn wide(_: u64) -> [u8; 32] {
     [0; 32]
 }
 
-#[rustfmt::skip]
 #[path = "book/guide_tokio.rs"]
 mod guide_tokio;
-#[rustfmt::skip]
 #[path = "book/prose.rs"]
 mod prose;
-#[rustfmt::skip]
 #[path = "book/prose_systems.rs"]
 mod prose_systems;
-#[rustfmt::skip]
 #[path = "book/quepaxa.rs"]
 mod quepaxa;
-#[rustfmt::skip]
 #[path = "book/reference_actors.rs"]
 mod reference_actors;
-#[rustfmt::skip]
 #[path = "book/reference_checks.rs"]
 mod reference_checks;
-#[rustfmt::skip]
 #[path = "book/reference_supervision.rs"]
 mod reference_supervision;
-#[rustfmt::skip]
 #[path = "book/reference_testing.rs"]
 mod reference_testing;
-#[rustfmt::skip]
 #[path = "book/store.rs"]
 mod store;
-#[rustfmt::skip]
 #[path = "book/systems_audit.rs"]
 mod systems_audit;
-#[rustfmt::skip]
 #[path = "book/systems_clients.rs"]
 mod systems_clients;
-#[rustfmt::skip]
 #[path = "book/systems_deploy.rs"]
 mod systems_deploy;
-#[rustfmt::skip]
 #[path = "book/systems_edge.rs"]
 mod systems_edge;
-#[rustfmt::skip]
 #[path = "book/systems_graph.rs"]
 mod systems_graph;
-#[rustfmt::skip]
 #[path = "book/systems_log.rs"]
 mod systems_log;
-#[rustfmt::skip]
 #[path = "book/systems_routing.rs"]
 mod systems_routing;
-#[rustfmt::skip]
 #[path = "book/systems_workspace.rs"]
 mod systems_workspace;
-#[rustfmt::skip]
 #[path = "book/visits.rs"]
 mod visits;

@@ -6,12 +6,9 @@ extern crate self as tickets;
 
 pub use lib::*;
 
-#[rustfmt::skip]
 #[path = "tickets/lib.rs"]
 mod lib;
-#[rustfmt::skip]
 #[path = "tickets/main.rs"]
 mod main;
-#[rustfmt::skip]
 #[path = "tickets/storm.rs"]
 mod storm;
