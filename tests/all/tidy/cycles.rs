@@ -37,8 +37,6 @@ fn imports(files: &[TextFile], folder: &str) -> Imports {
         let parts: Vec<&str> = path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
         match parts[0] {
             "lib" => root = tokens(file),
-            // Modules re-export their released paths from the adapters, which call them in turn.
-            "compat" => {}
             module => imports.entry(module.to_owned()).or_default().extend(root_names(&tokens(file), parts.len())),
         }
     }

@@ -1,7 +1,6 @@
 //! Limits how many files of a crate may import each other in a cycle.
 //!
-//! A module's use of its own ancestors does not count: that is how Rust spreads one type's methods over files. Neither
-//! does the re-export of a released path from `compat`.
+//! A module's use of its own ancestors does not count: that is how Rust spreads one type's methods over files.
 
 use super::source::Source;
 use super::tree::{self, TextFile};
@@ -54,7 +53,7 @@ fn large_cycles(files: &[TextFile], folder: &str) -> Vec<String> {
                     _ => break,
                 }
             }
-            if !module.starts_with(&target) && target[0] != "compat" {
+            if !module.starts_with(&target) {
                 imports.update_edge(node, modules[&target], ());
             }
         }

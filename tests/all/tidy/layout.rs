@@ -5,7 +5,7 @@ use super::source::Source;
 use super::tree::{self, TextFile};
 
 /// The modules of a component that may use its test equipment.
-const MAY_USE_TESTING: [&str; 4] = ["lib", "roles", "compat", "testing"];
+const MAY_USE_TESTING: [&str; 3] = ["lib", "roles", "testing"];
 
 /// Lines of a component's product that use test equipment, or implement an oracle or a workload.
 fn equipment_in_product(files: &[TextFile]) -> Vec<String> {
