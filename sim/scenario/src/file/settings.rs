@@ -350,7 +350,7 @@ repeated! {
         "How many nodes of an executable's role must work for the system to make progress: `all` (the default), \
          `majority` or `one`.";
     strict as bool = false: Form::Switch,
-        "An unknown system call, option or request of an executable fails the run, instead of returning an error.";
+        "An unknown system call, option or request fails the run, instead of returning an error.";
     args: Form::Settings, "The list of arguments after the program's name.";
     env: Form::Settings, "Environment variables, as name = text. Nothing is inherited from your shell.";
     files: Form::Settings, "The files on a new disk: path = text, or a table with `from` or `hex`.";
