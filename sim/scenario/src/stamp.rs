@@ -145,3 +145,6 @@ impl Scenario {
         restamped.text()
     }
 }
+
+#[cfg(test)]
+mod tests;

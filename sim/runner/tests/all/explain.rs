@@ -16,7 +16,6 @@ use std::process::Command;
 /// A teller that acknowledges before it syncs, with one power loss.
 const TINY: &str = r#"
 title  = "a number is acknowledged before it is durable"
-behaviour = 3
 nodes  = { teller = 1 }
 limits = { requests = 3, safety = "20s", liveness = "30s" }
 [[workload]]

@@ -32,6 +32,7 @@ mod regressions;
 mod reproductions;
 mod resume;
 mod shrink;
+mod stored;
 mod stuck;
 mod sweeps;
 

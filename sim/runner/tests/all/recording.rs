@@ -56,32 +56,6 @@ fn an_unchanged_build_makes_the_recorded_run_again() {
 }
 
 #[test]
-fn a_stored_run_without_a_behaviour_keeps_its_run() {
-    let Recorded { folder, file, recording, .. } = recorded("record-behaviour");
-    let text = std::fs::read_to_string(&file).unwrap();
-    let text = format!("{text}\n[[fault]]\nkind = 'process_crash'\nat = '0s'\n");
-    let old_text = format!("behaviour = 3\n{text}");
-    let file = folder.write("new.toml", &text);
-    let [old, new] = [&old_text, &text].map(|text| runner::Scenario::parse(&file, text, &registry()).unwrap());
-    let run = |it: &runner::Scenario, seed| it.run(&registry(), seed, scenario::run::Keep::LITTLE).unwrap().verdict;
-    let seed = (0..16).find(|seed| run(&old, *seed).fingerprint != run(&new, *seed).fingerprint).unwrap();
-    for (scenario, prefix) in [(&old, "SP1:"), (&new, "SP3:")] {
-        let verdict = run(scenario, seed);
-        let (_, object) = replayed(&registry(), &verdict.token().to_string());
-        assert_eq!(object["fingerprint"], verdict.object()["fingerprint"]);
-        assert!(object["replay"].as_str().unwrap().contains(prefix), "{object}");
-        let page = folder.path("report.html");
-        let explained = command(&registry(), &["explain", &verdict.token().to_string(), "--out", &page]).out;
-        assert!(explained.contains(prefix) && std::fs::read_to_string(page).unwrap().contains(prefix), "{explained}");
-    }
-    let released = Recording { text: text.clone(), ..Recording::make(&old, &old_text, &registry(), seed).unwrap() };
-    for stored in [released, Recording::make(&new, &text, &registry(), seed).unwrap()] {
-        std::fs::write(&recording, stored.encode().unwrap()).unwrap();
-        assert_eq!(replayed(&registry(), &recording).1["same_fingerprint"], true);
-    }
-}
-
-#[test]
 fn a_changed_disk_call_is_the_first_departure_and_the_failure_still_holds() {
     let Recorded { recording, folder, file, seed } = recorded("record-pad");
     let mut changed = registry();

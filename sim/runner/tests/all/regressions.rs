@@ -94,16 +94,6 @@ fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty
 }
 
 #[test]
-fn a_file_that_only_resembles_a_stored_run_is_asked_for_its_behaviour() {
-    let folder = Folder::new("unstated");
-    for (head, warns) in [("seed = 4", true), ("seed = 4\nbehaviour = 3", false), ("", false)] {
-        let file = folder.write("a.toml", &format!("{head}\n{PASSING}reached = ['fixture.kept']"));
-        let printed = command(&registry(), &["check", &file]);
-        assert_eq!(printed.err.contains("add `behaviour = 3`"), warns, "{}", printed.err);
-    }
-}
-
-#[test]
 fn a_stored_run_without_a_signature_is_a_regression_only_if_it_gets_no_other_seed() {
     let folder = Folder::new("unsigned");
     let idle_fault = "[[fault]]\nkind = 'pause'\nevery = '1h'";
