@@ -19,7 +19,7 @@ fn every_fault_that_real_machines_support_is_planned() {
             Injection::Pause { .. } => "pause",
             Injection::DiskFull { .. } => "disk_full",
             Injection::Outage(outage) => outage.kind,
-            Injection::Ailment(node_fault) => node_fault.kind,
+            Injection::Node(node_fault) => node_fault.kind,
         }));
     }
     assert_eq!(planned, BTreeSet::from(drive::SUPPORTED));

@@ -71,7 +71,7 @@ pub enum Injection {
     /// Links between processes are cut, delayed or broken.
     Outage(Outage),
     /// A node's disk, clocks or processor misbehave.
-    Ailment(NodeFault),
+    Node(NodeFault),
 }
 
 /// An injection and its time, counted from the start of the cluster.
@@ -91,7 +91,7 @@ impl Cluster {
             Injection::Pause { node, lasts } => self.pause(node, lasts).map(|_stopped| ()),
             Injection::DiskFull { node, lasts } => self.fill_disk(node, lasts).map(|_filled| ()),
             Injection::Outage(outage) => self.disturb(&outage),
-            Injection::Ailment(node_fault) => self.disturb_node(&node_fault),
+            Injection::Node(node_fault) => self.disturb_node(&node_fault),
         }
     }
 

@@ -80,7 +80,7 @@ fn injection(spec: &Fault, node: NodeId, lasts: Duration, plan: &Plan, rng: &mut
         FaultKind::DiskFull => Some(Injection::DiskFull { node, lasts }),
         kind => match (machine_faults(spec, rng), outage(spec, node, lasts, plan, rng)) {
             (faults, links) if faults.is_empty() => links.map(Injection::Outage),
-            (faults, links) => Some(Injection::Ailment(NodeFault { kind: kind.name(), node, faults, links, lasts })),
+            (faults, links) => Some(Injection::Node(NodeFault { kind: kind.name(), node, faults, links, lasts })),
         },
     }
 }
