@@ -6,9 +6,6 @@ use crate::internal::disk::{Attributes, InodeId, InodeMetadata, LinuxFs, Update}
 use crate::time::{Duration, Time};
 use std::ops::Range;
 
-/// How the sentence about a preemption begins. Stories show it with the line from which it was narrated.
-pub const PREEMPTED: &str = "preempted: ";
-
 /// See [`Machine::tmpfs`].
 pub const SHARED_MEMORY: &str = "dev/shm";
 

@@ -9,6 +9,7 @@
 //! therefore includes everything that a fault prevented or delayed before the evidence, and what led to it.
 
 use crate::model::{Deed, Run};
+use kernel::internal::Target;
 use kernel::{FaultKind, What};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -181,7 +182,7 @@ fn causes(run: &Run) -> Causes {
     let mut because: Causes = Vec::with_capacity(run.events.len());
     let mut last: Vec<Option<usize>> = vec![None; run.processes.len()];
     let mut ended: Vec<Option<usize>> = last.clone();
-    let mut changed: BTreeMap<(usize, &str), usize> = BTreeMap::new();
+    let mut changed: BTreeMap<(usize, Target), usize> = BTreeMap::new();
     let mut lies = Lies { told: last.clone(), revealed: last.clone() };
     for (index, event) in run.events.iter().enumerate() {
         let mut causes = Vec::new();
@@ -226,7 +227,7 @@ impl Lies {
     fn follow(&mut self, run: &Run, index: usize, process: usize) -> Option<usize> {
         let event = &run.events[index];
         if event.what == What::Crash {
-            let is_loss = |window: &usize| run.windows[*window].kind == FaultKind::PowerLoss;
+            let is_loss = |window: &usize| run.windows[*window].fault() == Some(FaultKind::PowerLoss);
             if event.met.iter().any(is_loss) {
                 self.revealed[process] = self.told[process].take();
             }
@@ -241,26 +242,26 @@ impl Lies {
 }
 
 /// Adds an edge from the last change to each file that an event uses, if another process made that change.
-fn files<'r>(
-    run: &'r Run,
+fn files(
+    run: &Run,
     index: usize,
     process: usize,
-    changed: &mut BTreeMap<(usize, &'r str), usize>,
+    changed: &mut BTreeMap<(usize, Target), usize>,
     edge: &mut impl FnMut(usize, Because),
 ) {
     let node = run.processes[process].node;
     for effect in run.events[index].effects.iter().filter(|effect| !effect.taken_back) {
         let Deed::Disk(call) = &effect.deed else { continue };
-        let key = (node, call.path.as_str());
+        let key = (node, call.target.clone());
         if let Some(&before) = changed.get(&key)
             && run.events[before].process != Some(process)
         {
             edge(before, Because::File);
         }
-        if call.is_change() && call.outcome.is_ok() {
+        if call.operation.is_change() && call.outcome.is_ok() {
             changed.insert(key, index);
-            if let Some(to) = kernel::internal::new_name_in(call) {
-                changed.insert((node, to), index);
+            if let Some(to) = call.operation.new_name() {
+                changed.insert((node, Target::Path(to.to_owned())), index);
             }
         }
     }

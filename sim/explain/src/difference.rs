@@ -5,7 +5,7 @@ use crate::causes::{Near, Slice};
 use crate::model::{Deed, Effect, Event, Run, WAKE_UP};
 use contract::Time;
 use contract::timer::Alarm;
-use kernel::{Family, What};
+use kernel::What;
 
 /// A difference between a failing run and another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -178,7 +178,10 @@ pub fn deed<'r>(here: &'r Run, there: &Run, found: &Difference) -> Option<&'r Ef
 fn same_effect(one: &Effect, two: &Effect) -> bool {
     let same_deed = match (&one.deed, &two.deed) {
         (Deed::Send { identity: a, .. }, Deed::Send { identity: b, .. }) => a == b,
-        (Deed::Disk(a), Deed::Disk(b)) => a == b,
+        (Deed::Disk(a), Deed::Disk(b)) => {
+            (a.until, &a.operation, &a.target, a.outcome, a.missing)
+                == (b.until, &b.operation, &b.target, b.outcome, b.missing)
+        }
         (Deed::Mark { text: a, .. }, Deed::Mark { text: b, .. }) => a == b,
         _ => false,
     };
@@ -209,7 +212,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         None => format!("{verb} a message"),
     };
     let way = || event.message.as_ref().map(|message| rounded(event.at.saturating_sub(message.sent)));
-    let is_action = event.window.is_some_and(|window| run.windows[window].action(run).is_some());
+    let is_action = event.window.is_some_and(|window| run.windows[window].action().is_some());
     let window = event.window.map(|window| run.windows[window].name(run)).unwrap_or_default();
     match event.what {
         What::Deliver => format!("{} after {}{}", message("receives"), way().unwrap_or_default(), delayed(run, event)),
@@ -239,8 +242,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
 
 /// The network faults that affected a message that arrived.
 fn delayed(run: &Run, event: &Event) -> String {
-    let of_messages =
-        event.met.iter().map(|window| &run.windows[*window]).filter(|it| it.kind.family() == Family::Network);
+    let of_messages = event.met.iter().map(|window| &run.windows[*window]).filter(|it| it.affects_messages());
     let names: Vec<String> = of_messages.map(|window| window.name(run)).collect();
     if names.is_empty() { String::new() } else { format!(", with {}", names.join(", ")) }
 }

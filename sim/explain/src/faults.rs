@@ -35,7 +35,7 @@ struct Met {
 
 pub(crate) fn sentence(run: &Run, index: usize) -> String {
     let window = &run.windows[index];
-    if let Some(action) = window.action(run) {
+    if let Some(action) = window.action() {
         let name = window.name(run);
         let from = moment(window.from);
         let to = moment(window.to);
@@ -48,7 +48,7 @@ pub(crate) fn sentence(run: &Run, index: usize) -> String {
     if !ended.is_empty() {
         did.push(format!("ended {}", listed(&ended)));
     }
-    let affected = events.iter().filter(|event| event.message.is_none() || is_local(window.kind));
+    let affected = events.iter().filter(|event| event.message.is_none() || !window.affects_messages());
     let affected: Vec<&Event> = affected.filter(|event| event.what != What::Crash).copied().collect();
     if let Some(first) = affected.first() {
         did.push(local(run, window, first, &affected));
@@ -82,15 +82,10 @@ fn action_details(run: &Run, index: usize) -> String {
     details.concat()
 }
 
-/// Whether a fault acts on a node itself rather than on its messages.
-fn is_local(kind: FaultKind) -> bool {
-    kind.family() != kernel::Family::Network
-}
-
 /// What a fault did to messages.
 fn messages(run: &Run, index: usize, events: &[&Event]) -> Vec<String> {
-    let kind = run.windows[index].kind;
-    if is_local(kind) {
+    let window = &run.windows[index];
+    if !window.affects_messages() {
         return Vec::new();
     }
     let ends = events.iter().filter_map(|event| {
@@ -113,7 +108,7 @@ fn messages(run: &Run, index: usize, events: &[&Event]) -> Vec<String> {
         did.push(format!("kept {}", counted(run, &lost, " from ")));
     }
     if !late.is_empty() {
-        let copies = matches!(kind, FaultKind::Duplication | FaultKind::LateReplay);
+        let copies = matches!(window.fault(), Some(FaultKind::Duplication | FaultKind::LateReplay));
         let verb = if copies { "duplicated" } else { "held back" };
         did.push(format!("{verb} {}, and the slowest took {slowest}", counted(run, &late, " to ")));
     }
@@ -154,10 +149,10 @@ fn counted(run: &Run, met: &[Met], towards: &str) -> String {
 fn local(run: &Run, window: &Window, first: &Event, affected: &[&Event]) -> String {
     use FaultKind as F;
     let whom = run.place(first);
-    match window.kind {
-        F::Pause | F::Zombie => return format!("stopped {whom} for {}", rounded(window.to - window.from)),
-        F::SlowMachine => return format!("slowed {whom} down for {}", rounded(window.to - window.from)),
-        F::ClockSkew | F::ClockDrift | F::ClockJump | F::ClockFreeze | F::LeapSecond => {
+    match window.fault() {
+        Some(F::Pause | F::Zombie) => return format!("stopped {whom} for {}", rounded(window.to - window.from)),
+        Some(F::SlowMachine) => return format!("slowed {whom} down for {}", rounded(window.to - window.from)),
+        Some(F::ClockSkew | F::ClockDrift | F::ClockJump | F::ClockFreeze | F::LeapSecond) => {
             return format!("showed {whom} a wrong time, first in event {}", first.number);
         }
         _ => {}
@@ -169,12 +164,12 @@ fn local(run: &Run, window: &Window, first: &Event, affected: &[&Event]) -> Stri
     if let Some((event, effect)) = calls.first() {
         let count = if calls.len() == 1 { String::new() } else { format!(" (the first of {})", calls.len()) };
         let failed = format!("made a disk call of {} fail{count}: {}", run.place(event), effect.words(run));
-        let lie = if window.kind == F::FsyncLie { lie(run, window, event) } else { None };
+        let lie = if window.fault() == Some(F::FsyncLie) { lie(run, window, event) } else { None };
         return failed + &lie.unwrap_or_default();
     }
     let all = affected.iter().flat_map(|event| event.effects.iter().map(move |effect| (event, effect)));
     let slowest = all.max_by_key(|(_, effect)| effect.until - effect.at);
-    match slowest.filter(|_| matches!(window.kind, F::SlowDisk | F::HungDisk)) {
+    match slowest.filter(|_| matches!(window.fault(), Some(F::SlowDisk | F::HungDisk))) {
         Some((event, effect)) => {
             let took = rounded(effect.until - effect.at);
             format!("made disk calls of {} slow, the slowest took {took}: {}", run.place(event), effect.words(run))

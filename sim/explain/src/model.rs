@@ -5,7 +5,8 @@
 use contract::Protocol;
 use contract::plan::{Plan, ProcessPlan};
 use contract::timer::Alarm;
-use kernel::{FaultKind, What};
+use kernel::internal::DiskCall;
+use kernel::{Family, FaultKind, FaultSpec, FaultVariant, What};
 use scenario::file::procedure::Procedure;
 use scenario::{Exit, Verdict};
 
@@ -48,11 +49,29 @@ pub struct Process {
     pub client: bool,
 }
 
-/// One occurrence of a fault.
+/// A fault or an action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WindowKind {
+    /// A fault, with its variant if it is one.
+    Fault(FaultKind, Option<FaultVariant>),
+    /// An action of the operator.
+    Action(Procedure),
+}
+
+impl WindowKind {
+    pub(crate) fn of(spec: &FaultSpec) -> WindowKind {
+        match spec.fault() {
+            Some(fault) => WindowKind::Fault(fault.kind, fault.variant),
+            None => WindowKind::Action(Procedure::named(spec.name()).expect("a scenario's actions are procedures")),
+        }
+    }
+}
+
+/// One occurrence of a fault or an action.
 #[derive(Clone, Debug)]
 pub struct Window {
-    /// The kind of fault.
-    pub kind: FaultKind,
+    /// What occurred.
+    pub kind: WindowKind,
     /// The fault's slot.
     pub slot: usize,
     /// The number of the occurrence in its slot, from 1.
@@ -149,7 +168,7 @@ pub enum Deed {
         met: Vec<usize>,
     },
     /// Made a disk call.
-    Disk(kernel::DiskNote),
+    Disk(DiskCall),
     /// Stated a fact.
     Mark {
         /// The mark's kind.
@@ -163,29 +182,42 @@ impl Window {
     /// Kind, number and place: `power_loss #2 on edge-0`.
     pub fn name(&self, run: &Run) -> String {
         let nodes: Vec<&str> = self.nodes.iter().map(|node| &*run.nodes[*node]).collect();
-        format!("{} #{} on {}", self.kind_name(run), self.number, nodes.join(" "))
+        format!("{} #{} on {}", self.kind_name(), self.number, nodes.join(" "))
     }
 
-    /// The operator's action, if the window is one. Its first event has the name as its text.
-    pub(crate) fn action(&self, run: &Run) -> Option<Procedure> {
-        Procedure::named(&run.events.get(self.event)?.text)
+    /// The kind of fault; `None` for an action.
+    pub fn fault(&self) -> Option<FaultKind> {
+        if let WindowKind::Fault(kind, _) = self.kind { Some(kind) } else { None }
+    }
+
+    /// Whether it is a fault of links and messages.
+    pub(crate) fn affects_messages(&self) -> bool {
+        self.fault().is_some_and(|kind| kind.family() == Family::Network)
+    }
+
+    /// The operator's action; `None` for a fault.
+    pub(crate) fn action(&self) -> Option<Procedure> {
+        if let WindowKind::Action(action) = self.kind { Some(action) } else { None }
     }
 
     /// Whether it is an action that works by stopping and starting nodes.
-    pub(crate) fn stops_nodes(&self, run: &Run) -> bool {
-        self.action(run).is_some_and(|action| action != Procedure::FillDisk)
+    pub(crate) fn stops_nodes(&self) -> bool {
+        self.action().is_some_and(|action| action != Procedure::FillDisk)
     }
 
-    /// The description of its action, variant or kind. A variant's name is the first event's text too.
-    pub(crate) fn about(&self, run: &Run) -> &'static str {
-        match run.events.get(self.event).and_then(|event| self.kind.variant(&event.text)) {
-            Some(variant) => variant.about(),
-            None => self.action(run).map_or(self.kind.about(), Procedure::about),
+    /// The description of its action, variant or kind.
+    pub(crate) fn about(&self) -> &'static str {
+        match self.kind {
+            WindowKind::Fault(kind, variant) => variant.map_or(kind.about(), FaultVariant::about),
+            WindowKind::Action(action) => action.about(),
         }
     }
 
-    pub(crate) fn kind_name(&self, run: &Run) -> &'static str {
-        self.action(run).map_or(self.kind.name(), Procedure::name)
+    pub(crate) fn kind_name(&self) -> &'static str {
+        match self.kind {
+            WindowKind::Fault(kind, _) => kind.name(),
+            WindowKind::Action(action) => action.name(),
+        }
     }
 }
 
@@ -241,6 +273,11 @@ impl Event {
 }
 
 impl Effect {
+    /// The disk call, if it is one.
+    pub fn call(&self) -> Option<&DiskCall> {
+        if let Deed::Disk(call) = &self.deed { Some(call) } else { None }
+    }
+
     /// Whether it made something durable.
     pub fn is_durable_point(&self) -> bool {
         matches!(&self.deed, Deed::Disk(call) if call.is_durable_point()) && !self.taken_back
@@ -293,7 +330,7 @@ pub(crate) fn is_hosted(plan: &Plan, event: &Event) -> bool {
 /// Successful reads are left out: they explain little, and there are many.
 pub(crate) fn matters(effect: &Effect) -> bool {
     match &effect.deed {
-        Deed::Disk(call) => call.outcome.is_err() || call.is_change() || call.is_durable_point(),
+        Deed::Disk(call) => call.outcome.is_err() || call.operation.is_change() || call.is_durable_point(),
         _ => true,
     }
 }

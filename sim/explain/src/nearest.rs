@@ -149,7 +149,7 @@ fn messages(run: &Run, slice: &Slice) -> Vec<Change> {
         let Some(message) = event.message.as_ref().filter(|_| event.what != What::Refuse) else { continue };
         for &window in &run.events[index].met {
             let window = &run.windows[window];
-            if matches!(window.kind, F::Loss | F::Duplication | F::DelayTail | F::Reordering | F::LateReplay) {
+            if matches!(window.fault(), Some(F::Loss | F::Duplication | F::DelayTail | F::Reordering | F::LateReplay)) {
                 found.push(Change::Message { slot: window.slot, identity: message.identity });
             }
         }

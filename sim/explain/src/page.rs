@@ -8,7 +8,7 @@ use crate::report::Report;
 use crate::sites::Site;
 use crate::story::Story;
 use crate::summary;
-use kernel::{Family, What};
+use kernel::What;
 use scenario::places::Place;
 use scenario::verdict::hex;
 use serde::Serialize;
@@ -153,15 +153,15 @@ fn run(run: &Run, slice: Option<&Slice>) -> Value {
         "left_out": run.left_out,
         "kinds": run.kinds,
         "evidence": slice.map(|slice| &slice.evidence),
-        "windows": run.windows.iter().map(|it| shown_window(it, run)).collect::<Vec<_>>(),
+        "windows": run.windows.iter().map(shown_window).collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
     })
 }
 
-fn shown_window(it: &Window, run: &Run) -> Value {
+fn shown_window(it: &Window) -> Value {
     json!({
-        "kind": it.kind_name(run), "about": it.about(run), "number": it.number, "nodes": it.nodes,
-        "from": it.from, "to": it.to, "event": it.event, "of_messages": it.kind.family() == Family::Network,
+        "kind": it.kind_name(), "about": it.about(), "number": it.number, "nodes": it.nodes,
+        "from": it.from, "to": it.to, "event": it.event, "of_messages": it.affects_messages(),
     })
 }
 
@@ -273,10 +273,10 @@ fn shown_effect<'a>(run: &Run, effect: &'a Effect) -> ShownEffect<'a> {
     let (w, k, e) = match &effect.deed {
         Deed::Send { fate, .. } => ("send", None, *fate),
         Deed::Mark { kind, .. } => ("mark", Some(&**kind), None),
-        Deed::Disk(call) if call.outcome.is_err() => ("error", Some(call.call), None),
-        Deed::Disk(call) if call.is_durable_point() => ("sync", Some(call.call), None),
-        Deed::Disk(call) if call.is_change() => ("change", Some(call.call), None),
-        Deed::Disk(call) => ("read", Some(call.call), None),
+        Deed::Disk(call) if call.outcome.is_err() => ("error", Some(call.operation.name()), None),
+        Deed::Disk(call) if call.is_durable_point() => ("sync", Some(call.operation.name()), None),
+        Deed::Disk(call) if call.operation.is_change() => ("change", Some(call.operation.name()), None),
+        Deed::Disk(call) => ("read", Some(call.operation.name()), None),
     };
     let (r, h) = match &effect.deed {
         Deed::Send { to, fate: None, met, .. } if !effect.taken_back => (*to, &**met),

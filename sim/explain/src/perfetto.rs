@@ -59,7 +59,7 @@ fn names(run: &Run) -> Vec<Value> {
 /// The beginning and end of a fault on each node it affected.
 fn window(run: &Run, index: usize) -> Vec<Value> {
     let it = &run.windows[index];
-    let name = format!("{} #{}", it.kind_name(run), it.number);
+    let name = format!("{} #{}", it.kind_name(), it.number);
     let half = |phase: &str, at: u64, node: usize| {
         let id = format!("fault-{index}-{node}");
         json!({"ph": phase, "cat": "fault", "name": name, "id": id, "pid": pid(node), "tid": 0, "ts": micros(at)})
@@ -121,8 +121,10 @@ fn effects(run: &Run, event: &Event, track: Track, out: &mut Vec<Value>) {
         match &effect.deed {
             Deed::Disk(call) => {
                 let lasts = micros((effect.until - effect.at).max(1));
-                out.push(json!({"ph": "X", "cat": "disk", "name": call.call, "pid": track.pid, "tid": track.tid,
-                    "ts": micros(effect.at), "dur": lasts, "args": {"call": words}}));
+                out.push(
+                    json!({"ph": "X", "cat": "disk", "name": call.operation.name(), "pid": track.pid, "tid": track.tid,
+                    "ts": micros(effect.at), "dur": lasts, "args": {"call": words}}),
+                );
             }
             Deed::Mark { kind, .. } => out.push(track.instant("mark", kind, effect.at, &json!({"mark": words}))),
             Deed::Send { kind, fate, .. } => {

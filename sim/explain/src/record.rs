@@ -1,12 +1,12 @@
 //! Repeats a run with notes and builds its model for a report.
 
 use crate::course::Course;
-use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, index, is_hosted};
+use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, WindowKind, index, is_hosted};
 use crate::{changes, nearest, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
-use kernel::{FaultKind, FaultSpec, Happening, Note, What, World};
+use kernel::{FaultSpec, Happening, Note, What, World};
 use scenario::{Drawn, Registry, Scenario, legible};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,14 +119,12 @@ impl Taken {
 
     fn note(&mut self, event: &mut Event, happening: &Happening<'_>, note: &Note) {
         let (at, until, deed, origin) = match note {
-            Note::Message { protocol, identity, sent, text } => {
+            Note::Message { identity, sent, payload } => {
                 let from = happening.from.map(|from| from.0 as usize);
-                let kind = self.kind(protocol);
+                let kind = self.kind(payload.name());
                 event.message = Some(Message { from, kind, sent: sent.0, identity: *identity, copy: false });
-                return add_text(&mut event.text, text);
+                return add_text(&mut event.text, &format!("{payload:?}"));
             }
-            Note::Struck(_) => return,
-            Note::Text(text) => return add_text(&mut event.text, text),
             Note::Sent { at, to, protocol, identity, origin } => {
                 let kind = self.kind(protocol);
                 let to = Some(to.0 as usize).filter(|to| *to < self.run.processes.len());
@@ -136,6 +134,12 @@ impl Taken {
             Note::Mark { at, mark, origin } => {
                 let text = shortened(&mark.to_string());
                 (at.0, at.0, Deed::Mark { kind: mark.kind.to_string(), text }, origin)
+            }
+            _ => {
+                if let Some(sentence) = note.sentence() {
+                    add_text(&mut event.text, &sentence);
+                }
+                return;
             }
         };
         event.effects.push(Effect { at, until, deed, taken_back: false, origin: origin.clone() });
@@ -181,7 +185,7 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
             _ => None,
         });
         let nodes = affected.unwrap_or_else(|| happening.node.iter().map(|node| node.0 as usize).collect());
-        let kind = spec.fault().map_or(FaultKind::ProcessCrash, |fault| fault.kind);
+        let kind = WindowKind::of(spec);
         let from = happening.at.0;
         let to = limit.max(happening.at.0);
         open.insert(slot, run.windows.len());

@@ -111,7 +111,7 @@ fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
             let weight = |name: &&str| if name.parse::<f64>().is_ok() { 1 } else { 10 };
             stated + names(text).intersection(&named).map(weight).sum::<u32>()
         }
-        Deed::Disk(call) if call.is_change() => 1,
+        Deed::Disk(call) if call.operation.is_change() => 1,
         _ => 0,
     };
     let done = it.effects.iter().enumerate().filter(|(_, effect)| !effect.taken_back);

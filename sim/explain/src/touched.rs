@@ -80,7 +80,7 @@ pub fn tie(run: &mut Run, world: &World, touches: &[Touch]) {
 /// Links each action of the operator to the ends and starts of its nodes.
 fn tie_actions(run: &mut Run) {
     for (index, window) in run.windows.iter().enumerate() {
-        if !window.stops_nodes(run) {
+        if !window.stops_nodes() {
             continue;
         }
         for event in run.events[window.event..].iter_mut().take_while(|event| event.at <= window.to) {
@@ -95,7 +95,7 @@ fn tie_actions(run: &mut Run) {
 /// The events that a fault affected in a step: the crashes it caused; if it only began or ended, the next event of each
 /// process on its nodes; otherwise the event that was handled.
 fn touched(run: &Run, first: usize, last: usize, window: usize) -> Vec<usize> {
-    if run.windows[window].stops_nodes(run) {
+    if run.windows[window].stops_nodes() {
         return Vec::new();
     }
     let ended: Vec<usize> = (first..=last).filter(|event| run.events[*event].what == What::Crash).collect();

@@ -1,12 +1,11 @@
 //! For our own crates. Nothing here is part of the supported interface.
 
 pub use crate::disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
-pub use crate::disk::call::{DiskCall, Operation, Target, Transfer, new_name_in};
+pub use crate::disk::call::{CallWords, DiskCall, Operation, Target, Transfer};
 pub use crate::disk::discarded::{Discarded, Exposure};
 pub use crate::disk::weakness::{Weakness, Weaknesses};
 pub use crate::effect::NextEffect;
-pub use crate::narration::{Narrated, describe_notice};
-pub use crate::narrator::{keep_narration, take_narration};
+pub use crate::note::describe_notice;
 pub use crate::server_starts::{
     back_off_restarts, backdate, disk_template, restart_loops, set_disk_templates, shut_down,
 };

@@ -11,7 +11,7 @@
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
-//! | what reports learn about a run | `narration.rs`, `narrator.rs` |
+//! | what reports learn about a run | `note.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
 pub mod clock;
@@ -35,13 +35,12 @@ mod machine;
 mod manual;
 mod marks;
 mod misuse;
-#[doc(hidden)]
-mod narration;
 mod narrator;
 mod net;
 pub mod note;
 #[doc(hidden)]
 pub mod operator;
+mod origin;
 mod peek;
 mod process;
 pub mod queue;
@@ -70,7 +69,8 @@ pub use effect::{Effect, EffectKind};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
-pub use note::{DiskNote, Finder, Note, Origin};
+pub use note::Note;
+pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
 #[doc(hidden)]

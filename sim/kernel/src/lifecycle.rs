@@ -3,7 +3,7 @@
 use crate::clock::{Clock, counted};
 use crate::draw::{Identity, Step};
 use crate::event::Event;
-use crate::narration::Narrated;
+use crate::note::Note;
 use crate::process::{Exit, KILLED, PlannedStop};
 use crate::queue::Revision;
 use crate::syscall::ProcessHost;
@@ -39,7 +39,7 @@ impl World {
         let record = Record::of_process(What::Timer, process, Alarm::NOTICE);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
         if self.trace.narrates() {
-            self.narrate(event, Narrated::Notice(notice));
+            self.narrate(event, Note::Notice(notice));
         }
         let mut host = ProcessHost::new(self, process, event, identity);
         let result = host.run(|host| cell.notify(notice, host));

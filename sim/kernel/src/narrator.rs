@@ -3,63 +3,49 @@
 
 use crate::disk::call::{DiskCall, Operation, Target, Transfer};
 use crate::event::Message;
-use crate::narration::{Narrated, Narration};
-use crate::note::Note;
+use crate::note::{Note, Notes};
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
 use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Update};
-use contract::machine::{Conditions, DiskTiming, Machine, PREEMPTED};
+use contract::machine::{Conditions, DiskTiming, Machine};
 use contract::step::Steps;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Makes a world narrate typed values in place of notes, for the events with these numbers.
-pub fn keep_narration(world: &mut World, events: Range<u64>) {
-    world.trace.begin_narrating();
-    world.narration = Some(Box::new(Narration { wanted: events, by_event: BTreeMap::new() }));
-}
-
-/// Removes and returns the values of an event, in the order in which they happened.
-pub fn take_narration(world: &mut World, event: u64) -> Vec<Narrated> {
-    world.narration.as_mut().and_then(|kept| kept.by_event.remove(&event)).unwrap_or_default()
-}
-
 impl World {
-    /// Adds a value to an event, and returns its position there unless it is not kept.
-    #[cold]
-    pub(crate) fn narrate(&mut self, event: u64, what: Narrated) -> Option<usize> {
-        let Some(kept) = &mut self.narration else {
-            self.trace.note(event, what.into_note()?);
-            return self.trace.notes(event).len().checked_sub(1);
-        };
-        let all = kept.wanted.contains(&event).then(|| kept.by_event.entry(event).or_default())?;
-        all.push(what);
-        Some(all.len() - 1)
+    /// Keeps the notes of only these events from now on, with the contents of their sends and writes.
+    pub fn keep_notes(&mut self, events: Range<u64>) {
+        self.trace.notes = Some(Notes::in_full(events));
     }
 
-    /// Replaces the value at a position, once its outcome is known.
-    pub(crate) fn amend(&mut self, event: u64, position: usize, what: Narrated) -> Option<()> {
-        match &mut self.narration {
-            Some(kept) => *kept.by_event.get_mut(&event)?.get_mut(position)? = what,
-            None => *self.trace.note_mut(event, position)? = what.into_note()?,
-        }
-        Some(())
+    /// Removes and returns the notes of an event, in the order in which they were made.
+    pub fn take_notes(&mut self, event: u64) -> Vec<Note> {
+        self.trace.notes.as_mut().map(|notes| notes.take(event)).unwrap_or_default()
+    }
+
+    /// Adds a note to an event, and returns its position there unless it is not kept.
+    #[cold]
+    pub(crate) fn narrate(&mut self, event: u64, note: Note) -> Option<usize> {
+        self.trace.notes.as_mut()?.push(event, note)
+    }
+
+    fn keeps_contents(&self) -> bool {
+        self.trace.notes.as_ref().is_some_and(|notes| notes.has_contents)
     }
 
     #[cold]
     pub(crate) fn narrate_message(&mut self, event: u64, message: &Message) {
         let payload = message.payload.clone();
-        self.narrate(event, Narrated::Message { identity: message.identity.0, sent: Time(message.sent), payload });
+        self.narrate(event, Note::Message { identity: message.identity.0, sent: Time(message.sent), payload });
     }
 
     /// Adds a sentence to the latest event.
     #[cold]
     pub(crate) fn remark(&mut self, sentence: String) {
-        self.narrate(self.trace.events(), Narrated::Process(ProcessEvent::Remark(sentence)));
+        self.narrate(self.trace.events(), Note::Process(ProcessEvent::Remark(sentence)));
     }
 }
 
@@ -90,7 +76,7 @@ impl<'w> Narrator<'_, 'w> {
         let mut call =
             DiskCall { at, until: at, operation, target, outcome: Ok(()), missing: 0, changes: 0..0, origin };
         // The call is narrated first, because remarks about its faults and the list of effects refer to it.
-        let Some(position) = self.host.world.narrate(self.host.event, Narrated::Disk(call.clone())) else {
+        let Some(position) = self.host.world.narrate(self.host.event, Note::Disk(call.clone())) else {
             return act(self.host);
         };
         let first_change = self.host.disk().upcoming_order();
@@ -103,7 +89,9 @@ impl<'w> Narrator<'_, 'w> {
             (_, operation, Target::Path(path)) if operation.is_sync() => call.missing = self.host.disk().doomed(path),
             _ => {}
         }
-        self.host.world.amend(self.host.event, position, Narrated::Disk(call));
+        if let Some(notes) = &mut self.host.world.trace.notes {
+            notes.amend(self.host.event, position, Note::Disk(call));
+        }
         result
     }
 
@@ -118,8 +106,8 @@ impl<'w> Narrator<'_, 'w> {
                 None => host.append(file, bytes),
             },
         );
-        if self.host.world.narration.is_some() {
-            self.host.world.narrate(self.host.event, Narrated::Written(bytes.to_vec()));
+        if self.host.world.keeps_contents() {
+            self.host.world.narrate(self.host.event, Note::Written(bytes.to_vec()));
         }
         result
     }
@@ -167,22 +155,17 @@ impl Host for Narrator<'_, '_> {
         Some(self.host)
     }
     fn narrate(&mut self, sentence: std::fmt::Arguments<'_>) {
-        let text = sentence.to_string();
-        // The released interface announces a preemption by this prefix.
-        self.narrate_event(&|| match text.strip_prefix(PREEMPTED) {
-            Some(rest) => ProcessEvent::Preempted(rest.to_owned()),
-            None => ProcessEvent::Remark(text.clone()),
-        });
+        self.narrate_event(&|| ProcessEvent::Remark(sentence.to_string()));
     }
     fn narrate_event(&mut self, event: &dyn Fn() -> ProcessEvent) {
         let event = event();
         let is_preemption = matches!(event, ProcessEvent::Preempted(_));
-        self.host.world.narrate(self.host.event, Narrated::Process(event));
+        self.host.world.narrate(self.host.event, Note::Process(event));
         if is_preemption {
             // Only effects have an origin, so a mark that no oracle sees carries that of the preemption.
             let origin = self.host.world.trace.origin();
             let mark = Note::Mark { at: Time(self.host.local), mark: Mark::new("system.preempted"), origin };
-            self.host.world.narrate(self.host.event, Narrated::Effect(mark));
+            self.host.world.narrate(self.host.event, mark);
         }
     }
     fn machine(&mut self) -> Option<&mut dyn Machine> {
@@ -190,10 +173,10 @@ impl Host for Narrator<'_, '_> {
         Some(self)
     }
     fn send(&mut self, to: ProcessId, payload: Box<dyn Payload>) {
-        let copy = self.host.world.narration.is_some().then(|| payload.clone());
+        let copy = self.host.world.keeps_contents().then(|| payload.clone());
         self.host.send(to, payload);
         if let Some(copy) = copy {
-            self.host.world.narrate(self.host.event, Narrated::Sent(copy));
+            self.host.world.narrate(self.host.event, Note::SentPayload(copy));
         }
     }
     fn arm(&mut self, alarm: Alarm, after: Duration) {

@@ -3,54 +3,30 @@
 //! Notes cost time and memory but never change a run. An effect is noted when it is called.
 //! If a crash within the handler's span undoes it, its note stays.
 
-use contract::{DiskError, Mark, NodeId, ProcessId, Time};
+use crate::disk::call::DiskCall;
+use crate::disk::discarded::Discarded;
+use crate::disk::loss::Loss;
+use crate::origin::Origin;
+use contract::internal::ProcessEvent;
+use contract::machine::Notice;
+use contract::{Mark, NodeId, Payload, ProcessId, Time};
 use std::collections::BTreeMap;
-use std::sync::Arc;
-
-/// Where in the program an effect was called: return addresses, innermost first. Empty unless a [`Finder`] is set.
-#[derive(Clone, Debug, Default)]
-pub struct Origin(pub Arc<[usize]>);
-
-/// All origins are equal: the same effect may be called from two places.
-impl PartialEq for Origin {
-    fn eq(&self, _: &Origin) -> bool {
-        true
-    }
-}
-impl Eq for Origin {}
-
-/// Finds out where in the program an effect is being called.
-#[derive(Clone, Copy, Debug)]
-pub struct Finder(pub fn() -> Origin);
-
-impl Default for Finder {
-    /// Finds nothing.
-    fn default() -> Self {
-        Finder(Origin::default)
-    }
-}
-
-/// All finders are equal: they do not affect a run, so settings that differ only here are equal.
-impl PartialEq for Finder {
-    fn eq(&self, _: &Finder) -> bool {
-        true
-    }
-}
+use std::ops::Range;
 
 /// One thing that an event carried or that its handler did.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub enum Note {
-    /// The message that was delivered or lost.
+    /// The message or packet that was delivered or lost.
     Message {
-        /// The protocol's name.
-        protocol: &'static str,
         /// Its identity, as in [`crate::Decision::key`].
         identity: u64,
         /// When it was sent, in true time.
         sent: Time,
-        /// The message as `Debug` text.
-        text: String,
+        /// Its contents.
+        payload: Box<dyn Payload>,
     },
+    /// The machine told its program something.
+    Notice(Notice),
     /// The handler sent a message.
     Sent {
         /// When, in true time.
@@ -65,7 +41,7 @@ pub enum Note {
         origin: Origin,
     },
     /// The handler called the disk.
-    Disk(DiskNote),
+    Disk(DiskCall),
     /// The process, or its host, made a mark.
     Mark {
         /// When, in true time.
@@ -77,86 +53,94 @@ pub enum Note {
     },
     /// The nodes that an occurrence of a fault affects.
     Struck(Vec<NodeId>),
-    /// Anything else, as a sentence.
-    Text(String),
+    /// A node lost power.
+    PowerLoss {
+        /// The node.
+        node: NodeId,
+        /// How many unsynced changes were dropped, torn and kept.
+        counts: Loss,
+        /// The changes that did not survive.
+        discarded: Vec<Discarded>,
+    },
+    /// Something happened inside the process.
+    Process(ProcessEvent),
+    /// The contents of the send before it, which a crash may keep from ever arriving. Only [on request](crate::World::keep_notes).
+    SentPayload(Box<dyn Payload>),
+    /// The contents of the write before it. Only [on request](crate::World::keep_notes).
+    Written(Vec<u8>),
 }
 
-/// A disk call.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiskNote {
-    /// When it began, in true time.
-    pub at: Time,
-    /// When it returned.
-    pub until: Time,
-    /// Which call: `append`, `sync` ...
-    pub call: &'static str,
-    /// The path, if known; for calls with two paths, the first.
-    pub path: String,
-    /// The second path, how much, or where: `"-> edge-0/staging"`, `"63 bytes"`.
-    pub detail: String,
-    /// How it ended.
-    pub outcome: Result<(), DiskError>,
-    /// For a sync that reports success: the changes that the device will never write all the same.
-    pub missing: usize,
-    /// Where in the program it was called.
-    pub origin: Origin,
-}
-
-impl DiskNote {
-    /// Whether it made something durable.
-    pub fn is_durable_point(&self) -> bool {
-        matches!(self.call, "sync" | "sync_dir") && self.outcome.is_ok()
-    }
-
-    /// Whether it changed files or names.
-    pub fn is_change(&self) -> bool {
-        matches!(
-            self.call,
-            "create" | "append" | "write" | "truncate" | "rename" | "link" | "unlink" | "mkdir" | "rmdir"
-        )
-    }
-}
-
-/// The call without its times: `append edge-0/active 63 bytes: no space left on device (ENOSPC)`.
-impl std::fmt::Display for DiskNote {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.call)?;
-        for part in [&self.path, &self.detail] {
-            if !part.is_empty() {
-                write!(f, " {part}")?;
+impl Note {
+    /// What a notice, a power loss or an event inside a process adds to a trace. `None` for all other notes.
+    pub fn sentence(&self) -> Option<String> {
+        match self {
+            Note::Notice(notice) => Some(describe_notice(*notice).to_owned()),
+            Note::PowerLoss { counts: Loss { dropped, torn, kept, .. }, .. } => {
+                Some(format!("unsynced changes: {dropped} dropped, {torn} torn, {kept} kept"))
             }
-        }
-        match (&self.outcome, self.missing) {
-            (Ok(()), 0) => Ok(()),
-            (Ok(()), missing) => write!(f, ": reports success, but the disk lacks {missing} of the changes before it"),
-            (Err(error), _) => write!(f, ": {error}"),
+            // The trace has a line for the timer already.
+            Note::Process(ProcessEvent::RequestExpired) => None,
+            Note::Process(event) => Some(event.to_string()),
+            _ => None,
         }
     }
 }
 
-/// The notes of a run, by event. Drops those of the oldest events when there are too many.
+/// A notice in words that follow the name of its process.
+pub fn describe_notice(notice: Notice) -> &'static str {
+    match notice {
+        Notice::Terminate => "is asked to stop (SIGTERM)",
+        Notice::Continued => "continues after a pause",
+        Notice::ClockSet => "sees the date jump",
+        Notice::DiskRecovered => "sees its disk recover",
+        Notice::Healed => "learns that the faults have ended",
+        Notice::FinalCheck => "schedules its final check",
+        _ => "gets a notice",
+    }
+}
+
+/// The notes of a run, by event.
 #[derive(Clone, Debug)]
-pub struct Notes {
+pub(crate) struct Notes {
     by_event: BTreeMap<u64, Vec<Note>>,
-    /// How many events may have notes.
+    /// How many events may have notes. Those of the oldest are dropped.
     capacity: usize,
+    /// The events whose notes are kept.
+    wanted: Range<u64>,
+    /// Whether the contents of sends and writes are kept too.
+    pub has_contents: bool,
     /// The event of the last note.
     last: u64,
 }
 
 impl Notes {
-    /// No notes yet.
-    pub fn new(capacity: usize) -> Notes {
-        Notes { by_event: BTreeMap::new(), capacity: capacity.max(1), last: 0 }
+    /// Keeps the notes of the latest events.
+    pub fn of_latest(capacity: usize) -> Notes {
+        Notes {
+            by_event: BTreeMap::new(),
+            capacity: capacity.max(1),
+            wanted: 0..u64::MAX,
+            has_contents: false,
+            last: 0,
+        }
     }
 
-    /// Adds a note to an event.
-    pub fn push(&mut self, event: u64, note: Note) {
+    /// Keeps the notes of these events, with contents.
+    pub fn in_full(wanted: Range<u64>) -> Notes {
+        Notes { wanted, has_contents: true, ..Notes::of_latest(usize::MAX) }
+    }
+
+    /// Adds a note to an event, and returns its position there unless it is not kept.
+    pub fn push(&mut self, event: u64, note: Note) -> Option<usize> {
+        if !self.wanted.contains(&event) {
+            return None;
+        }
         self.last = event;
         self.by_event.entry(event).or_default().push(note);
         if self.by_event.len() > self.capacity {
             self.by_event.pop_first();
         }
+        self.of(event).len().checked_sub(1)
     }
 
     /// The notes of an event, in the order in which they were made.
@@ -164,13 +148,18 @@ impl Notes {
         self.by_event.get(&event).map_or(&[], Vec::as_slice)
     }
 
-    /// The last note.
-    pub fn last(&self) -> Option<&Note> {
-        self.by_event.get(&self.last)?.last()
+    pub fn take(&mut self, event: u64) -> Vec<Note> {
+        self.by_event.remove(&event).unwrap_or_default()
     }
 
-    /// The n-th note of an event, to fill in its outcome.
-    pub fn get_mut(&mut self, event: u64, nth: usize) -> Option<&mut Note> {
-        self.by_event.get_mut(&event)?.get_mut(nth)
+    pub fn last(&self) -> Option<&Note> {
+        self.of(self.last).last()
+    }
+
+    /// Replaces the note at a position, once its outcome is known.
+    pub fn amend(&mut self, event: u64, position: usize, note: Note) {
+        if let Some(old) = self.by_event.get_mut(&event).and_then(|notes| notes.get_mut(position)) {
+            *old = note;
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::disk::profile::Profile;
 use crate::fault::FaultSpec;
-use crate::note::Finder;
+use crate::origin::Finder;
 pub use crate::span::Span;
 
 /// How the network behaves without faults.

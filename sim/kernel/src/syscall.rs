@@ -5,7 +5,6 @@ use crate::effect::{Effect, EffectKind};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
 use crate::lowered::{Lowering, constant};
-use crate::narration::Narrated;
 use crate::note::Note;
 use crate::world::World;
 use contract::disk::Storage;
@@ -256,7 +255,7 @@ impl Host for ProcessHost<'_> {
             let protocol = payload.name();
             let origin = self.world.trace.origin();
             let sent = Note::Sent { at, to, protocol, identity: identity.0, origin };
-            self.world.narrate(self.event, Narrated::Effect(sent));
+            self.world.narrate(self.event, sent);
         }
         self.effect(EffectKind::Send, self.local);
         if self.world.work.counts_messages {

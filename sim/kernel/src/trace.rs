@@ -1,7 +1,8 @@
 //! The trace of a run: a bounded ring of fixed-size records, and a rolling fingerprint over all events.
 
 use crate::event::Message;
-use crate::note::{Finder, Note, Notes, Origin};
+use crate::note::{Note, Notes};
+use crate::origin::{Finder, Origin};
 use crate::settings::Settings;
 use contract::{NodeId, ProcessId, Protocol, Time};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -102,7 +103,7 @@ pub struct Trace {
     written: u64,
     fingerprint: u64,
     /// The messages and effects of each event; only in narrated runs.
-    notes: Option<Notes>,
+    pub(crate) notes: Option<Notes>,
     finder: Finder,
 }
 
@@ -116,13 +117,9 @@ impl Trace {
             oldest: 0,
             written: 0,
             fingerprint: 0,
-            notes: narrate.then(|| Notes::new(capacity)),
+            notes: narrate.then(|| Notes::of_latest(capacity)),
             finder,
         }
-    }
-
-    pub(crate) fn begin_narrating(&mut self) {
-        self.notes.get_or_insert_with(|| Notes::new(self.capacity));
     }
 
     /// Keeps every event from now on.
@@ -183,23 +180,6 @@ impl Trace {
     /// Where in the program the current effect was called.
     pub fn origin(&self) -> Origin {
         (self.finder.0)()
-    }
-
-    /// Adds a sentence to the notes of the current event.
-    pub fn narrate(&mut self, text: String) {
-        self.note(self.written, Note::Text(text));
-    }
-
-    /// Adds a note to a recorded event: the current one, or the one whose handler is running.
-    pub fn note(&mut self, event: u64, note: Note) {
-        if let Some(notes) = &mut self.notes {
-            notes.push(event, note);
-        }
-    }
-
-    /// The n-th note of an event, to fill in its outcome.
-    pub fn note_mut(&mut self, event: u64, nth: usize) -> Option<&mut Note> {
-        self.notes.as_mut()?.get_mut(event, nth)
     }
 
     /// The latest note.

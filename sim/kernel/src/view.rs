@@ -180,14 +180,14 @@ impl World {
 
     /// The latest note in words; empty if the run is not narrated.
     pub(crate) fn describe_last_note(&self) -> String {
-        self.trace.last_note().map(|note| self.words(note)).unwrap_or_default()
+        self.trace.last_note().and_then(|note| self.words(note)).unwrap_or_default()
     }
 
-    /// A note in words.
-    fn words(&self, note: &Note) -> String {
+    /// A note in words; `None` if a trace does not show it.
+    fn words(&self, note: &Note) -> Option<String> {
         let process = |id: ProcessId| self.plan.processes.get(id.0 as usize).map_or("nobody", |process| &process.name);
-        match note {
-            Note::Message { protocol, text, .. } => format!("{protocol} {text}"),
+        Some(match note {
+            Note::Message { payload, .. } => format!("{} {payload:?}", payload.name()),
             Note::Sent { to, protocol, .. } => format!("send {protocol} to {}", process(*to)),
             Note::Disk(call) => format!("{call} at {}", call.at),
             Note::Mark { mark, .. } => mark.to_string(),
@@ -195,8 +195,8 @@ impl World {
                 let names: Vec<&str> = nodes.iter().map(|node| &*self.plan.nodes[node.0 as usize].name).collect();
                 format!("on {}", names.join(" "))
             }
-            Note::Text(text) => text.clone(),
-        }
+            _ => return note.sentence(),
+        })
     }
 
     fn line(&self, record: &Record, has_digest: bool) -> TraceLine {
@@ -214,7 +214,7 @@ impl World {
             }
             _ => (process_name(record.subject).to_owned(), format!("#{}", record.tag)),
         };
-        let texts: Vec<String> = self.trace.notes(record.event).iter().map(|note| self.words(note)).collect();
+        let texts: Vec<String> = self.trace.notes(record.event).iter().filter_map(|note| self.words(note)).collect();
         TraceLine {
             event: record.event,
             at: Time(record.at),

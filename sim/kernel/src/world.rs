@@ -13,7 +13,6 @@ use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::lowered::Lowered;
 use crate::marks::Marks;
-use crate::narration::{Narrated, Narration};
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
@@ -80,8 +79,6 @@ pub struct World {
     pub(crate) effects: Option<Vec<Effect>>,
     /// Values that the fingerprint leaves out; `None` if they are not kept.
     pub(crate) details: Option<Details>,
-    /// The typed events of a narrated run, if a report has asked for them.
-    pub(crate) narration: Option<Box<Narration>>,
     deliveries: u64,
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
@@ -116,7 +113,6 @@ impl World {
             trace: Trace::new(settings),
             effects: None,
             details: None,
-            narration: None,
             deliveries: 0,
             codec_mask: match settings.codec_sample {
                 0 => u64::MAX,
@@ -535,7 +531,7 @@ impl World {
         self.detail(process, "mark", || mark.clone());
         if self.trace.narrates() {
             let origin = self.trace.origin();
-            self.narrate(event, Narrated::Effect(Note::Mark { at: Time(at), mark: mark.clone(), origin }));
+            self.narrate(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });
         }
         if let Some(operator) = &mut self.operator {
             operator.observe(process, &mark, &self.plan);

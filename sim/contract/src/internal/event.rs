@@ -1,6 +1,5 @@
 //! What happens inside a process, and what its packets are for.
 
-use crate::machine::PREEMPTED;
 use std::fmt::{self, Display, Formatter};
 
 /// Something that happened inside a process, where its host cannot see it.
@@ -27,7 +26,7 @@ impl Display for ProcessEvent {
             ProcessEvent::Output(bytes) => write!(f, "prints: {}", String::from_utf8_lossy(bytes)),
             ProcessEvent::Step { id, description } => write!(f, "step {id}: {description}"),
             ProcessEvent::Executed(path) => write!(f, "runs {}", path.escape_debug()),
-            ProcessEvent::Preempted(text) => write!(f, "{PREEMPTED}{text}"),
+            ProcessEvent::Preempted(text) => write!(f, "preempted: {text}"),
             ProcessEvent::RequestExpired => f.write_str("gives a request up at its deadline"),
             ProcessEvent::Remark(text) => f.write_str(text),
         }

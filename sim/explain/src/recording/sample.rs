@@ -173,7 +173,7 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
         None => it.from.map(process_name).unwrap_or_default(),
     };
     let protocol = it.notes.iter().find_map(|note| match note {
-        Note::Message { protocol, .. } => Some((*protocol).to_owned()),
+        Note::Message { payload, .. } => Some(payload.name().to_owned()),
         _ => None,
     });
     let nobody = || it.node.map_or_else(|| "nobody".to_owned(), node_name);

@@ -1,9 +1,8 @@
 //! A failing run with all that is known about its events, and which of them the verdict is about.
 
 use super::episode::Episodes;
-use super::events::Said;
 use super::subject::Subject;
-use super::watch::Watched;
+use super::watched::{PacketText, Watched};
 use crate::causes::Slice;
 use crate::model::{Deed, Effect, Run, matters};
 use contract::DiskError;
@@ -21,16 +20,16 @@ pub(super) struct Case<'a> {
     pub is_application: bool,
 }
 
-/// An effect, with its typed call if it is one of the disk.
+/// An effect, with its call if it is one of the disk.
 #[derive(Clone, Copy)]
-pub(super) struct TypedEffect<'a> {
+pub(super) struct WatchedEffect<'a> {
     pub effect: &'a Effect,
     pub call: Option<&'a DiskCall>,
-    pub said: Option<&'a Said>,
+    pub said: Option<&'a PacketText>,
     pub writes_subject: bool,
 }
 
-impl TypedEffect<'_> {
+impl WatchedEffect<'_> {
     /// Whether the effect is one of the host's own marks, or only tests whether a file exists.
     pub fn is_routine(self) -> bool {
         if let Deed::Mark { kind, .. } = &self.effect.deed {
@@ -47,13 +46,13 @@ impl TypedEffect<'_> {
 
 impl<'a> Case<'a> {
     /// The effects of an event, in order.
-    pub fn effects(&self, event: usize) -> impl Iterator<Item = TypedEffect<'a>> + use<'a> {
-        let typed = &self.watched[event].typed;
-        self.run.events[event].effects.iter().enumerate().map(|(nth, effect)| TypedEffect {
+    pub fn effects(&self, event: usize) -> impl Iterator<Item = WatchedEffect<'a>> + use<'a> {
+        let watched = &self.watched[event];
+        self.run.events[event].effects.iter().enumerate().map(|(nth, effect)| WatchedEffect {
             effect,
-            call: typed.calls.get(&nth),
-            said: typed.said.get(&nth),
-            writes_subject: typed.subject_writes.contains_key(&nth),
+            call: effect.call(),
+            said: watched.said.get(&nth),
+            writes_subject: watched.subject_writes.contains_key(&nth),
         })
     }
 

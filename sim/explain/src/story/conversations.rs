@@ -1,7 +1,7 @@
 //! Reassembles the TCP streams of a run, and gives each packet the requests or replies that it completes.
 
-use super::events::{Said, Typed};
 use super::subject::Subject;
+use super::watched::{PacketText, Watched};
 use crate::model::Run;
 use crate::wire::{self, Frame};
 use contract::internal::TcpSegment;
@@ -29,21 +29,22 @@ struct Stream {
     requests: BTreeSet<String>,
 }
 
-pub(super) fn annotate(all: &mut [Typed], run: &Run, subject: &Subject) {
+pub(super) fn annotate(all: &mut [Watched], run: &Run, subject: &Subject) {
     let mut streams = reassemble(all, subject);
-    for (typed, event) in all.iter_mut().zip(&run.events) {
-        if let Some(segment) = typed.arrived.take().filter(|_| event.what == What::Deliver) {
-            typed.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(&segment, subject));
-            if let Some((said, asker)) = typed.heard.as_mut().zip(streams.get(&segment.to)) {
+    for (watched, event) in all.iter_mut().zip(&run.events) {
+        if let Some(segment) = watched.arrived.take().filter(|_| event.what == What::Deliver) {
+            watched.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(&segment, subject));
+            if let Some((said, asker)) = watched.heard.as_mut().zip(streams.get(&segment.to)) {
                 said.request.clone_from(&asker.last_request);
             }
         }
-        for (effect, segment) in std::mem::take(&mut typed.segments) {
+        for (effect, segment) in std::mem::take(&mut watched.segments) {
             let said = streams.get_mut(&segment.from).and_then(|stream| stream.send(&segment, subject));
             // A packet that a crash has cut off never arrives, so no later event shows its bytes.
             let is_cut = event.effects.get(effect).is_some_and(|it| it.taken_back);
-            let said = said.or_else(|| is_cut.then(|| Said { text: raw(&segment, subject), ..Said::default() }));
-            typed.said.extend(said.map(|said| (effect, said)));
+            let said =
+                said.or_else(|| is_cut.then(|| PacketText { text: raw(&segment, subject), ..PacketText::default() }));
+            watched.said.extend(said.map(|said| (effect, said)));
         }
     }
 }
@@ -53,10 +54,10 @@ fn raw(TcpSegment { data, .. }: &TcpSegment, subject: &Subject) -> String {
 }
 
 /// The streams by their senders.
-fn reassemble(all: &[Typed], subject: &Subject) -> BTreeMap<u64, Stream> {
+fn reassemble(all: &[Watched], subject: &Subject) -> BTreeMap<u64, Stream> {
     let mut streams = BTreeMap::<u64, Stream>::new();
     let (mut clients, mut servers) = (BTreeSet::new(), BTreeMap::new());
-    for TcpSegment { from, to, offset, data } in all.iter().flat_map(|typed| typed.segments.values()) {
+    for TcpSegment { from, to, offset, data } in all.iter().flat_map(|watched| watched.segments.values()) {
         let bytes = &mut streams.entry(*from).or_default().bytes;
         let new = bytes.len().checked_sub(*offset as usize).and_then(|known| data.get(known..));
         bytes.extend(new.unwrap_or_default());
@@ -80,7 +81,7 @@ fn reassemble(all: &[Typed], subject: &Subject) -> BTreeMap<u64, Stream> {
 }
 
 impl Stream {
-    fn send(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<Said> {
+    fn send(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
         let before = self.sent;
         self.sent = before.max(segment.offset as usize + segment.data.len());
         let mut said = self.said(before..self.sent, segment, subject)?;
@@ -91,7 +92,7 @@ impl Stream {
         Some(said)
     }
 
-    fn receive(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<Said> {
+    fn receive(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
         let before = self.received;
         self.early.insert(segment.offset as usize, segment.offset as usize + segment.data.len());
         while let Some(next) = self.early.first_entry().filter(|next| *next.key() <= self.received) {
@@ -101,27 +102,27 @@ impl Stream {
     }
 
     /// `new` is the part of the stream that the packet adds. `None` if the packet is best shown as it is.
-    fn said(&self, new: Range<usize>, segment: &TcpSegment, subject: &Subject) -> Option<Said> {
+    fn said(&self, new: Range<usize>, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
         let covers = |frames: &&Vec<Frame>| {
             segment.data.is_empty() || frames.last().is_some_and(|last| new.start < last.end || new.is_empty())
         };
         let Some(frames) = self.frames.as_ref().filter(covers) else {
-            return subject.is_in(&segment.data).then(|| Said {
+            return subject.is_in(&segment.data).then(|| PacketText {
                 text: raw(segment, subject),
                 has_subject: true,
-                ..Said::default()
+                ..PacketText::default()
             });
         };
         let [first, end] = [new.start, new.end].map(|at| frames.partition_point(|frame| frame.end <= at));
         let text = Vec::from_iter(frames[first..end].iter().map(|frame| &*frame.text).filter(|text| !text.is_empty()))
             .join(", ");
-        Some(Said {
+        Some(PacketText {
             has_subject: subject.is_in(&text),
             text: subject.excerpt(&text, FRAME_CHARS),
             is_decoded: true,
             is_reply: self.is_reply,
             is_database: self.is_database,
-            ..Said::default()
+            ..PacketText::default()
         })
     }
 }

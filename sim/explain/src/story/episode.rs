@@ -2,7 +2,8 @@
 //!
 //! A program has an event each time that a thread continues, so one commit may take dozens. An actor's event stands alone.
 
-use super::watch::{Watched, is_handler};
+use super::watch::is_handler;
+use super::watched::Watched;
 use crate::model::Run;
 use kernel::What;
 
@@ -49,10 +50,10 @@ impl Episodes {
 
     /// Whether an event belongs to the episode of its process's previous event.
     fn continues(&self, run: &Run, watched: &[Watched], before: usize, index: usize) -> bool {
-        let (event, typed, began) = (&run.events[index], &watched[index].typed, self.firsts[before]);
-        let knows_subject = || self.events[began].iter().any(|event| watched[*event].typed.carries_subject());
-        let gap_max = match &typed.heard {
-            _ if !watched[index].is_program || typed.begins_step() || typed.notice.is_some() => return false,
+        let (event, seen, began) = (&run.events[index], &watched[index], self.firsts[before]);
+        let knows_subject = || self.events[began].iter().any(|event| watched[*event].carries_subject());
+        let gap_max = match &seen.heard {
+            _ if !watched[index].is_program || seen.begins_step() || seen.notice.is_some() => return false,
             None if event.what == What::Timer => GAP_MAX,
             Some(said)
                 if said.text.is_empty()

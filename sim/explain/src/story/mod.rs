@@ -1,6 +1,6 @@
 //! Tells a failure as the steps that led to it.
 //!
-//! `watch` repeats the run, collects its typed `events`, and compares each actor's `state` before and after them.
+//! `watch` repeats the run, collects its watched `events`, and compares each actor's `state` before and after them.
 //! `rank` chooses the steps, and `trail` puts those first that have the verdict's `subject`.
 //! `words` and `program` phrase them, and `screen` lays them out.
 //! [`text`] has the rest of a [`Report`].
@@ -9,7 +9,6 @@ mod case;
 mod conversations;
 mod details;
 mod episode;
-mod events;
 mod output;
 mod program;
 mod rank;
@@ -22,6 +21,7 @@ mod subject;
 mod trail;
 mod transcript;
 mod watch;
+mod watched;
 mod words;
 
 pub use details::{look, text};
@@ -48,7 +48,7 @@ use serde_json::{Value, json};
 use step::Step;
 use subject::Subject;
 use trail::Trail;
-use watch::Watched;
+use watched::Watched;
 
 /// A step with the subject gets this many more lines than the others.
 const SUBJECT_LINES: usize = 2;

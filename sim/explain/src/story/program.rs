@@ -1,14 +1,13 @@
 //! What a hosted program did in an episode, and how much each part of that tells a reader.
 
-use super::case::{Case, TypedEffect};
-use super::events::Said;
+use super::case::{Case, WatchedEffect};
 use super::output::{is_detail, is_warning, raised_at};
+use super::watched::PacketText;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::{Deed, Effect};
 use contract::Open;
 use contract::internal::{PacketKind, ProcessEvent};
-use kernel::DiskNote;
-use kernel::internal::{DiskCall, Operation, Target};
+use kernel::internal::{CallWords, DiskCall, Operation, Target};
 use std::collections::BTreeSet;
 
 /// The shortest run of zeros in a name that is abbreviated.
@@ -17,7 +16,7 @@ const PADDING: &str = "00000000";
 /// The files that the failure is likely to be about: those that failed, those that the evidence changed, and those that
 /// lost changes in a power loss. The contents of a file that nobody reads, such as a lock, cannot matter.
 pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
-    let calls = case.watched.iter().flat_map(|watched| watched.typed.calls.values());
+    let calls = case.run.events.iter().flat_map(|event| &event.effects).filter_map(Effect::call);
     let reads = calls.filter(|call| matches!(call.operation, Operation::Read(_) | Operation::Open(Open::Read)));
     let read: BTreeSet<&Target> = reads.map(|call| &call.target).collect();
     let mut files = BTreeSet::new();
@@ -30,7 +29,7 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
             }
         }
         files.extend(case.effects(index).filter(|it| it.writes_subject).filter_map(|it| Some(&it.call?.target)));
-        for call in watched.typed.lost.iter().map(|lost| &lost.call) {
+        for call in watched.lost.iter().map(|lost| &lost.call) {
             if read.contains(&call.target) || !matches!(call.operation, Operation::Write(_) | Operation::Truncate(_)) {
                 files.insert(&call.target);
             }
@@ -43,12 +42,10 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
 pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&Target>) -> Vec<Action> {
     let mut all = Actions { is_application: case.is_application, ..Actions::default() };
     for &index in case.episodes.events(first) {
-        if let Some(reply) =
-            case.watched[index].typed.heard.as_ref().filter(|said| index != first && !said.text.is_empty())
-        {
+        if let Some(reply) = case.watched[index].heard.as_ref().filter(|said| index != first && !said.text.is_empty()) {
             all.add_reply(&reply.text);
         }
-        let mut inner = case.watched[index].typed.inner.iter().peekable();
+        let mut inner = case.watched[index].inner.iter().peekable();
         for (nth, it) in case.effects(index).enumerate() {
             while let Some((_, event)) = inner.next_if(|(effects_before, _)| *effects_before <= nth) {
                 all.add_event(event, Some(it.effect));
@@ -71,7 +68,7 @@ pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&Target
 struct Actions<'r> {
     list: Vec<Action>,
     /// The first of the effects that the last action stands for, and their number.
-    series: Option<(TypedEffect<'r>, usize)>,
+    series: Option<(WatchedEffect<'r>, usize)>,
     /// The output since the last action. A traceback takes many writes.
     output: Vec<u8>,
     /// Whether a crash has undone the rest of the episode.
@@ -122,7 +119,7 @@ impl<'r> Actions<'r> {
     fn add_reply(&mut self, reply: &str) {
         self.flush_output();
         match (self.series.take(), self.list.last_mut()) {
-            (Some((TypedEffect { said: Some(Said { is_reply: false, .. }), .. }, _)), Some(request)) => {
+            (Some((WatchedEffect { said: Some(PacketText { is_reply: false, .. }), .. }, _)), Some(request)) => {
                 request.text += &format!(" => {reply}");
             }
             _ => self.list.push(Action {
@@ -133,7 +130,7 @@ impl<'r> Actions<'r> {
         }
     }
 
-    fn add_effect(&mut self, case: &Case<'_>, event: usize, it: TypedEffect<'r>, weight: Weight) {
+    fn add_effect(&mut self, case: &Case<'_>, event: usize, it: WatchedEffect<'r>, weight: Weight) {
         self.flush_output();
         let action = Action { weight, ..words::action(case, event, it, 1) };
         match (&mut self.series, self.list.last_mut()) {
@@ -144,7 +141,7 @@ impl<'r> Actions<'r> {
                 first.writes_subject |= it.writes_subject;
                 let cut = if first.effect.taken_back { words::CUT_OFF } else { "" };
                 last.text = match it.call.map(in_own_terms) {
-                    Some(DiskNote { call, path, .. }) => {
+                    Some(CallWords { call, path, .. }) => {
                         words::with_subject(case, format!("{cut}{call} {path} ({count} times)"), first.writes_subject)
                     }
                     None => words::action(case, event, *first, *count).text,
@@ -159,20 +156,20 @@ impl<'r> Actions<'r> {
 }
 
 /// Whether two effects are the same call on one file, or send data of one stream.
-fn is_repetition(case: &Case<'_>, first: TypedEffect<'_>, next: TypedEffect<'_>) -> bool {
+fn is_repetition(case: &Case<'_>, first: WatchedEffect<'_>, next: WatchedEffect<'_>) -> bool {
     if let Some((first, next)) = first.call.zip(next.call) {
         let is_same = first.operation.name() == next.operation.name() && first.target == next.target;
         return is_same && next.operation.new_name().is_none();
     }
     let stream = |effect: &Effect| {
         let Deed::Send { to, fate, .. } = effect.deed else { return None };
-        to.zip(case.watched[fate?].typed.packet.filter(|kind| matches!(kind, PacketKind::Stream { .. })))
+        to.zip(case.watched[fate?].packet.filter(|kind| matches!(kind, PacketKind::Stream { .. })))
     };
     first.said.or(next.said).is_none() && stream(first.effect).is_some_and(|first| Some(first) == stream(next.effect))
 }
 
 /// `None` for an effect that tells nothing.
-fn weight(case: &Case<'_>, index: usize, it: TypedEffect<'_>, suspects: &BTreeSet<&Target>) -> Option<Weight> {
+fn weight(case: &Case<'_>, index: usize, it: WatchedEffect<'_>, suspects: &BTreeSet<&Target>) -> Option<Weight> {
     let Some(call) = it.call else {
         return it.is_notable().then(|| match &it.effect.deed {
             Deed::Mark { kind, .. } if is_bookkeeping(case, kind) => Weight::Detail,
@@ -180,7 +177,7 @@ fn weight(case: &Case<'_>, index: usize, it: TypedEffect<'_>, suspects: &BTreeSe
             Deed::Send { .. } if it.said.is_some_and(|said| said.is_repeated) => Weight::Suspect,
             Deed::Send { .. } if it.said.is_some() => Weight::Essential,
             Deed::Mark { text, .. } if case.is_cited(index, text) => Weight::Essential,
-            Deed::Send { fate: Some(fate), .. } if case.watched[*fate].typed.is_handshake() => Weight::Detail,
+            Deed::Send { fate: Some(fate), .. } if case.watched[*fate].is_handshake() => Weight::Detail,
             _ => Weight::Ordinary,
         });
     };
@@ -211,10 +208,10 @@ fn is_bookkeeping(case: &Case<'_>, kind: &str) -> bool {
 }
 
 /// The call with the paths that the program would use.
-pub(super) fn in_own_terms(call: &DiskCall) -> DiskNote {
+pub(super) fn in_own_terms(call: &DiskCall) -> CallWords {
     match call.target {
-        Target::Unlinked(_) => DiskNote { path: "a file that has no name any more".to_owned(), ..call.to_note(path) },
-        _ => call.to_note(path),
+        Target::Unlinked(_) => CallWords { path: "a file that has no name any more".to_owned(), ..call.words(path) },
+        _ => call.words(path),
     }
 }
 

@@ -109,7 +109,7 @@ impl Case<'_> {
     }
 
     pub(super) fn has_preemption(&self, first: usize) -> bool {
-        self.episodes.events(first).iter().any(|event| self.watched[*event].typed.is_preempted())
+        self.episodes.events(first).iter().any(|event| self.watched[*event].is_preempted())
     }
 
     /// How much an event can tell a reader, from 0 for one that is no step.
@@ -124,11 +124,11 @@ impl Case<'_> {
         let is_client = self.is_client(index);
         match event.what {
             What::Crash | What::Halt | What::Refuse => 1.0,
-            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event) || !watched.typed.lost.is_empty())),
+            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event) || !watched.lost.is_empty())),
             What::Drop | What::Relief => 0.0,
-            _ if watched.typed.notice == Some(Notice::FinalCheck) => 0.0,
-            _ if watched.typed.begins_step() || !watched.typed.warnings().is_empty() => 1.0,
-            _ if watched.typed.is_preempted() || watched.typed.notice.is_some() => 1.0,
+            _ if watched.notice == Some(Notice::FinalCheck) => 0.0,
+            _ if watched.begins_step() || !watched.warnings().is_empty() => 1.0,
+            _ if watched.is_preempted() || watched.notice.is_some() => 1.0,
             What::Boot if watched.is_program && event.tag > 1 => 1.0,
             _ if watched.is_program => self.interest_in_program(index),
             // What a client sends is told where it arrives.
@@ -137,7 +137,7 @@ impl Case<'_> {
             What::Boot if event.tag == 1 => 0.4,
             What::Boot => 1.0,
             _ if !watched.changes.is_empty() => 1.0,
-            _ if watched.typed.has_expired() || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
+            _ if watched.has_expired() || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
             What::Deliver if has(|_| true) => 0.8,
             What::Deliver => 0.5,
             What::Timer if has(|_| true) => 0.4,
@@ -149,13 +149,13 @@ impl Case<'_> {
 
     fn interest_in_program(&self, index: usize) -> f64 {
         let event = &self.run.events[index];
-        let mut interest: f64 = if self.watched[index].typed.inner.is_empty() { 0.0 } else { 0.6 };
-        if event.what == What::Deliver && !self.watched[index].typed.is_handshake() {
+        let mut interest: f64 = if self.watched[index].inner.is_empty() { 0.0 } else { 0.6 };
+        if event.what == What::Deliver && !self.watched[index].is_handshake() {
             interest = interest.max(0.5);
         }
         for it in self.effects(index).filter(|it| it.is_notable()) {
             interest = interest.max(match it.effect.deed {
-                Deed::Send { fate: Some(fate), .. } if self.watched[fate].typed.is_handshake() => 0.0,
+                Deed::Send { fate: Some(fate), .. } if self.watched[fate].is_handshake() => 0.0,
                 Deed::Send { .. } => 0.4,
                 Deed::Disk(_) | Deed::Mark { .. } => 0.9,
             });
@@ -168,8 +168,8 @@ impl Case<'_> {
         let Some(index) = event.window else { return false };
         let window = &self.run.windows[index];
         let is_first = self.run.events[window.event].number == event.number;
-        let is_crash = matches!(window.kind, FaultKind::ProcessCrash | FaultKind::PowerLoss);
-        is_first && (window.action(self.run).is_some() || !is_crash && self.slice.holds(window.event))
+        let is_crash = matches!(window.fault(), Some(FaultKind::ProcessCrash | FaultKind::PowerLoss));
+        is_first && (window.action().is_some() || !is_crash && self.slice.holds(window.event))
     }
 
     fn role(&self, index: usize) -> String {
@@ -200,9 +200,9 @@ impl Case<'_> {
         let watched = &self.watched[index];
         let mut parts: BTreeSet<String> = watched.changes.iter().map(super::state::Change::field).collect();
         let events = self.episodes.events(index);
-        let warnings = events.iter().flat_map(|event| self.watched[*event].typed.warnings());
+        let warnings = events.iter().flat_map(|event| self.watched[*event].warnings());
         parts.extend(warnings.map(|line| line.chars().filter(|c| !c.is_ascii_digit()).take(WARNING_CHARS).collect()));
-        let requests = events.iter().flat_map(|event| self.watched[*event].typed.said.values());
+        let requests = events.iter().flat_map(|event| self.watched[*event].said.values());
         parts.extend(
             requests
                 .filter(|said| said.is_decoded && !said.is_reply)
@@ -212,7 +212,7 @@ impl Case<'_> {
         for effect in events.iter().flat_map(|event| &self.run.events[*event].effects) {
             parts.insert(match &effect.deed {
                 Deed::Send { kind, .. } => kind.to_string(),
-                Deed::Disk(call) => format!("{} {}", call.call, call.outcome.is_ok()),
+                Deed::Disk(call) => format!("{} {}", call.operation.name(), call.outcome.is_ok()),
                 Deed::Mark { kind, .. } => kind.clone(),
             });
         }
@@ -266,7 +266,7 @@ impl Case<'_> {
             roots[index] = NAMED * shared.map(|token| rarity.of_value(token)).fold(0.0, f64::max);
             let is_trouble =
                 !is_handler(event) || self.effects(index).any(|it| it.effect.error().is_some() && !it.is_routine());
-            if (is_trouble || !self.watched[index].typed.warnings().is_empty()) && interest[index] > 0.0 {
+            if (is_trouble || !self.watched[index].warnings().is_empty()) && interest[index] > 0.0 {
                 roots[index] = roots[index].max(TROUBLE);
             }
             // Programs warn of many things, and none of those may hide why one of them ended.
@@ -274,7 +274,7 @@ impl Case<'_> {
                 roots[index] = 1.0;
             }
             // Shrinking leaves only the preemptions that the failure needs.
-            if self.watched[index].typed.is_preempted() {
+            if self.watched[index].is_preempted() {
                 roots[index] = 1.0;
             }
         }
@@ -331,7 +331,7 @@ impl Case<'_> {
                 }
             }
             // A removal that is undone loses no data.
-            let lost = self.watched[index].typed.lost.iter();
+            let lost = self.watched[index].lost.iter();
             let lost = lost.filter(|it| !matches!(it.call.operation, Operation::Unlink | Operation::Rmdir));
             writers.extend(lost.map(|it| (it.event, OVER_FAULT)));
             all.push(writers);

@@ -5,7 +5,6 @@ use crate::debug_text::without_main;
 use crate::model::{Deed, Run};
 use contract::internal::ProcessEvent;
 use contract::{DiskError, Duration};
-use kernel::internal::{Narrated, keep_narration, take_narration};
 use kernel::{Note, World};
 use scenario::legible;
 use scenario::panics::{self, without_numbers};
@@ -26,7 +25,7 @@ struct Repeat {
 /// The facts, failed calls, warnings and exits that recur in the system's roles, the kind that began last first.
 pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
     let (first, until) = (world.events() + 1, world.now() + WATCHED);
-    keep_narration(world, first..first + EVENTS_MAX);
+    world.keep_notes(first..first + EVENTS_MAX);
     let mut all = BTreeMap::<(String, String), Repeat>::new();
     while world.events() < first + EVENTS_MAX {
         let before = world.events();
@@ -35,7 +34,7 @@ pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
             let is_system = run.processes.iter().any(|process| process.name == line.process && !process.client);
             let is_exit = line.what == kernel::What::Halt.word();
             for (kind, example) in
-                take_narration(world, line.event).iter().filter(|_| is_system).flat_map(|it| traits(it, is_exit))
+                world.take_notes(line.event).iter().filter(|_| is_system).flat_map(|it| traits(it, is_exit))
             {
                 let new = Repeat { who: without_main(&line.process).to_owned(), example, count: 0 };
                 all.entry((without_numbers(&line.process), kind)).or_insert(new).count += 1;
@@ -58,19 +57,19 @@ pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
 }
 
 /// What a reader would notice, each as its kind and in full.
-fn traits(narrated: &Narrated, is_exit: bool) -> Vec<(String, String)> {
+fn traits(note: &Note, is_exit: bool) -> Vec<(String, String)> {
     let by_text = |text: String| (without_numbers(&text), text);
-    match narrated {
-        Narrated::Effect(Note::Mark { mark, .. }) if !mark.kind.starts_with("system.") => {
+    match note {
+        Note::Mark { mark, .. } if !mark.kind.starts_with("system.") => {
             vec![(mark.kind.to_string(), format!("states {}", legible::short(&mark.to_string())))]
         }
-        Narrated::Disk(call) if !matches!(call.outcome, Ok(()) | Err(DiskError::NotFound | DiskError::Exists)) => {
-            vec![by_text(call.to_note(str::to_owned).to_string())]
+        Note::Disk(call) if !matches!(call.outcome, Ok(()) | Err(DiskError::NotFound | DiskError::Exists)) => {
+            vec![by_text(call.to_string())]
         }
-        Narrated::Process(ProcessEvent::Remark(why)) if is_exit => {
+        Note::Process(ProcessEvent::Remark(why)) if is_exit => {
             vec![by_text(format!("halts: {}", why.lines().next().unwrap_or_default()))]
         }
-        Narrated::Process(ProcessEvent::Output(bytes)) => String::from_utf8_lossy(bytes)
+        Note::Process(ProcessEvent::Output(bytes)) => String::from_utf8_lossy(bytes)
             .lines()
             .filter(|line| is_warning(line))
             .map(|line| by_text(format!("prints {line:?}")))

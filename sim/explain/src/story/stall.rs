@@ -80,7 +80,7 @@ fn is_own_work(case: &Case<'_>, index: usize) -> bool {
     let is_system = event.process.is_some_and(|process| !case.run.processes[process].client);
     let is_leftover = watched.timer.as_ref().is_some_and(|timer| timer.name.is_none())
         && event.effects.is_empty()
-        && !watched.typed.has_expired();
+        && !watched.has_expired();
     is_system && is_handler(event) && watched.state.is_some() && !is_leftover
 }
 

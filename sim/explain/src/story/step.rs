@@ -50,7 +50,7 @@ impl Step {
         if let Some(nth) = actions.iter().position(|action| it.what == What::Timer && action.topic == Topic::Step) {
             what = format!("takes {}", actions.remove(nth).text);
         }
-        if watched.typed.is_handshake() && actions.first().is_some_and(|action| action.topic == Topic::Reply) {
+        if watched.is_handshake() && actions.first().is_some_and(|action| action.topic == Topic::Reply) {
             what = actions.remove(0).text;
         }
         if case.is_final_check(event) {

@@ -6,7 +6,7 @@
 use super::case::Case;
 use super::words::name;
 use crate::causes::Because;
-use crate::model::{Deed, Run};
+use crate::model::{Deed, Effect, Run};
 use kernel::What;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +81,7 @@ impl Trail {
     /// Says where the system last had the subject.
     pub fn last_seen(&self, case: &Case<'_>) -> Option<String> {
         // The node that has passed it on may still log it afterwards, so the last one to get it counts.
-        let gets = |event: &usize| case.watched[*event].typed.heard.as_ref().is_some_and(|said| said.has_subject);
+        let gets = |event: &usize| case.watched[*event].heard.as_ref().is_some_and(|said| said.has_subject);
         let receipt = self
             .sightings
             .iter()
@@ -123,18 +123,18 @@ impl Trail {
 }
 
 fn sightings(case: &Case<'_>) -> Vec<usize> {
-    if !case.watched.iter().any(|watched| watched.typed.carries_subject()) {
+    if !case.watched.iter().any(|watched| watched.carries_subject()) {
         return Vec::new();
     }
     let last = case.slice.evidence.iter().max().filter(|_| case.run.has_evidence());
     let mut most_in_file = BTreeMap::new();
     let mut steps = BTreeSet::new();
     for (index, watched) in case.watched.iter().enumerate().take(last.map_or(usize::MAX, |last| last + 1)) {
-        let typed = &watched.typed;
-        let mut has_subject = typed.carries_subject() || typed.prints(case.subject);
+        let mut has_subject = watched.carries_subject() || watched.prints(case.subject);
         // A database writes the page with the subject again for each of its neighbours.
-        for (effect, count) in &typed.subject_writes {
-            let file = (case.run.events[index].node, typed.calls.get(effect).map(|call| &call.target));
+        for (effect, count) in &watched.subject_writes {
+            let event = &case.run.events[index];
+            let file = (event.node, event.effects.get(*effect).and_then(Effect::call).map(|call| &call.target));
             let most = most_in_file.entry(file).or_default();
             has_subject |= count > most;
             *most = *count.max(most);
@@ -146,8 +146,8 @@ fn sightings(case: &Case<'_>) -> Vec<usize> {
 
 /// Whether a database serves the step. The application's own step shows its query and the reply already.
 fn is_query(case: &Case<'_>, step: usize) -> bool {
-    let mut typed = case.episodes.events(step).iter().map(|event| &case.watched[*event].typed);
-    typed.any(|it| {
+    let mut watched = case.episodes.events(step).iter().map(|event| &case.watched[*event]);
+    watched.any(|it| {
         it.heard.iter().any(|said| said.is_database && !said.is_reply)
             || it.said.values().any(|said| said.is_database && said.is_reply)
     })
@@ -167,12 +167,12 @@ fn causes_of_drops(case: &Case<'_>, step: usize) -> Vec<usize> {
 }
 
 fn has_warning(case: &Case<'_>, step: usize) -> bool {
-    case.episodes.events(step).iter().any(|event| !case.watched[*event].typed.warnings().is_empty())
+    case.episodes.events(step).iter().any(|event| !case.watched[*event].warnings().is_empty())
 }
 
 /// Whether a program does more in this step than repeat the request whose reply has woken it.
 fn changes_something(case: &Case<'_>, step: usize) -> bool {
-    let request = case.watched[step].typed.heard.as_ref().map(|said| &said.request);
+    let request = case.watched[step].heard.as_ref().map(|said| &said.request);
     let mut effects = case.episodes.events(step).iter().flat_map(|event| case.effects(*event));
     effects.any(|it| it.is_notable() && it.said.is_none_or(|said| Some(&said.text) != request))
 }
@@ -189,16 +189,15 @@ fn polls(case: &Case<'_>, ranked: &[usize]) -> BTreeSet<usize> {
     let mut alike = BTreeMap::<_, Vec<usize>>::new();
     for &step in ranked.iter().filter(|step| !case.is_evidence(**step)) {
         let (event, watched) = (&case.run.events[step], &case.watched[step]);
-        let message = watched.typed.heard.as_ref().map_or(&watched.typed.message, |said| &said.text);
+        let message = watched.heard.as_ref().map_or(&watched.message, |said| &said.text);
         let is_idle = |event: &usize| {
             let is_empty_send = |deed: &Deed| match deed {
                 Deed::Send { fate: Some(fate), .. } => {
-                    case.run.events[*fate].what == What::Deliver
-                        && !case.subject.is_in(&case.watched[*fate].typed.message)
+                    case.run.events[*fate].what == What::Deliver && !case.subject.is_in(&case.watched[*fate].message)
                 }
                 _ => false,
             };
-            case.watched[*event].typed.inner.is_empty()
+            case.watched[*event].inner.is_empty()
                 && case.effects(*event).all(|it| !it.is_notable() || is_empty_send(&it.effect.deed))
         };
         let is_unchanged = watched.is_program || watched.state.is_some() && watched.changes.is_empty();

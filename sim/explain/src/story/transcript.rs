@@ -3,7 +3,8 @@
 //! One build writes a transcript. The other one repeats the run, and names the first event that differs.
 
 use super::screen::{WIDTH, cut};
-use super::watch::{self, Watched};
+use super::watch;
+use super::watched::Watched;
 use super::words;
 use crate::course::Course;
 use crate::debug_text::Compound;

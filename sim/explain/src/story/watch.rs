@@ -1,15 +1,15 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
 use super::conversations;
-use super::events::{self, Typed};
 use super::state::{self, Change};
 use super::subject::Subject;
+use super::watched::{self, Watched};
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
-use contract::internal::{Style, TimerView, View, Wait};
+use contract::internal::{Style, View, Wait};
 use contract::{ProcessId, Time};
-use kernel::internal::{cell, keep_narration, take_narration};
+use kernel::internal::cell;
 use kernel::{What, World};
 use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,32 +19,6 @@ use std::sync::Arc;
 const TEXT_BYTES_MAX: usize = 32 << 20;
 /// This many changes fit on a screen, and keep the order of their fields.
 const CHANGES_IN_ORDER: usize = 3;
-
-/// What the model of a run lacks about an event.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Watched {
-    /// For a restart, the differences from the state before it.
-    pub changes: Vec<Change>,
-    /// The actor's state afterwards.
-    pub state: Option<Arc<str>>,
-    /// The timer that fired.
-    pub timer: Option<TimerView>,
-    pub timers_set: Vec<TimerView>,
-    /// The address of the function that handled it.
-    pub handler: Option<usize>,
-    /// Whether a hosted program handled it.
-    pub is_program: bool,
-    /// Whether the framework's driver of a client handled the event.
-    pub is_driver: bool,
-    pub typed: Typed,
-}
-
-impl Watched {
-    /// The user's name for the timer that fired.
-    pub fn timer_name(&self) -> Option<&str> {
-        self.timer.as_ref()?.name.as_deref()
-    }
-}
 
 /// The last two views of a process.
 #[derive(Clone, Default)]
@@ -83,10 +57,9 @@ pub(super) fn watch(
     let mut drawn = crate::nearest::quiet(drawn);
     drawn.settings.narrate = true;
     let mut engine = scenario.checked_engine(registry, &drawn);
-    keep_narration(engine.world_mut(), run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
+    engine.world_mut().keep_notes(run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
     let mut pasts = vec![Past::default(); run.processes.len()];
-    let mut all = Vec::new();
-    let mut typed = Vec::new();
+    let (mut all, mut noted) = (Vec::new(), 0);
     let subject = Subject::of(run);
     for event in &run.events {
         let is_program = is_hosted(&drawn.plan, event);
@@ -96,25 +69,27 @@ pub(super) fn watch(
             pasts[process].last = view(engine.world(), process).filter(|_| event.what != What::Boot);
         }
         engine.follow(course.check(), event.number);
-        if engine.world().events() >= event.number {
-            events::push(&mut typed, run, &drawn.plan, &subject, take_narration(engine.world_mut(), event.number));
-        }
         let watched = actor.map(|process| pasts[process].advance(event, view(engine.world(), process)));
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
+        if engine.world().events() >= event.number {
+            let notes = engine.world_mut().take_notes(event.number);
+            watched::add_notes(&mut all[..=noted], run, &drawn.plan, &subject, notes);
+            noted += 1;
+        }
     }
     // The engine has stopped at the violation, but the record covers the rest of its slice, where the last messages arrive.
-    for event in &run.events[typed.len()..] {
+    for (index, event) in run.events.iter().enumerate().skip(noted) {
         let world = engine.world_mut();
         if world.events() < event.number {
             // If a handler panics there, the record ends with it.
             _ = scenario::panics::caught(|| world.step_until(Time(event.at)));
         }
-        events::push(&mut typed, run, &drawn.plan, &subject, take_narration(world, event.number));
+        watched::add_notes(&mut all[..=index], run, &drawn.plan, &subject, world.take_notes(event.number));
     }
-    conversations::annotate(&mut typed, run, &subject);
+    conversations::annotate(&mut all, run, &subject);
     put_rare_changes_first(&mut all);
-    events::drop_routine_preemptions(&mut typed);
-    all.into_iter().zip(typed).map(|(watched, typed)| Watched { typed, ..watched }).collect()
+    watched::drop_routine_preemptions(&mut all);
+    all
 }
 
 /// A counter that every event changes says least, and a screen has room for few changes.

@@ -1,17 +1,16 @@
 //! Puts an event into words: what happened, what changed, and what the handler did.
 
-use super::case::{Case, TypedEffect};
-use super::events::{LostCall, Said};
+use super::case::{Case, WatchedEffect};
 use super::program;
-use super::watch::Watched;
+use super::watched::{LostCall, PacketText, Watched};
 use crate::changes::shortened;
 use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
 use crate::faults;
 use crate::model::{Deed, Event, Run};
 use contract::internal::ProcessEvent;
-use kernel::internal::{DiskCall, Exposure, Operation, Target, describe_notice};
-use kernel::{DiskNote, Family, Origin, What};
+use kernel::internal::{CallWords, DiskCall, Exposure, Operation, Target, describe_notice};
+use kernel::{Origin, What};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -69,24 +68,24 @@ fn value(text: &str, run: &Run) -> String {
 
 /// What happened, phrased to follow the name of the process. A fault has a sentence of its own.
 pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
-    if let Some(notice) = watched.typed.notice {
+    if let Some(notice) = watched.notice {
         return describe_notice(notice).to_owned();
     }
     match (event.what, &event.message, watched.timer.as_ref().map(|timer| &timer.name)) {
-        (What::Deliver, ..) if watched.typed.is_handshake() => "goes on".to_owned(),
+        (What::Deliver, ..) if watched.is_handshake() => "goes on".to_owned(),
         (What::Deliver, Some(message), _) => {
             let copy = if message.copy { "a copy of " } else { "" };
             let took = event.at.saturating_sub(message.sent);
-            let is_delayed = event.met.iter().any(|window| run.windows[*window].kind.family() == Family::Network);
+            let is_delayed = event.met.iter().any(|window| run.windows[*window].affects_messages());
             let late = if is_delayed { format!(" after {}", rounded(took)) } else { String::new() };
-            let text = match &watched.typed.heard {
-                Some(Said { text, request, is_reply: true, .. }) => format!("{text} (reply to {request})"),
-                Some(Said { text, .. }) => text.clone(),
+            let text = match &watched.heard {
+                Some(PacketText { text, request, is_reply: true, .. }) => format!("{text} (reply to {request})"),
+                Some(PacketText { text, .. }) => text.clone(),
                 None => content(run, event, watched),
             };
             format!("hears from {}{late}: {copy}{text}", name(run, message.from))
         }
-        (What::Timer, ..) if watched.typed.has_expired() => ProcessEvent::RequestExpired.to_string(),
+        (What::Timer, ..) if watched.has_expired() => ProcessEvent::RequestExpired.to_string(),
         (What::Timer, _, Some(None)) if event.effects.is_empty() => "finds no request due".to_owned(),
         (What::Timer, _, Some(None)) => "repeats a request".to_owned(),
         (What::Timer, _, Some(Some(timer))) => format!("wakes for {}", timer_name(timer, run)),
@@ -106,7 +105,7 @@ fn timer_name(timer: &str, run: &Run) -> String {
 
 /// The message that an event carries, without its envelope.
 pub(super) fn content(run: &Run, event: &Event, watched: &Watched) -> String {
-    let text = &watched.typed.message;
+    let text = &watched.message;
     let protocol = event.message.as_ref().map_or("", |message| run.kinds[message.kind]);
     match protocol.strip_suffix(".answer") {
         Some(request) => format!("{} (reply to {})", value(text, run), request.split('/').next().unwrap_or(request)),
@@ -134,8 +133,8 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
         }
         // Names are long, and most calls use the file of the call before.
         let repeated = it.call.filter(|call| Some(&call.target) == last_target && !action.is_trouble);
-        if let Some(note) = repeated.map(|call| call.to_note(str::to_owned)).filter(|note| note.path.len() > 2) {
-            action.text = DiskNote { path: String::new(), ..note }.to_string();
+        if let Some(note) = repeated.map(|call| call.words(str::to_owned)).filter(|note| note.path.len() > 2) {
+            action.text = CallWords { path: String::new(), ..note }.to_string();
         }
         last_target = it.call.map(|call| &call.target);
         actions.push(action);
@@ -161,7 +160,7 @@ pub(super) fn with_subject(case: &Case<'_>, write: String, has_subject: bool) ->
 pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut kinds = BTreeSet::new();
-    for LostCall { event, effect, call, change } in &case.watched[crash].typed.lost {
+    for LostCall { event, effect, call, change } in &case.watched[crash].lost {
         let is_telling = suspects.contains(&call.target) && kinds.insert((call.operation.name(), &call.target));
         let weight = if is_telling { Weight::Suspect } else { Weight::Routine };
         let why = match change.exposure {
@@ -171,8 +170,7 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
         };
         let number = case.run.events[case.episodes.first(*event)].number;
         let torn = if change.is_torn { " (torn)" } else { "" };
-        let has_subject =
-            case.watched[*event].is_program && case.watched[*event].typed.subject_writes.contains_key(effect);
+        let has_subject = case.watched[*event].is_program && case.watched[*event].subject_writes.contains_key(effect);
         let call = with_subject(case, call_words(case, *event, call).to_string(), has_subject);
         let text = format!("{why}: {call}, of event {number}{torn}");
         let origin = case.run.events[*event].effects.get(*effect).map(|it| it.origin.clone()).unwrap_or_default();
@@ -182,12 +180,12 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
 }
 
 /// A disk call with the paths that its process would use.
-fn call_words(case: &Case<'_>, event: usize, call: &DiskCall) -> DiskNote {
-    if case.watched[event].is_program { program::in_own_terms(call) } else { call.to_note(str::to_owned) }
+fn call_words(case: &Case<'_>, event: usize, call: &DiskCall) -> CallWords {
+    if case.watched[event].is_program { program::in_own_terms(call) } else { call.words(str::to_owned) }
 }
 
 /// An effect in words. A send stands for `packets` consecutive ones.
-pub(super) fn action(case: &Case<'_>, event: usize, it: TypedEffect<'_>, packets: usize) -> Action {
+pub(super) fn action(case: &Case<'_>, event: usize, it: WatchedEffect<'_>, packets: usize) -> Action {
     let run = case.run;
     let effect = it.effect;
     let mut is_trouble = effect.error().is_some() || effect.missing() > 0;
@@ -200,7 +198,7 @@ pub(super) fn action(case: &Case<'_>, event: usize, it: TypedEffect<'_>, packets
             let count = if packets > 1 { format!("{packets} packets ") } else { String::new() };
             format!("{lost}sends {count}to {}: {}", name(run, *to), message.as_deref().unwrap_or(run.kinds[*kind]))
         }
-        Deed::Disk(note) => it.call.map_or_else(|| note.clone(), |call| call_words(case, event, call)).to_string(),
+        Deed::Disk(call) => call_words(case, event, call).to_string(),
         Deed::Mark { text, .. } => format!("states {text}"),
     };
     let text = with_subject(case, text, it.writes_subject && case.watched[event].is_program);

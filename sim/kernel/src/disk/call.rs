@@ -1,7 +1,8 @@
 //! A disk call as reports see it.
 
-use crate::note::{DiskNote, Origin};
+use crate::origin::Origin;
 use contract::{DiskError, File, Open, Time};
+use std::fmt;
 use std::ops::Range;
 
 /// A disk call with its outcome.
@@ -61,9 +62,6 @@ pub enum Target {
     Closed(File),
 }
 
-/// This precedes the new name in the `detail` of a [`DiskNote`].
-const ARROW: &str = "-> ";
-
 impl Operation {
     /// The word in reports.
     pub fn name(&self) -> &'static str {
@@ -102,7 +100,7 @@ impl Operation {
 
 impl DiskCall {
     /// The call in words, with each path as `show` writes it.
-    pub fn to_note(&self, show: impl Fn(&str) -> String) -> DiskNote {
+    pub fn words(&self, show: impl Fn(&str) -> String) -> CallWords {
         let path = match &self.target {
             Target::Path(path) => show(path),
             Target::Unlinked(file) => format!("#{} (unlinked)", file.0),
@@ -117,15 +115,51 @@ impl DiskCall {
             }
             Operation::Truncate(len) => format!("to {len} bytes"),
             Operation::SyncRange(bytes) => format!("only bytes {bytes:?}"),
-            Operation::Rename(to) | Operation::Link(to) => format!("{ARROW}{}", show(to)),
+            Operation::Rename(to) | Operation::Link(to) => format!("-> {}", show(to)),
             _ => String::new(),
         };
-        let DiskCall { at, until, outcome, missing, .. } = *self;
-        DiskNote { at, until, call: self.operation.name(), path, detail, outcome, missing, origin: self.origin.clone() }
+        CallWords { call: self.operation.name(), path, detail, outcome: self.outcome, missing: self.missing }
+    }
+
+    /// Whether it made something durable.
+    pub fn is_durable_point(&self) -> bool {
+        self.operation.is_sync() && self.outcome.is_ok()
     }
 }
 
-/// Recovers [`Operation::new_name`] for released functions that are given only a note, which cannot gain a field.
-pub fn new_name_in(note: &DiskNote) -> Option<&str> {
-    note.detail.strip_prefix(ARROW)
+/// The parts of the words for a call, which a report may shorten.
+pub struct CallWords {
+    /// Which call: `append`, `sync` ...
+    pub call: &'static str,
+    /// The path, if known; for calls with two paths, the first.
+    pub path: String,
+    /// The second path, how much, or where: `"-> edge-0/staging"`, `"63 bytes"`.
+    pub detail: String,
+    /// As in [`DiskCall::outcome`].
+    pub outcome: Result<(), DiskError>,
+    /// As in [`DiskCall::missing`].
+    pub missing: usize,
+}
+
+/// The call without its times: `append edge-0/active 63 bytes: no space left on device (ENOSPC)`.
+impl fmt::Display for DiskCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.words(str::to_owned).fmt(f)
+    }
+}
+
+impl fmt::Display for CallWords {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.call)?;
+        for part in [&self.path, &self.detail] {
+            if !part.is_empty() {
+                write!(f, " {part}")?;
+            }
+        }
+        match (&self.outcome, self.missing) {
+            (Ok(()), 0) => Ok(()),
+            (Ok(()), missing) => write!(f, ": reports success, but the disk lacks {missing} of the changes before it"),
+            (Err(error), _) => write!(f, ": {error}"),
+        }
+    }
 }

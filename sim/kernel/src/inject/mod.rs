@@ -171,7 +171,7 @@ impl World {
         self.faults.activate(self.now, slot, target, victims);
         self.work.disturb();
         if self.trace.narrates() {
-            self.trace.note(event, Note::Struck(victims.to_vec()));
+            self.narrate(event, Note::Struck(victims.to_vec()));
         }
     }
 

@@ -3,7 +3,7 @@
 use super::Occurrence;
 use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{Event, Message};
-use crate::narration::Narrated;
+use crate::note::Note;
 use crate::process::{GRACE, KILLED, PlannedStop, Users};
 use crate::queue::Revision;
 use crate::span::FOREVER;
@@ -257,7 +257,7 @@ impl World {
         node.off_until = self.now + lasts;
         let loss = if self.trace.narrates() {
             let (loss, discarded) = node.disk.narrated_power_loss(self.now, rng);
-            self.narrate(self.trace.events(), Narrated::PowerLoss { node: target, counts: loss.clone(), discarded });
+            self.narrate(self.trace.events(), Note::PowerLoss { node: target, counts: loss.clone(), discarded });
             loss
         } else {
             node.disk.power_loss(self.now, rng)

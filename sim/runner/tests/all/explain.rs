@@ -105,8 +105,12 @@ fn the_cone_holds_its_evidence_is_closed_under_causes_and_is_not_everything() {
         }
         let (direct, cone, all) = (slice.count(Near::Direct), slice.count(Near::Before), report.failing.events.len());
         assert!(direct <= cone && cone <= all && direct < all, "{direct} of {cone} of {all}");
-        let occurrence =
-            &report.failing.windows.iter().find(|window| window.kind == FaultKind::PowerLoss).expect("the power went");
+        let occurrence = &report
+            .failing
+            .windows
+            .iter()
+            .find(|window| window.fault() == Some(FaultKind::PowerLoss))
+            .expect("the power went");
         assert!(slice.near[occurrence.event] >= Near::Direct, "the power loss is a direct cause of the loss");
     }
 }

@@ -1,28 +1,41 @@
-//! Attaches the kernel's typed events to the released model of a run, whose structs cannot gain fields.
+//! What a story knows about each event beyond the model of the run: states, packets, output and lost writes.
 
 use super::output::is_warning;
+use super::state::Change;
 use super::subject::Subject;
 use crate::changes::shortened;
 use crate::model::{Event, Run};
 use crate::record::TEXT_MAX;
 use contract::Payload;
-use contract::internal::{PacketKind, ProcessEvent, Style, TAG, TcpSegment};
+use contract::internal::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerView};
 use contract::machine::Notice;
 use contract::plan::Plan;
-use kernel::internal::{Discarded, DiskCall, Narrated};
-use kernel::{FaultKind, What};
+use kernel::internal::{Discarded, DiskCall};
+use kernel::{FaultKind, Note, What};
 use scenario::legible;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What one event of the run carried and caused.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Typed {
+pub(super) struct Watched {
+    /// For a restart, the differences from the state before it.
+    pub changes: Vec<Change>,
+    /// The actor's state afterwards.
+    pub state: Option<Arc<str>>,
+    /// The timer that fired.
+    pub timer: Option<TimerView>,
+    pub timers_set: Vec<TimerView>,
+    /// The address of the function that handled it.
+    pub handler: Option<usize>,
+    /// Whether a hosted program handled it.
+    pub is_program: bool,
+    /// Whether the framework's driver of a client handled the event.
+    pub is_driver: bool,
     /// The message in [`Style::Story`].
     pub message: String,
     pub packet: Option<PacketKind>,
     pub notice: Option<Notice>,
-    /// The disk calls, by their positions among the effects.
-    pub calls: BTreeMap<usize, DiskCall>,
     /// What happened inside the process, each with the number of effects before it.
     pub inner: Vec<(usize, ProcessEvent)>,
     /// The calls that a power loss undid, latest first.
@@ -30,15 +43,15 @@ pub(super) struct Typed {
     /// The TCP packet that arrived and those that were sent, until they are decoded into `heard` and `said`.
     pub arrived: Option<TcpSegment>,
     pub segments: BTreeMap<usize, TcpSegment>,
-    pub heard: Option<Said>,
-    pub said: BTreeMap<usize, Said>,
+    pub heard: Option<PacketText>,
+    pub said: BTreeMap<usize, PacketText>,
     /// The writes that have the subject, each with the number of its occurrences.
     pub subject_writes: BTreeMap<usize, usize>,
 }
 
 /// What a packet says.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Said {
+pub(super) struct PacketText {
     /// The text is empty if the packet completes no request or reply.
     pub text: String,
     pub has_subject: bool,
@@ -61,7 +74,12 @@ pub(super) struct LostCall {
     pub change: Discarded,
 }
 
-impl Typed {
+impl Watched {
+    /// The user's name for the timer that fired.
+    pub fn timer_name(&self) -> Option<&str> {
+        self.timer.as_ref()?.name.as_deref()
+    }
+
     pub fn begins_step(&self) -> bool {
         self.inner.iter().any(|(_, event)| matches!(event, ProcessEvent::Step { .. }))
     }
@@ -98,48 +116,43 @@ impl Typed {
     }
 }
 
-/// Adds the next event of `run` to `all`.
-pub(super) fn push(all: &mut Vec<Typed>, run: &Run, plan: &Plan, subject: &Subject, narration: Vec<Narrated>) {
-    let index = all.len();
-    all.push(Typed::default());
+/// Adds its notes to the last event of `all`.
+pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &Subject, notes: Vec<Note>) {
+    let index = all.len() - 1;
     let mut effects = 0;
     let own = run.events[index].process.map(|process| &plan.processes[process].blueprint);
-    for narrated in narration {
-        let typed = &mut all[index];
-        match narrated {
-            Narrated::Message { payload, .. } => {
-                typed.packet = own.and_then(|own| own.packet_kind(&*payload));
-                typed.arrived = own.and_then(|own| own.tcp_segment(&*payload));
-                typed.message = message_text(&*payload);
+    for note in notes {
+        let watched = &mut all[index];
+        match note {
+            Note::Message { payload, .. } => {
+                watched.packet = own.and_then(|own| own.packet_kind(&*payload));
+                watched.arrived = own.and_then(|own| own.tcp_segment(&*payload));
+                watched.message = message_text(&*payload);
             }
-            Narrated::Sent(payload) => {
-                typed.segments.extend(own.and_then(|own| Some((effects - 1, own.tcp_segment(&*payload)?))));
+            Note::SentPayload(payload) => {
+                watched.segments.extend(own.and_then(|own| Some((effects - 1, own.tcp_segment(&*payload)?))));
             }
-            Narrated::Written(bytes) => {
+            Note::Written(bytes) => {
                 if let count @ 1.. = subject.positions(&bytes).count() {
-                    typed.subject_writes.insert(effects - 1, count);
+                    watched.subject_writes.insert(effects - 1, count);
                 }
             }
-            Narrated::Notice(notice) => typed.notice = Some(notice),
-            Narrated::Effect(_) => effects += 1,
-            Narrated::Disk(call) => {
-                typed.calls.insert(effects, call);
-                effects += 1;
-            }
-            Narrated::Process(event) => match (typed.inner.last_mut(), event) {
+            Note::Notice(notice) => watched.notice = Some(notice),
+            Note::Sent { .. } | Note::Mark { .. } | Note::Disk(_) => effects += 1,
+            Note::Process(event) => match (watched.inner.last_mut(), event) {
                 // A program may write one line, and even one character, in several calls.
                 (Some((_, ProcessEvent::Output(line))), ProcessEvent::Output(more)) if !line.ends_with(b"\n") => {
                     line.extend(more);
                 }
-                (_, event) => typed.inner.push((effects, event)),
+                (_, event) => watched.inner.push((effects, event)),
             },
-            Narrated::PowerLoss { node, discarded, .. } => attribute(all, run, node.0 as usize, &discarded),
-            _ => {}
+            Note::PowerLoss { node, discarded, .. } => attribute(all, run, node.0 as usize, &discarded),
+            Note::Struck(_) => {}
         }
     }
 }
 
-/// A long message is cut and not rewritten. The releases do the same, and transcripts are compared with theirs.
+/// A long message is cut and not rewritten. Transcripts are compared with those of other commits, which do the same.
 fn message_text(payload: &dyn Payload) -> String {
     let text = legible::short(&Style::Story.format(payload));
     let is_long = legible::short(&format!("{payload:?}")).chars().count() > TEXT_MAX;
@@ -148,12 +161,13 @@ fn message_text(payload: &dyn Payload) -> String {
 
 /// Finds the calls whose changes the latest event has discarded. They are told at the first crash that the power loss
 /// caused, or at the fault itself if no process was up.
-fn attribute(all: &mut [Typed], run: &Run, node: usize, discarded: &[Discarded]) {
+fn attribute(all: &mut [Watched], run: &Run, node: usize, discarded: &[Discarded]) {
     let now = run.events[all.len() - 1].at;
     let on_node = run.events[..all.len()].iter().enumerate().rev().filter(|(_, event)| event.node == Some(node));
     // The loss of a host also cuts the power, but no sync would have helped.
-    let is_power_loss =
-        |event: &Event| event.met.iter().chain(&event.window).any(|it| run.windows[*it].kind == FaultKind::PowerLoss);
+    let is_power_loss = |event: &Event| {
+        event.met.iter().chain(&event.window).any(|it| run.windows[*it].fault() == Some(FaultKind::PowerLoss))
+    };
     let candidates = on_node.clone().take_while(|(_, event)| event.at == now).filter(|(_, event)| is_power_loss(event));
     let Some((told_at, _)) = candidates.min_by_key(|(index, event)| (event.what != What::Crash, *index)) else {
         return;
@@ -161,7 +175,8 @@ fn attribute(all: &mut [Typed], run: &Run, node: usize, discarded: &[Discarded])
     let mut open: BTreeMap<u64, Discarded> = discarded.iter().map(|change| (change.order, *change)).collect();
     let mut lost = Vec::new();
     for (index, event) in on_node {
-        for (&effect, call) in all[index].calls.iter().rev() {
+        for (effect, done) in event.effects.iter().enumerate().rev() {
+            let Some(call) = done.call() else { continue };
             // A disk that was mounted in between has used the same positions, but later.
             let own = open.extract_if(call.changes.clone(), |_, change| event.at <= change.at.0);
             lost.extend(own.last().map(|(_, change)| LostCall { event: index, effect, call: call.clone(), change }));
@@ -171,11 +186,11 @@ fn attribute(all: &mut [Typed], run: &Run, node: usize, discarded: &[Discarded])
 }
 
 /// A run that was not shrunk has many preemptions, which would crowd out all else.
-pub(super) fn drop_routine_preemptions(all: &mut [Typed]) {
+pub(super) fn drop_routine_preemptions(all: &mut [Watched]) {
     const TOLD_MAX: usize = 4;
-    if all.iter().filter(|typed| typed.is_preempted()).count() > TOLD_MAX {
-        for typed in all {
-            typed.inner.retain(|(_, event)| !matches!(event, ProcessEvent::Preempted(_)));
+    if all.iter().filter(|watched| watched.is_preempted()).count() > TOLD_MAX {
+        for watched in all {
+            watched.inner.retain(|(_, event)| !matches!(event, ProcessEvent::Preempted(_)));
         }
     }
 }
