@@ -1,80 +1,60 @@
 //! From a scenario file to a verdict.
 //!
-//! [`file`](mod@file) reads a [`Scenario`] against a [`Registry`], [`draw`] makes a seed's decisions and builds the plan,
-//! [`engine`] runs it under a [`Judge`], and [`verdict`] says how it ended. [`run`] does all of that in one call.
+//! [`Scenario::load`] reads a file against a [`Registry`], and [`Scenario::run`] runs one seed of it. These are the stages:
+//!
+//! | folder | subject |
+//! |---|---|
+//! | [`file`](mod@file) | the [`Scenario`], with its parser, writer and schema |
+//! | [`draw`] | the decisions of one seed, [`Drawn`]: plan, knobs, faults and liveness checks |
+//! | `preparation` | the set-up commands that fill disks before a run |
+//! | [`engine`] | steps the world through the phases of a run |
+//! | `operator` | carries out the scenario's actions |
+//! | [`judge`] | passes facts to the oracles, and counts what they have tested |
+//! | [`verdict`] | how a run ended, as a [`Verdict`], as JSON and as a replay token |
+//! | [`run`] | all of that in one call, and the further runs that explain a result |
+//!
+//! All stages use `failure` (exit codes, blame, panics and places in the code) and `programs` (what a run shares with hosted
+//! programs and executables). Their modules that other crates need are re-exported here.
 //!
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
 
-mod blame;
-mod causes;
-mod child_time;
-#[doc(hidden)]
-pub mod diagnostic;
-mod disk_diagnosis;
-mod disk_needs;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;
-#[doc(hidden)]
-pub mod exit;
 pub mod explore;
+mod failure;
 pub mod file;
-mod final_checks;
-#[doc(hidden)]
-pub mod foreign;
-#[doc(hidden)]
-pub mod host_files;
-mod host_inputs;
-mod installation;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
 pub mod judge;
 #[doc(hidden)]
 pub mod legible;
-pub mod liveness;
-mod node_logs;
 mod operator;
 #[doc(hidden)]
-pub mod panics;
-#[doc(hidden)]
 pub mod parallel;
-pub mod places;
 mod preparation;
-mod prepared;
 #[doc(hidden)]
 pub mod program;
+mod programs;
 #[doc(hidden)]
 pub mod registry;
-mod rehearsal;
 pub mod run;
-mod running;
-#[doc(hidden)]
-pub mod schema;
-mod setup_warnings;
-#[doc(hidden)]
-pub mod stalls;
-pub mod stamp;
-pub mod stored_run;
-mod surroundings;
-mod system_calls;
-#[doc(hidden)]
-pub mod template;
-mod tested;
-#[doc(hidden)]
-pub mod token;
-mod transcripts;
-mod undecided;
 pub mod units;
 pub mod verdict;
-#[doc(hidden)]
-pub mod work;
 
+pub use draw::liveness;
 pub use draw::setup::Drawn;
-pub use exit::Exit;
+pub use engine::stalls;
+pub use failure::exit::Exit;
+pub use failure::{exit, foreign, panics, places};
 pub use file::Scenario;
+pub use file::{diagnostic, schema, stamp};
 pub use judge::Judge;
+pub use judge::work;
+pub use programs::{host_files, template};
 pub use registry::{DefectInfo, Extra, Registry};
 pub use run::Finished;
 pub use verdict::Verdict;
+pub use verdict::{stored_run, token};

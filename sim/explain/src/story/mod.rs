@@ -1,6 +1,6 @@
 //! Tells a failure as the steps that led to it.
 //!
-//! `watch` repeats the run, collects its watched `events`, and compares each actor's `state` before and after them.
+//! `watch` repeats the run, collects the notes of each event as `watched`, and compares each actor's `state` before and after them.
 //! `rank` chooses the steps, and `trail` puts those first that have the verdict's `subject`.
 //! `words` and `program` phrase them, and `screen` lays them out.
 //! [`text`] has the rest of a [`Report`].

@@ -3,10 +3,10 @@
 //! The copies run only after the run itself has passed, so that a failure is reported in its simplest form.
 
 use super::{End, Engine, Phase};
+use crate::draw::liveness::Check;
 use crate::judge::Judge;
-use crate::liveness::Check;
-use crate::node_logs::is_output_shown;
-use crate::system_calls::trace;
+use crate::programs::node_logs::is_output_shown;
+use crate::programs::system_calls::trace;
 use contract::{NodeId, Observed};
 use kernel::World;
 use std::collections::{BTreeSet, VecDeque};

@@ -2,7 +2,7 @@
 
 use super::{End, Engine, Phase};
 use crate::draw::setup::Drawn;
-use crate::panics::Caught;
+use crate::failure::panics::Caught;
 use contract::plan::PlanError;
 use kernel::internal::{aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
 

@@ -1,7 +1,7 @@
 //! Advances a run event by event, for the debugger and for explanations.
 
 use super::{End, Engine, Phase};
-use crate::liveness::Check;
+use crate::draw::liveness::Check;
 use contract::Time;
 
 impl Engine {

@@ -4,7 +4,8 @@
 
 use super::disk::TrialDisk;
 use super::{Counts, Options, Report};
-use crate::panics::{self, Caught};
+use crate::failure::panics;
+use crate::failure::panics::Caught;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
 use std::any::Any;

@@ -8,7 +8,7 @@ use super::reader::Section;
 use super::settings::OperatorOptions;
 use super::slot::{ActionOptions, ActionSpec};
 use super::{keys, knob};
-use crate::diagnostic::unknown;
+use crate::file::diagnostic::unknown;
 use crate::file::{EntryKind, FaultEntry, NodeGroup, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;

@@ -1,6 +1,6 @@
 //! The key `before` of a crash: the call that it cuts off.
 
-use crate::diagnostic::listed;
+use crate::file::diagnostic::listed;
 use kernel::EffectKind;
 use kernel::internal::NextEffect;
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ pub use contract::program::Executable;
 
 use super::reader::{Place, Placed, Section};
 use super::value::{integer, quoted};
-use crate::installation::{SHELL, search, with_real_folder};
+use crate::programs::installation::{SHELL, search, with_real_folder};
 use crate::registry::Registry;
 use contract::internal::Main;
 use contract::plan::{Core, Role, RoleKind};

@@ -1,7 +1,7 @@
 //! Reads and writes the knob values of scenario files, in the unit and range that the role declares. From a span of
 //! values, each seed draws one.
 
-use crate::diagnostic::{Diagnostic, Sink, unknown};
+use crate::file::diagnostic::{Diagnostic, Sink, unknown};
 use crate::file::reader::{self, Place, Placed};
 use crate::file::value::{Bad, float, integer};
 use crate::units::{self, Bounds, show_bounds};

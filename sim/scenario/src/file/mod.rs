@@ -2,6 +2,9 @@
 
 #[doc(hidden)]
 pub mod action;
+pub mod diagnostic;
+pub mod schema;
+pub mod stamp;
 
 mod application;
 mod call;
@@ -35,7 +38,7 @@ mod tests;
 pub(crate) mod value;
 pub mod write;
 
-pub use crate::diagnostic::{Diagnostic, FileErrors};
+pub use crate::file::diagnostic::{Diagnostic, FileErrors};
 pub use fork::Fork;
 pub use model::Scenario;
 pub(crate) use model::{EntryKind, FaultEntry, NodeGroup, Program};

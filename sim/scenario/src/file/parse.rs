@@ -1,6 +1,6 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
-use crate::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
+use crate::file::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};

@@ -1,6 +1,6 @@
 //! Parses one `[[fault]]`: which keys its kind takes, and which nodes it affects.
 
-use crate::diagnostic::{listed, nearest, unknown};
+use crate::file::diagnostic::{listed, nearest, unknown};
 use crate::file::reader::{Place, Section};
 use crate::file::settings::FaultOptions;
 use crate::file::{EntryKind, FaultEntry, Scenario};

@@ -1,6 +1,6 @@
 //! Reads one table of a scenario file by its declared keys. Errors go to the sink, and reading continues.
 
-use crate::diagnostic::{Diagnostic, Sink, listed, nearest, unknown};
+use crate::file::diagnostic::{Diagnostic, Sink, listed, nearest, unknown};
 use crate::file::keys::{Form, Key, Vocabulary};
 use crate::file::value::{Bad, Value, integer};
 use crate::registry::Registry;

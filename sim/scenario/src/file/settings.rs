@@ -14,7 +14,7 @@ use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
 use super::value::{Count, Preemptions, Row, shown};
 use crate::file::Scenario;
-use crate::stamp::Stamp;
+use crate::file::stamp::Stamp;
 use crate::units::Bounds;
 use contract::Duration;
 

@@ -3,8 +3,8 @@
 use super::keys;
 use super::reader::Section;
 use super::value::quoted;
-use crate::diagnostic::unknown;
 use crate::file::Scenario;
+use crate::file::diagnostic::unknown;
 use crate::units::show_nanos;
 use contract::time::nanos;
 use contract::{Duration, NodeId, Time};

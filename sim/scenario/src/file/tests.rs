@@ -4,8 +4,9 @@
 
 use crate::file::executable::ROLE;
 use crate::file::keys::{FAULT, Form, Key, OPERATOR, PROGRAM, TOP, WORKLOAD};
+use crate::file::schema;
 use crate::file::settings::{FaultOptions, OperatorOptions, ProgramOptions, WorkloadOptions};
-use crate::{Registry, Scenario, schema};
+use crate::{Registry, Scenario};
 use contract::plan::{Core, PlanError, Role, RoleKind};
 
 const HEAD: &str = "title = 't'\nnodes = { server = '1..2' }\nprogram.server.path = './Cargo.toml'\n";

@@ -3,7 +3,7 @@
 use crate::file::call::Call;
 use crate::file::keys::{Form, Key};
 use crate::file::procedure::Procedure;
-use crate::stamp::Stamp;
+use crate::file::stamp::Stamp;
 use crate::units::{self, Bounds};
 use contract::time::{Duration, nanos};
 use kernel::{FaultKind, Profile, Scope, Span};

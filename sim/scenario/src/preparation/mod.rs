@@ -6,9 +6,10 @@
 mod stage;
 
 use crate::file::{NodeGroup, Scenario};
-use crate::host_inputs::SharedInputs;
-use crate::prepared::{GroupKey, Key, Prepared};
-use crate::template::{self, Node};
+use crate::programs::host_inputs::SharedInputs;
+use crate::programs::prepared::{GroupKey, Key, Prepared};
+use crate::programs::template;
+use crate::programs::template::Node;
 use contract::knobs::Knobs;
 use contract::plan::{PlanError, RoleKind};
 use contract::program::{Contents, ProgramSpec};

@@ -1,16 +1,18 @@
 //! Runs the set-up command of one role in a world of its own, beside the servers that it needs.
 
 use super::needs;
-use crate::blame::Blame;
+use crate::failure::blame::Blame;
+use crate::failure::panics;
+use crate::failure::panics::{Interruption, Unwound};
 use crate::file::{NodeGroup, Scenario};
-use crate::host_files::{self, HostFiles};
-use crate::installation::SHELL;
 use crate::judge::DONE;
-use crate::node_logs::{NodeLogs, node_of};
-use crate::panics::{self, Interruption, Unwound};
-use crate::prepared::Prepared;
-use crate::surroundings::Surroundings;
-use crate::system_calls::CallLog;
+use crate::programs::host_files;
+use crate::programs::host_files::HostFiles;
+use crate::programs::installation::SHELL;
+use crate::programs::node_logs::{NodeLogs, node_of};
+use crate::programs::prepared::Prepared;
+use crate::programs::surroundings::Surroundings;
+use crate::programs::system_calls::CallLog;
 use contract::internal::Main;
 use contract::knobs::Knobs;
 use contract::plan::{PlanError, RoleKind};

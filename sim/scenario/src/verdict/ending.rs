@@ -1,17 +1,16 @@
 //! Turns the end of a run, and what its oracles found, into a verdict.
 
 use super::{LIVE, TOO_LONG, Verdict, is_usual};
-use crate::blame::Blame;
 use crate::engine::{End, Engine, Phase};
-use crate::exit::Exit;
+use crate::failure::blame::Blame;
+use crate::failure::exit::Exit;
+use crate::failure::panics::{Caught, Interruption, without_numbers};
+use crate::failure::undecided::how_to_decide;
 use crate::file::Scenario;
-use crate::host_files;
 use crate::judge::Judge;
-use crate::panics::Interruption;
-use crate::panics::{Caught, without_numbers};
-use crate::system_calls::Unsimulated;
-use crate::tested::Tested;
-use crate::undecided::how_to_decide;
+use crate::judge::tested::Tested;
+use crate::programs::host_files;
+use crate::programs::system_calls::Unsimulated;
 use crate::units::counted;
 use contract::Time;
 use contract::mark::Name;

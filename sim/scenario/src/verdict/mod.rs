@@ -1,22 +1,26 @@
 //! The result of one run.
 
+pub(crate) mod disk_needs;
 mod ending;
 mod json;
+pub mod stored_run;
+pub mod token;
 
 pub use json::{hex, seconds};
 
-use crate::blame::Blame;
-use crate::disk_needs::DiskNeeds;
-use crate::exit::Exit;
+use crate::failure::blame::Blame;
+use crate::failure::exit::Exit;
+use crate::file::stamp::Stamp;
 use crate::file::{Fork, Strategy, fork};
-use crate::host_inputs::HostInput;
+use crate::judge::tested::Tested;
 use crate::legible;
-use crate::running::ErrorExit;
-use crate::stamp::Stamp;
-use crate::system_calls::Unsimulated;
-use crate::tested::Tested;
-use crate::token::Token;
-use crate::{host_files, program};
+use crate::program;
+use crate::programs::host_files;
+use crate::programs::host_inputs::HostInput;
+use crate::programs::running::ErrorExit;
+use crate::programs::system_calls::Unsimulated;
+use crate::verdict::disk_needs::DiskNeeds;
+use crate::verdict::token::Token;
 use contract::mark::Name;
 use contract::plan::Plan;
 use kernel::{FaultCount, FaultKind};

@@ -16,9 +16,9 @@ pub(crate) use {entry::EntryKind, group::Program};
 
 use crate::file::executable::{Executable, add_to_hash};
 use crate::file::settings::Options;
+use crate::file::stamp::Migration;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
-use crate::prepared;
-use crate::stamp::Migration;
+use crate::programs::prepared;
 use crate::units::Bounds;
 use contract::internal::{Application, Main};
 use contract::knobs::Knobs;

@@ -1,12 +1,12 @@
 //! Tells when a correction of the simulator may explain that a stored run ends differently.
 
-use crate::blame::Blame;
-use crate::exit::Exit;
+use crate::failure::blame::Blame;
+use crate::failure::exit::Exit;
 use crate::file::Scenario;
+use crate::file::stamp::Stamp;
 use crate::program;
-use crate::stamp::Stamp;
-use crate::token::{Token, quoted_for_shell};
 use crate::verdict::Verdict;
+use crate::verdict::token::{Token, quoted_for_shell};
 
 /// How many seeds the suggested sweep has.
 const NEARBY_SEEDS: u64 = 100;

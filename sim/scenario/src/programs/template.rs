@@ -17,6 +17,7 @@ pub struct Node {
 }
 
 impl Node {
+    /// The node with this index in its role.
     pub fn new(role: &'static str, index: usize, address: std::net::Ipv4Addr) -> Node {
         Node { role, index, address }
     }

@@ -1,6 +1,6 @@
 //! Whose fault a failure is. Only a failure of the program is evidence of a bug in it.
 
-use crate::exit::Exit;
+use crate::failure::exit::Exit;
 use serde::{Deserialize, Serialize};
 
 /// The cause of a failed run, by what the user must do next.

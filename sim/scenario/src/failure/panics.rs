@@ -3,8 +3,9 @@
 //! The panic hook is global. It is installed once and is silent only on threads that are inside [`caught`]. The
 //! thread-local is set only during such a call, so it carries no state from one run to the next.
 
-use crate::blame::Blame;
-use crate::places::{self, Symbols};
+use crate::failure::blame::Blame;
+use crate::failure::places;
+use crate::failure::places::Symbols;
 use crate::program;
 use std::any::Any;
 use std::cell::RefCell;
@@ -16,6 +17,7 @@ use std::sync::Once;
 /// A panic that was caught.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Caught {
+    /// The message of the panic.
     pub message: String,
     /// The source file and the line, where known.
     pub place: String,
@@ -63,7 +65,9 @@ pub enum Interruption {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Unwound {
+    /// Why the run was ended.
     pub reason: Interruption,
+    /// The message and the place to report.
     pub caught: Caught,
 }
 

@@ -5,7 +5,8 @@
 //!
 //! [`equipment`] tells test equipment from the system under test, for `explain`, `cover` and `mutants`.
 
-use crate::{foreign, program};
+use crate::failure::foreign;
+use crate::program;
 use kernel::Origin;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};

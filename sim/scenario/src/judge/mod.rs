@@ -2,19 +2,26 @@
 //!
 //! Simulated and real runs use the same judge.
 
-use crate::causes::Causes;
+pub(crate) mod causes;
+pub(crate) mod final_checks;
+pub(crate) mod setup_warnings;
+pub(crate) mod tested;
+pub mod work;
+
+use crate::failure::panics::Interruption;
 use crate::file::Scenario;
-use crate::final_checks::FinalChecks;
-use crate::host_files::{self, HostFiles};
-use crate::node_logs::NodeLogs;
+use crate::judge::causes::Causes;
+use crate::judge::final_checks::FinalChecks;
+use crate::judge::setup_warnings::SetupWarnings;
+use crate::judge::tested::{Exposure, Finding, Goals, Tested, unread};
+use crate::judge::work::Work;
 use crate::operator;
-use crate::panics::Interruption;
+use crate::programs::host_files;
+use crate::programs::host_files::HostFiles;
+use crate::programs::node_logs::NodeLogs;
+use crate::programs::running::ErrorExit;
+use crate::programs::system_calls::CallLog;
 use crate::registry::Registry;
-use crate::running::ErrorExit;
-use crate::setup_warnings::SetupWarnings;
-use crate::system_calls::CallLog;
-use crate::tested::{Exposure, Finding, Goals, Tested, unread};
-use crate::work::Work;
 use contract::history::INVOKE;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};

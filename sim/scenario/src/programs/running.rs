@@ -2,7 +2,8 @@
 //!
 //! Nothing here passes through the world, so it changes no event and no fingerprint.
 
-use crate::panics::{self, Interruption, Unwound};
+use crate::failure::panics;
+use crate::failure::panics::{Interruption, Unwound};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::fmt::{Display, Formatter};

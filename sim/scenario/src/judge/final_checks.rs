@@ -3,7 +3,7 @@
 //! A worker may still be catching up, so an incomplete result counts only once `limits.liveness` is over.
 
 use crate::file::Scenario;
-use crate::node_logs::node_of;
+use crate::programs::node_logs::node_of;
 use contract::internal::Main;
 use contract::plan::Plan;
 use contract::{Duration, Mark, Observed, ProcessId, Time, Value};

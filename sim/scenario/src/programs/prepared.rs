@@ -1,9 +1,9 @@
 //! Keeps the results of a scenario's set-up commands for all of its seeds.
 
-use crate::host_files::HostFiles;
-use crate::host_inputs::SharedInputs;
-use crate::node_logs::NodeLogs;
-use crate::system_calls::CallLog;
+use crate::programs::host_files::HostFiles;
+use crate::programs::host_inputs::SharedInputs;
+use crate::programs::node_logs::NodeLogs;
+use crate::programs::system_calls::CallLog;
 use contract::Wall;
 use contract::plan::PlanError;
 use contract::program::ProgramSpec;

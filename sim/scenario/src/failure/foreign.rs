@@ -17,6 +17,7 @@ thread_local! {
 pub struct Caller(());
 
 impl Caller {
+    /// Lets `walker` find the call stacks, until the value is dropped.
     pub fn new(walker: Walker) -> Caller {
         WALKER.set(Some(walker));
         Caller(())

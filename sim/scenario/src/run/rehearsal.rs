@@ -2,7 +2,7 @@
 
 use crate::engine::{Alarm, End};
 use crate::file::Scenario;
-use crate::node_logs::node_of;
+use crate::programs::node_logs::node_of;
 use crate::registry::Registry;
 use crate::run::{Finished, Keep};
 use contract::ProcessId;

@@ -1,7 +1,7 @@
 //! Warns of mistakes in the set-up of executables, with which a run passes but checks less than its author thinks.
 
 use crate::file::Scenario;
-use crate::tested::{Sameness, unread};
+use crate::judge::tested::{Sameness, unread};
 use contract::plan::Plan;
 use contract::{Duration, Observed, Time};
 use kernel::World;

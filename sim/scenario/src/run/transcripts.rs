@@ -3,7 +3,7 @@
 use crate::draw::setup::Drawn;
 use crate::engine::Ended;
 use crate::file::Scenario;
-use crate::host_files;
+use crate::programs::host_files;
 use crate::registry::Registry;
 use contract::{Observed, ProcessId, Time};
 

@@ -9,6 +9,7 @@
 mod budget;
 mod hardware;
 mod knobs;
+pub mod liveness;
 pub(crate) mod setup;
 mod sizes;
 mod tempo;

@@ -6,19 +6,22 @@
 //!
 //! Stored tokens may also begin with `SP1` or `SP2`. Those have no `behaviour`, and only `SP2` has `files`.
 
+use crate::file::stamp::Stamp;
 use crate::file::{Fork, Scenario, Strategy, fork};
 use crate::registry::Registry;
-use crate::stamp::Stamp;
 use clap::ValueEnum;
 use std::fmt;
 
 /// Identifies one run and its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
+    /// The scenario's path.
     pub path: String,
     /// The hash of the scenario's text.
     pub hash: u32,
+    /// The seed.
     pub seed: u64,
+    /// The strategy that planned the run.
     pub strategy: Strategy,
     /// The kind of mark that faults were aimed at.
     pub aim: Option<String>,
@@ -26,6 +29,7 @@ pub struct Token {
     pub forks: Vec<Fork>,
     /// The digest of the failure's signature; `None` for a run that passed.
     pub signature: Option<u32>,
+    /// The fingerprint over the run's events; 0 if it has none.
     pub fingerprint: u64,
     /// The version of the simulator that made the run.
     pub stamp: Stamp,
@@ -39,7 +43,7 @@ const PREFIX: &str = "SP3:";
 const UNSTAMPED: &str = "SP1:";
 const UNSTAMPED_WITH_FILES: &str = "SP2:";
 /// The digests of eight files still fit on a line.
-const DIGESTS_MAX: usize = 8 * crate::host_files::WIDTH;
+const DIGESTS_MAX: usize = 8 * crate::programs::host_files::WIDTH;
 
 impl Token {
     /// A short digest of a signature.

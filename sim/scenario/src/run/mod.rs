@@ -1,11 +1,15 @@
 //! Runs one seed of a scenario in the simulator.
 
+pub(crate) mod disk_diagnosis;
+pub(crate) mod rehearsal;
+pub(crate) mod transcripts;
+
 use crate::draw::setup::Drawn;
 use crate::engine::{End, Ended, Engine};
-use crate::exit::Exit;
+use crate::failure::exit::Exit;
 use crate::file::{FaultEntry, Scenario};
 use crate::judge::Judge;
-use crate::node_logs::node_of;
+use crate::programs::node_logs::node_of;
 use crate::registry::Registry;
 use crate::units::{show_nanos, show_span};
 use crate::verdict::Verdict;

@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
 
-use crate::installation::{Installation, SYSTEM_PATH, search, search_path};
+use crate::programs::installation::{Installation, SYSTEM_PATH, search, search_path};
 use contract::internal::Main;
 use contract::program::Executable;
 use std::collections::BTreeMap;

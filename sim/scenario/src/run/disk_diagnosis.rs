@@ -7,16 +7,16 @@
 //! A loss also changes the timing of all that follows, so a race can vanish along with it. A control run
 //! therefore keeps the loss and changes only the schedule after it.
 
-use crate::blame::Blame;
-use crate::disk_needs::DiskNeeds;
 use crate::draw::setup::Drawn;
 use crate::engine::{Ended, Engine};
+use crate::failure::blame::Blame;
 use crate::file::{Fork, Scenario};
-use crate::node_logs::is_output_shown;
+use crate::programs::node_logs::is_output_shown;
+use crate::programs::system_calls::trace;
 use crate::registry::Registry;
 use crate::run::{Finished, Keep};
-use crate::system_calls::trace;
 use crate::verdict::Verdict;
+use crate::verdict::disk_needs::DiskNeeds;
 use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses, begin_disk_experiment, used_weaknesses};
 
 /// The result of an experiment.

@@ -2,7 +2,7 @@ use super::Stamp;
 use crate::file::Scenario;
 use crate::file::executable::ROLE;
 use crate::registry::Registry;
-use crate::token::Token;
+use crate::verdict::token::Token;
 use contract::plan::{Core, PlanError, Role, RoleKind};
 
 const HEAD: &str = "title = 't'\nnodes = { server = 1 }\nprogram.server.path = './Cargo.toml'\n";

@@ -1,0 +1,12 @@
+//! What a run shares with its hosted programs and executables: their files, logs, system calls and processor time.
+
+pub(crate) mod child_time;
+pub mod host_files;
+pub(crate) mod host_inputs;
+pub(crate) mod installation;
+pub(crate) mod node_logs;
+pub(crate) mod prepared;
+pub(crate) mod running;
+pub(crate) mod surroundings;
+pub(crate) mod system_calls;
+pub mod template;
