@@ -16,14 +16,20 @@ pub const PRETTY_DEPTH_MAX: usize = 128;
 pub struct Compound<'t> {
     /// The name of the type or variant; empty for a collection or a plain tuple.
     pub name: &'t str,
+    /// The kind of its brackets.
     pub bracket: Bracket,
+    /// The parts between its commas.
     pub items: Vec<&'t str>,
 }
 
+/// The brackets around the parts of a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Bracket {
+    /// `(` and `)`
     Round,
+    /// `[` and `]`
     Square,
+    /// `{` and `}`
     Curly,
 }
 
@@ -98,6 +104,7 @@ impl<'t> Compound<'t> {
         text.contains('\n').then(|| Compound::of(text))?
     }
 
+    /// The value of the field with this name.
     pub fn field(&self, name: &str) -> Option<&'t str> {
         self.items.iter().filter_map(|item| entry(item)).find(|(key, _)| *key == name).map(|(_, value)| value)
     }

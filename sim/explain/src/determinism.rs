@@ -15,7 +15,6 @@ use scenario::verdict::hex;
 use scenario::{Registry, Scenario};
 
 /// Describes the first difference between two runs of one seed, one sentence per line; `None` if there is none.
-#[doc(hidden)]
 pub fn rerun_difference(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Option<Vec<String>>, PlanError> {
     // No event texts: copying them would get slower as the run grows. Digests already tell payloads apart.
     let keep = Keep { trace: 64, narrate: false };
@@ -57,7 +56,6 @@ pub fn rerun_difference(scenario: &Scenario, registry: &Registry, seed: u64) -> 
 
 /// Names the first listed detail in which two runs differ, with both values. `other` is what to call the second run.
 /// Returns `None` if there is none, or if the runs had diverged before its event.
-#[doc(hidden)]
 pub fn differing_detail(other: &str, plan: &Plan, one: &Details, two: &Details) -> Option<Vec<String>> {
     let (one, two) = one.listed.iter().zip(&two.listed).find(|(one, two)| one != two)?;
     if one.fingerprint != two.fingerprint {

@@ -248,7 +248,6 @@ fn delayed(run: &Run, event: &Event) -> String {
 }
 
 /// A duration rounded to three digits.
-#[doc(hidden)]
 pub fn rounded(nanos: u64) -> String {
     let (unit, name) = match nanos {
         0..1_000 => return format!("{nanos} ns"),

@@ -6,17 +6,13 @@
 //! On request, [`locate`] guesses the lines that hold the bug, by experiments on a traced process.
 //!
 //! [`debug`] steps through a run, and [`recording`] keeps one for another build.
-//!
-//! Hidden items serve the crates `search` and `runner`, and may change in any release.
 
 pub mod causes;
 pub mod changes;
 mod course;
 pub mod debug;
-#[doc(hidden)]
 mod debug_text;
 pub mod deciding;
-#[doc(hidden)]
 pub mod determinism;
 pub mod difference;
 pub mod faults;
@@ -31,7 +27,6 @@ pub mod report;
 mod significance;
 pub mod sites;
 pub mod story;
-#[doc(hidden)]
 pub mod summary;
 mod touched;
 mod wire;

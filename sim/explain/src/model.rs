@@ -317,7 +317,6 @@ impl Deed {
 }
 
 /// Whether a process is a hosted program. Only those take packets.
-#[doc(hidden)]
 pub fn is_program(process: &ProcessPlan) -> bool {
     process.blueprint.accepts(Protocol::of("ip.packet/1"))
 }

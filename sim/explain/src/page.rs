@@ -64,7 +64,6 @@ fn render(report: &Report, data: &Value) -> String {
 }
 
 /// A page of tables, which `script` makes of `data`.
-#[doc(hidden)]
 pub fn tables(script: &str, data: &Value) -> String {
     include_str!("page/report.html").replace("{{script}}", script).replace("{{data}}", &embeddable(data))
 }

@@ -57,7 +57,6 @@ pub struct Passing {
 
 impl Report {
     /// Runs `drawn` and, if it fails, searches for the nearest run that passes. Calls `tick` for each try.
-    #[doc(hidden)]
     pub fn new(scenario: &Scenario, registry: &Registry, drawn: &Drawn, mut tick: impl FnMut(u64)) -> Report {
         let (mut report, blame) = Report::with_blame(scenario, registry, drawn);
         let Report { failing, slice, .. } = &report;
@@ -87,7 +86,6 @@ impl Report {
 
     /// Adds to the facts what the failure needs from its disk. Call it after the story is made, which ranks its steps
     /// by the oracle's facts.
-    #[doc(hidden)]
     pub fn diagnose_disk(&mut self, scenario: &Scenario, registry: &Registry) -> Option<DiskNeeds> {
         scenario.diagnose_disk(registry, &mut self.failing.verdict, None, &Engine::run);
         self.failing.verdict.disk.clone()
@@ -108,7 +106,6 @@ impl Report {
     }
 
     /// Adds the event that decides a failure, and what it changed.
-    #[doc(hidden)]
     pub fn with_deciding_event(mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
         if !self.failing.verdict.failed() {
             return self;
@@ -125,7 +122,6 @@ impl Report {
     }
 
     /// Runs `drawn` without searching for a run to compare with.
-    #[doc(hidden)]
     pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
         Report::with_blame(scenario, registry, drawn).0
     }

@@ -38,7 +38,6 @@ mod misuse;
 mod narrator;
 mod net;
 pub mod note;
-#[doc(hidden)]
 pub mod operator;
 mod origin;
 mod peek;
@@ -73,7 +72,6 @@ pub use note::Note;
 pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
-#[doc(hidden)]
 pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};
 pub use traffic::Traffic;

@@ -21,7 +21,6 @@ const INSTANT: u64 = 2;
 
 impl World {
     /// Sets what the seed may vary in hosted programs. Call it before the first event.
-    #[doc(hidden)]
     pub fn set_conditions(&mut self, conditions: Conditions) {
         let seed = self.conditions.seed;
         self.conditions = conditions;

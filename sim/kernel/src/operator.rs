@@ -66,7 +66,6 @@ impl World {
     }
 
     /// Whether any action can occur in this run.
-    #[doc(hidden)]
     pub fn needs_operator(&self) -> bool {
         self.slots.iter().any(|slot| matches!(slot.kind, SlotKind::Action { .. }) && slot.limit > 0)
     }

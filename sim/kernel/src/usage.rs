@@ -8,7 +8,6 @@ use contract::ProcessId;
 
 impl World {
     /// How many timers a process has set. Those that were replaced or cancelled do not count.
-    #[doc(hidden)]
     pub fn live_timers(&self, process: ProcessId) -> usize {
         let state = &self.processes[process];
         let Some(cell) = &state.cell else { return 0 };
@@ -22,13 +21,11 @@ impl World {
     }
 
     /// How many files a process has open.
-    #[doc(hidden)]
     pub fn open_files(&self, process: ProcessId) -> usize {
         self.processes[process].handles.iter().flatten().count()
     }
 
     /// The kind of fault that made a decision; `None` for an operator's action.
-    #[doc(hidden)]
     pub fn fault_of(&self, decision: &Decision) -> Option<FaultKind> {
         self.slots[decision.slot as usize].fault().map(|fault| fault.kind)
     }

@@ -39,7 +39,6 @@ impl World {
     }
 
     /// What a report needs to know about an actor; `None` while it is down, and for other kinds of process.
-    #[doc(hidden)]
     pub fn glimpse(&self, process: ProcessId) -> Option<contract::cell::Glimpse> {
         cell(self, process)?.glimpse()
     }
@@ -70,7 +69,6 @@ impl World {
     }
 
     /// Like [`World::read_file`], up to `most` bytes. A sparse file may be larger than any memory.
-    #[doc(hidden)]
     pub fn read_file_start(&self, node: NodeId, path: &str, most: usize) -> Option<Vec<u8>> {
         let disk = &self.nodes.get(node.0 as usize)?.disk;
         let ino = disk.resolve(path).ok()?;

@@ -27,18 +27,13 @@ mod failure;
 pub mod file;
 #[doc(hidden)]
 pub mod internal;
-#[doc(hidden)]
 pub mod judge;
-#[doc(hidden)]
 pub mod legible;
 mod operator;
-#[doc(hidden)]
 pub mod parallel;
 mod preparation;
-#[doc(hidden)]
 pub mod program;
 mod programs;
-#[doc(hidden)]
 pub mod registry;
 pub mod run;
 pub mod units;

@@ -11,7 +11,6 @@ pub fn threads(jobs: Option<u16>) -> usize {
 }
 
 /// Runs `work` on a thread that is never joined.
-#[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "a sweep's watchdog must not depend on the threads that it watches")]
 pub fn in_background(work: impl FnOnce() + Send + 'static) {
     std::thread::spawn(work);

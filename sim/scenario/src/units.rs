@@ -4,10 +4,9 @@
 
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use serde::{Deserialize, Serialize};
 
 /// The range from which each seed draws a number, both ends included.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bounds {
     /// The smallest.
     pub least: u64,
@@ -23,7 +22,6 @@ impl Bounds {
 }
 
 /// A count with its noun, which is given in the singular: `1 run`, `2 runs`, `0 boundaries`.
-#[doc(hidden)]
 pub fn counted(count: impl std::fmt::Display, noun: &str) -> String {
     let count = count.to_string();
     match noun.strip_suffix("ry") {
@@ -188,7 +186,6 @@ fn quantity(text: &str, units: &[(&str, u64)]) -> Option<u64> {
 }
 
 /// Rounds down to two significant digits, so that drawn values are readable.
-#[doc(hidden)]
 pub fn rounded(nanos: u64) -> u64 {
     let mut unit = 1;
     while nanos / unit >= 100 {

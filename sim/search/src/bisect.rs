@@ -14,14 +14,21 @@ const UNCLEAR_MAX: usize = 10;
 
 /// A commit on the first-parent line.
 pub struct Commit {
+    /// Its hash.
     pub hash: String,
+    /// The first line of its message.
     pub subject: String,
 }
 
 /// What a search is doing.
 pub enum Progress<'a> {
-    /// It builds a commit, with this many suspects left.
-    Building { commit: &'a Commit, left: usize },
+    /// It builds a commit.
+    Building {
+        /// The commit.
+        commit: &'a Commit,
+        /// How many suspects are left.
+        left: usize,
+    },
     /// It has tried that commit.
     Tried(&'a Found),
 }
@@ -30,16 +37,23 @@ pub enum Progress<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "result", content = "why")]
 pub enum Found {
+    /// The scenario passes.
     Passes,
+    /// It has the failure that is searched for.
     Fails,
+    /// It has another failure, which this describes.
     FailsOtherwise(String),
+    /// The commit does not build, for this reason.
     DoesNotBuild(String),
+    /// Its program cannot run the scenario, for this reason.
     DoesNotRun(String),
 }
 
 /// The results of the commits, by their age: 0 is the bad one.
 pub struct Search {
+    /// The commits that were tried.
     pub found: BTreeMap<usize, Found>,
+    /// How many commits were built.
     pub builds: u32,
     commits: usize,
     /// Whether the oldest commit is said to be good. That is only checked if no younger one passes.
@@ -53,7 +67,6 @@ impl Search {
     }
 
     /// Builds and tries commits until the first that fails is known, or cannot be told. Fails if git does.
-    #[doc(hidden)]
     pub fn narrow_down(
         &mut self,
         commits: &[Commit],
@@ -116,6 +129,7 @@ impl Search {
 }
 
 impl Found {
+    /// The result in words.
     pub fn words(&self) -> String {
         match self {
             Found::Passes => "passes".to_owned(),

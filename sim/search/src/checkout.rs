@@ -88,7 +88,6 @@ fn hunks(diff: &[String], root: &Path) -> Changes {
 }
 
 /// Repeats a run at `commit`, and finds the first event that differs from the transcript.
-#[doc(hidden)]
 pub fn divergence_at(
     scenario: &Scenario,
     seed: u64,
@@ -177,7 +176,6 @@ fn text_of(scenario: &Scenario) -> Result<String, String> {
 
 impl Checkout {
     /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
-    #[doc(hidden)]
     pub fn open(scenario: &Scenario, cargo: &[String]) -> Result<Checkout, String> {
         let folder = scratch()?.join("commits");
         let broken = |error| format!("cannot write to {}: {error}", folder.display());

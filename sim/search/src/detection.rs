@@ -18,38 +18,62 @@ pub type Case = (DefectInfo, Scenario);
 /// What is searched for, and how.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Search {
+    /// The id of the planted defect.
     pub defect: String,
+    /// A second defect that is switched on with it.
     pub partner: Option<String>,
+    /// The name of the strategy that plans the runs.
     pub strategy: String,
+    /// The path of the defect's scenario.
     pub scenario: String,
+    /// The oracle that should catch it.
     pub caught_by: String,
+    /// How many ranges of seeds are searched.
     pub ranges: u64,
+    /// The most seeds of each range.
     pub budget: u64,
 }
 
 /// How one planted defect was found. The runner's `outputs.txt` describes its keys, which are part of the stable interface.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Detection {
+    /// What was searched for.
     #[serde(flatten)]
     pub search: Search,
+    /// The ranges without a failure.
     pub missed: u64,
+    /// For each oracle, the ranges whose first failure it caught.
     pub first_by: BTreeMap<String, u64>,
     /// Runs in which the system panicked before any oracle found the defect. They say nothing about the oracle: the
     /// search goes on after them.
     pub asserted: u64,
+    /// The median number of seeds up to the first failure of a range.
     pub seeds_median: Option<u64>,
+    /// Their 90th percentile.
     pub seeds_p90: Option<u64>,
+    /// The most of them.
     pub seeds_max: Option<u64>,
+    /// The median processor time up to the first failure of a range, in seconds.
     pub processor_median: Option<f64>,
+    /// Its 90th percentile.
     pub processor_p90: Option<f64>,
+    /// If no seed failed, the upper bound of the chance that one does, with 95 % confidence.
     pub chance_max: Option<f64>,
+    /// The events of the first failure, once it is shrunk.
     pub shrunk_events: Option<u64>,
+    /// Its occurrences of faults.
     pub shrunk_faults: Option<u64>,
+    /// Its nodes.
     pub shrunk_nodes: Option<u64>,
+    /// Whether it is [minimal](shrink::Shrunk::minimal).
     pub shrunk_minimal: Option<bool>,
+    /// How long shrinking took.
     pub shrink_seconds: Option<f64>,
+    /// The median virtual time of the failing runs, in seconds.
     pub time_median: Option<f64>,
+    /// The longest of those times.
     pub time_max: Option<f64>,
+    /// The command that replays the first failure.
     pub replay: Option<String>,
 }
 
@@ -62,7 +86,6 @@ struct Hit {
 
 impl Search {
     /// A search for the defect that `scenario` plants, in so many ranges of `budget` seeds.
-    #[doc(hidden)]
     pub fn of(scenario: &Scenario, strategy: Strategy, ranges: u64, budget: u64) -> Search {
         Search {
             defect: scenario.expect.defect.unwrap_or_default().to_owned(),
@@ -85,7 +108,6 @@ impl Detection {
 }
 
 /// Up to `count` random cases with a second defect of the same roles, which could hide the first.
-#[doc(hidden)]
 pub fn draw_pairs(cases: &[Case], count: usize) -> Vec<Case> {
     let mut pairs = Vec::new();
     for (defect, scenario) in cases {
@@ -106,7 +128,6 @@ pub fn draw_pairs(cases: &[Case], count: usize) -> Vec<Case> {
 }
 
 /// Searches on `jobs` threads. With `shrink`, also shrinks the first failure of uniform seeds for at most that long.
-#[doc(hidden)]
 pub fn search_ranges(
     search: Search,
     scenario: &Scenario,

@@ -1,18 +1,11 @@
 //! Searches the runs of a scenario for failures, and for the smallest run that shows one.
 //!
 //! [`sweep`] tries many seeds, and [`shrink`] reduces a failure to a small scenario file.
-//!
-//! Hidden items serve the crate `runner`, and may change in any release.
 
-#[doc(hidden)]
 pub mod bisect;
-#[doc(hidden)]
 pub mod checkout;
-#[doc(hidden)]
 pub mod compare;
-#[doc(hidden)]
 pub mod crash_points;
-#[doc(hidden)]
 pub mod detection;
 /// For our own crates. Nothing here is part of the supported interface.
 #[doc(hidden)]
@@ -22,7 +15,6 @@ pub mod internal {
     pub use crate::sweep::digest::{Detail, Digest};
     pub use crate::sweep::nodes::INPUTS;
 }
-#[doc(hidden)]
 pub mod prove;
 mod run_limit;
 pub mod shrink;

@@ -45,7 +45,6 @@ pub struct Answer {
 impl Debugger {
     /// Opens a run at its start. If it fails in a healed copy, the steps lead into that copy.
     /// Fails only if the scenario's plan cannot be built.
-    #[doc(hidden)]
     pub fn new(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
         let drawn = scenario.draw(seed, LISTED, true)?;
         let mut ahead = scenario.checked_engine(registry, &scenario.draw(seed, 1, false)?);

@@ -27,7 +27,6 @@ use tracee::Tracee;
 use trail::{Line, Program};
 
 /// Whether `STORMPROOF_GUESS=1` asks every report for places in the code.
-#[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "it changes what a report shows, and no event of a run")]
 pub fn is_requested() -> bool {
     std::env::var("STORMPROOF_GUESS").is_ok_and(|value| value == "1")

@@ -96,7 +96,6 @@ impl Tracee {
     }
 
     /// The same tracee, whose searches are bounded only by counts of runs, so that a slow machine finds the same places.
-    #[doc(hidden)]
     #[must_use]
     pub fn untimed(self) -> Tracee {
         Tracee { is_timed: false, ..self }
@@ -228,14 +227,12 @@ pub fn is_asked() -> bool {
 }
 
 /// Carries out the orders of the process that has started this tracee.
-#[doc(hidden)]
 pub fn act(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> io::Result<Exit> {
     act_in_test(scenario, registry, drawn, None)
 }
 
 /// The same in a test that was `written` for that scenario. A test may have no file for it, so it stands in for an
 /// origin that cannot be read.
-#[doc(hidden)]
 pub fn act_in_test(
     scenario: &Scenario,
     registry: &Registry,

@@ -48,7 +48,6 @@ impl Divergence {
 
 impl Recording {
     /// Where a run of the same scenario and seed first diverges from the recorded one; `None` if it is the same run.
-    #[doc(hidden)]
     pub fn divergence(&self, scenario: &Scenario, world: &kernel::World) -> Option<Divergence> {
         let then = &self.samples;
         let now = Samples::of(scenario, world, then.every);

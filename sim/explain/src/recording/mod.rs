@@ -50,7 +50,6 @@ pub struct Recording {
 
 impl Recording {
     /// Runs a seed and records it. `text` is the text of the scenario. Fails only if the plan cannot be built.
-    #[doc(hidden)]
     pub fn make(scenario: &Scenario, text: &str, registry: &Registry, seed: u64) -> Result<Recording, PlanError> {
         let Finished { verdict, world, .. } = scenario.run(registry, seed, KEEP)?;
         let kept = world.happenings().count() as u64;

@@ -25,10 +25,8 @@ mod watched;
 mod words;
 
 pub use details::{look, text};
-#[doc(hidden)]
 pub use details::{places, text_around};
 pub use trail::SHOWN;
-#[doc(hidden)]
 pub use transcript::{Divergence, Transcript};
 
 use crate::changes::shortened;
@@ -93,7 +91,6 @@ pub struct Story {
 
 impl Story {
     /// The story of the run that `report` is about.
-    #[doc(hidden)]
     pub fn new(report: &Report, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Story {
         let mut story = Story::default();
         if !report.failing.verdict.failed() {
@@ -129,13 +126,11 @@ impl Story {
     }
 
     /// Whose fault the failure is.
-    #[doc(hidden)]
     pub fn blame(&self) -> Option<Blame> {
         self.blame
     }
 
     /// The whole report as text, with this story after the verdict.
-    #[doc(hidden)]
     pub fn whole_text(&self, report: &Report) -> String {
         details::text_with_replay(report, &self.lines(report), &report.failing.verdict.replay())
     }
@@ -163,13 +158,11 @@ impl Story {
     }
 
     /// What the events did, for a comparison in another build.
-    #[doc(hidden)]
     pub fn transcript(&self, report: &Report) -> Transcript {
         Transcript::new(&report.failing, &self.watched, self.copied_at, self.first_watched)
     }
 
     /// Adds the result of a comparison with `commit`. The event that differs becomes the first step in rank.
-    #[doc(hidden)]
     pub fn compared(&mut self, report: &Report, commit: &str, divergence: Option<Divergence>) {
         if let Some(event) = divergence.as_ref().and_then(|it| report.failing.index(it.event)) {
             let event = self.episodes.first(event);
@@ -251,7 +244,6 @@ impl Story {
     }
 
     /// The story for programs. `line` is where a step ends on the screen, or else in the full text.
-    #[doc(hidden)]
     pub fn json(&self, report: &Report) -> Value {
         let run = &report.failing;
         let ends = [self.laid_out(report, SHOWN).1, self.laid_out(report, TOLD_MAX).1].concat();

@@ -76,7 +76,6 @@ impl Transcript {
     }
 
     /// Repeats the run in this build. `None` if all events of the transcript are the same here.
-    #[doc(hidden)]
     pub fn divergence(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Option<Divergence> {
         let last = self.events.last()?.number;
         let course = Course::until(scenario, registry, drawn, self.copied_at.map(Time), last);

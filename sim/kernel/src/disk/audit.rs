@@ -24,7 +24,9 @@ pub type UsedWeaknesses = BTreeMap<Weakness, Uses>;
 /// When and where power losses have used one weakness.
 #[derive(Clone, Debug)]
 pub struct Uses {
+    /// When a power loss first used it.
     pub first_at: Time,
+    /// When a power loss last used it.
     pub last_at: Time,
     /// Some of the paths that the weakness affected.
     pub paths: BTreeSet<String>,
@@ -33,6 +35,7 @@ pub struct Uses {
 /// A change to all power losses of a run. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskExperiment {
+    /// The weaknesses that no power loss may use.
     pub ruled_out: Weaknesses,
     /// Whether a power loss discards all that it still may, instead of what the seed drew.
     pub discards_all: bool,

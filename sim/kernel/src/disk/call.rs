@@ -12,13 +12,17 @@ pub struct DiskCall {
     pub at: Time,
     /// When the call returned.
     pub until: Time,
+    /// What the call does.
     pub operation: Operation,
+    /// Its file or directory; the first, if it has two paths.
     pub target: Target,
+    /// How it ended.
     pub outcome: Result<(), DiskError>,
     /// How many changes the device will never write, although this sync reported success.
     pub missing: usize,
     /// The positions of the call's changes among all changes of its disk, by which a power loss refers to them.
     pub changes: Range<u64>,
+    /// Where in the program it was called.
     pub origin: Origin,
 }
 
@@ -26,27 +30,42 @@ pub struct DiskCall {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Operation {
+    /// Opens a file that exists, or fails to.
     Open(Open),
+    /// Opens a file that did not exist.
     Create,
+    /// Reads from a file.
     Read(Transfer),
     /// A write without an offset is an append.
     Write(Transfer),
+    /// Sets the length of a file.
     Truncate(u64),
+    /// Syncs a file.
     Sync,
+    /// Syncs these bytes of a file.
     SyncRange(Range<u64>),
+    /// Syncs a directory.
     SyncDir,
+    /// Renames the target to this path.
     Rename(String),
+    /// Gives the target this further path.
     Link(String),
+    /// Removes the name of a file.
     Unlink,
+    /// Makes a directory.
     Mkdir,
+    /// Removes a directory.
     Rmdir,
+    /// Lists a directory.
     List,
 }
 
 /// The bytes of a read or a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transfer {
+    /// Where in the file they begin; `None` for an append.
     pub offset: Option<u64>,
+    /// How many bytes were asked for.
     pub wanted: usize,
     /// How many bytes were transferred, if the call succeeded.
     pub done: Option<usize>,
@@ -55,6 +74,7 @@ pub struct Transfer {
 /// The file or directory of a disk call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
+    /// Its path; any one, if it has several.
     Path(String),
     /// The file is open, but has lost its last name.
     Unlinked(File),
@@ -83,6 +103,7 @@ impl Operation {
         }
     }
 
+    /// Whether the operation is one of the syncs.
     pub fn is_sync(&self) -> bool {
         matches!(self, Operation::Sync | Operation::SyncRange(_) | Operation::SyncDir)
     }

@@ -17,6 +17,7 @@ pub struct Discarded {
     pub at: Time,
     /// Whether only a part of the write was lost, or the file grew without the data.
     pub is_torn: bool,
+    /// Why the change was not durable.
     pub exposure: Exposure,
 }
 

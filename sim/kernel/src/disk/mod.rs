@@ -6,13 +6,10 @@
 //! are legal, and [`loss`] applies them. The death of a process undoes its changes that lie in the future.
 
 mod attributes;
-#[doc(hidden)]
 pub(crate) mod audit;
-#[doc(hidden)]
 pub(crate) mod call;
 pub mod change;
 pub mod damage;
-#[doc(hidden)]
 pub(crate) mod discarded;
 pub mod fates;
 pub(crate) mod footprint;
@@ -20,13 +17,11 @@ mod guarantees;
 pub mod image;
 mod linux;
 pub mod loss;
-#[doc(hidden)]
 pub(crate) mod profile;
 pub(crate) mod quota;
 pub mod states;
 mod template;
 mod tree;
-#[doc(hidden)]
 pub(crate) mod weakness;
 
 use crate::disk::profile::Profile;

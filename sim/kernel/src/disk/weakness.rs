@@ -15,6 +15,7 @@ macro_rules! weaknesses {
         }
 
         impl Weakness {
+            /// Every weakness.
             pub const ALL: &[Weakness] = &[$(Weakness::$variant),*];
 
             /// The name in JSON and in the book.
@@ -91,14 +92,17 @@ impl Weaknesses {
         absent.fold(Weaknesses::default(), Weaknesses::with)
     }
 
+    /// This set with one more weakness.
     pub fn with(self, weakness: Weakness) -> Weaknesses {
         Weaknesses(self.0 | 1 << weakness as u32)
     }
 
+    /// The weaknesses of both sets.
     pub fn union(self, other: Weaknesses) -> Weaknesses {
         Weaknesses(self.0 | other.0)
     }
 
+    /// Whether the set has this weakness.
     pub fn contains(self, weakness: Weakness) -> bool {
         self.with(weakness) == self
     }

@@ -14,7 +14,6 @@ pub const COPY: &str = "stormproof";
 static CARRIED: OnceLock<&str> = OnceLock::new();
 
 /// Gives `new` the framework that a build script has packed, so that it works when the program's sources are gone.
-#[doc(hidden)]
 pub fn carry_framework(packed: &'static str) {
     let _ = CARRIED.set(packed);
 }

@@ -5,7 +5,6 @@ use std::sync::OnceLock;
 static VERSION: OnceLock<&str> = OnceLock::new();
 
 /// Replaces the framework's version number in `--version`.
-#[doc(hidden)]
 pub fn set_version(version: &'static str) {
     let _ = VERSION.set(version);
 }

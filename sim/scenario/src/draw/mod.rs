@@ -15,7 +15,6 @@ mod sizes;
 mod tempo;
 
 pub(crate) use knobs::{FarKnob, far_knob};
-#[doc(hidden)]
 pub use tempo::Tempo;
 
 use crate::draw::setup::Drawn;
@@ -103,12 +102,13 @@ pub(crate) fn host_limits(scenario: &Scenario, seed: u64) -> HostLimits {
 
 /// One seed's random streams, by name.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
 pub struct Draws {
+    /// The seed.
     pub seed: u64,
 }
 
 impl Draws {
+    /// The stream of the decision with this name.
     pub fn stream(self, decision: &str) -> ChaCha8Rng {
         let mut key = [0u8; 32];
         key[..8].copy_from_slice(&self.seed.to_le_bytes());
@@ -125,7 +125,6 @@ impl Draws {
 }
 
 /// A uniform number below `bound`.
-#[doc(hidden)]
 pub fn below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
     assert!(bound > 0, "`bound` must be greater than 0");
     ((u128::from(rng.next_u64()) * u128::from(bound)) >> 64) as u64
@@ -141,7 +140,6 @@ fn scaled(rng: &mut ChaCha8Rng, value: u64, power: u64) -> u64 {
 
 /// A number within the bounds, all octaves equally likely; zero counts as an octave. Rounded to two significant digits
 /// unless that would leave the bounds.
-#[doc(hidden)]
 pub fn between(rng: &mut ChaCha8Rng, bounds: Bounds) -> u64 {
     let Bounds { least, most } = bounds;
     assert!(least <= most, "bounds have an order");
@@ -228,7 +226,6 @@ fn varied(mut spec: FaultSpec, rng: &mut ChaCha8Rng) -> FaultSpec {
 }
 
 /// The least and the most that a seed can make of a fault's usual span.
-#[doc(hidden)]
 pub fn stretch_of(usual: Span) -> Span {
     let shortest = ending_at(usual, nanos(usual.most) >> FAULT_OCTAVES);
     Span { least: shortest.least, most: ending_at(usual, nanos(usual.most).max(1) << FAULT_OCTAVES).most }

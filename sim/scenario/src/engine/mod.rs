@@ -55,7 +55,6 @@ pub struct Engine {
     /// All marks so far, if they are recorded.
     history: Option<Vec<Observed>>,
     /// Liveness checks still to come, in time order.
-    #[doc(hidden)]
     pub checks: VecDeque<Check>,
     /// Forks still to come, in time order.
     forks: VecDeque<Fork>,
@@ -64,7 +63,6 @@ pub struct Engine {
     /// The oracles of the last copy, while this run's marks can stand in for its own.
     copy_oracles: Option<CopyOracles>,
     /// The liveness check that this engine was copied for, if any.
-    #[doc(hidden)]
     pub check: Option<Check>,
     /// The check whose copy [`Engine::step`] changes over to when it is made.
     follows: Option<Check>,
@@ -73,7 +71,6 @@ pub struct Engine {
     /// The world shortly before the deadline, so that the explanation need not repeat the whole liveness phase.
     checkpoint: Option<Box<World>>,
     /// Whether to explain why the run did not converge. That repeats its end, so searches leave it out.
-    #[doc(hidden)]
     pub explains: bool,
     stall: StallCheck,
     patience: Option<Patience>,
@@ -83,10 +80,8 @@ pub struct Engine {
     suspect: Option<Suspect>,
     warnings: Vec<String>,
     /// Ends the run when it returns true.
-    #[doc(hidden)]
     pub alarm: Option<Alarm>,
     /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the oracles.
-    #[doc(hidden)]
     pub around_steps: fn(Option<u64>),
 }
 
@@ -340,7 +335,6 @@ impl Engine {
     }
 
     /// The world right after it was healed, if it was.
-    #[doc(hidden)]
     pub fn healed(&self) -> Option<&World> {
         self.healed.as_deref()
     }
@@ -486,7 +480,6 @@ impl Engine {
     }
 
     /// Ends the safety phase now and continues under another seed. Heals the core of `check`, or everything.
-    #[doc(hidden)]
     pub fn calm(&mut self, seed: u64, check: Option<&Check>) {
         self.fork(seed);
         if let Phase::Storm(until) = self.phase {
@@ -504,7 +497,6 @@ impl Engine {
     }
 
     /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
-    #[doc(hidden)]
     pub fn core(&self) -> BTreeSet<NodeId> {
         self.check.as_ref().map_or_else(|| self.scenario.all_nodes(), |check| check.core.clone())
     }

@@ -26,7 +26,6 @@ struct Progress {
 
 impl Engine {
     /// Gives a healed run up once no operation has succeeded, and no oracle's wait has changed, for this long.
-    #[doc(hidden)]
     pub fn set_patience(&mut self, wait: Option<Duration>) {
         self.patience = wait.map(|wait| Patience { wait, seen: None, next_look: Time::ZERO });
     }

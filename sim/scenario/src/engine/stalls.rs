@@ -58,7 +58,6 @@ fn last_unanswered(mut world: World, end: &World, core: &BTreeSet<NodeId>) -> Op
 }
 
 /// Lets a stalled world run on for a while, and returns what its core sends without getting a reply.
-#[doc(hidden)]
 pub fn unanswered_from_now(mut world: World, core: &BTreeSet<NodeId>) -> Vec<Traffic> {
     let until = world.now() + LOOK_BACK;
     unanswered(&mut world, until, core).into_iter().map(|it| it.traffic).collect()

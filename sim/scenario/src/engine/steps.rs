@@ -39,13 +39,11 @@ impl Engine {
     }
 
     /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
-    #[doc(hidden)]
     pub fn heading_for(self, check: Option<Check>) -> Engine {
         Engine { follows: check, ..self }
     }
 
     /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
-    #[doc(hidden)]
     pub fn follow(&mut self, check: Option<&Check>, events: u64) {
         self.follows = check.cloned();
         while self.world.events() < events && !self.is_over() {

@@ -45,7 +45,6 @@ impl Exit {
     }
 
     /// The exit with this code.
-    #[doc(hidden)]
     pub fn from_code(code: i32) -> Option<Exit> {
         let (word, _) = EXITS.get(usize::try_from(code).ok()?)?;
         serde_json::from_value((*word).into()).ok()

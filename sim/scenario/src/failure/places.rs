@@ -43,7 +43,6 @@ const FRAMES_MAX: usize = 48;
 static SUSPECTS: LazyLock<String> = LazyLock::new(|| std::env::var("STORMPROOF_SUSPECT").unwrap_or_default());
 
 /// Finds the lines of an address in another executable.
-#[doc(hidden)]
 pub static RESOLVE_FOREIGN: OnceLock<fn(usize) -> Vec<Place>> = OnceLock::new();
 
 /// A line of a component's code.
@@ -146,7 +145,6 @@ fn frame(symbol: &str, source: Option<(&Path, u32)>) -> (Owner, Place) {
 }
 
 /// Shortens `<edge::buffer::Buffer>::on_drain<T>` to `on_drain`.
-#[doc(hidden)]
 pub fn plain(function: &str) -> String {
     let name = segments(function).next().unwrap_or_default();
     if name.starts_with('{') { CLOSURE } else { name }.to_owned()
@@ -160,7 +158,6 @@ fn segments(function: &str) -> impl Iterator<Item = &str> {
 
 /// Like [`plain`], but names async code and closures after the function that they are written in. Line tables have only
 /// `{async_fn#0}` for it, so this reads the source.
-#[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "a report shows the sources of whoever asks for it")]
 pub fn named(function: &str, file: &Path, line: u32) -> String {
     match plain(function) {
@@ -197,9 +194,10 @@ fn enclosing<'s>(lines: &[&'s str]) -> Option<Signature<'s>> {
 }
 
 /// The beginning of a function in its source.
-#[doc(hidden)]
 pub struct Signature<'s> {
+    /// The function's name.
     pub name: &'s str,
+    /// Whether it is the body of an `async` function or block.
     pub is_async: bool,
 }
 
@@ -241,7 +239,6 @@ pub fn is_component(file: &Path) -> bool {
 }
 
 /// Whether a source file belongs to a component or its test equipment, not to the framework or a library.
-#[doc(hidden)]
 pub fn is_own(file: &Path) -> bool {
     file.extension() == Some("rs".as_ref()) && (owner(file) == Owner::Component || is_supervision(file))
 }
@@ -257,7 +254,6 @@ fn unsuspected(file: &Path, suspects: &str) -> Option<Equipment> {
 }
 
 /// A sentence that names those of a program's files which `explain` only guesses to be test equipment.
-#[doc(hidden)]
 pub fn guessed_equipment(files: &[String]) -> Option<String> {
     let own = files.iter().map(Path::new).filter(|file| is_own(file));
     let guessed = own.filter_map(|file| unsuspected(file, &SUSPECTS)).filter(|found| found.is_guess);
@@ -268,20 +264,20 @@ pub fn guessed_equipment(files: &[String]) -> Option<String> {
 }
 
 /// A command that leaves test equipment out.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tool {
     /// `cover` and `mutants`, which also leave out `planted`: sound scenarios never run it.
     Cover,
+    /// `explain`.
     Explain,
 }
 
 /// A file or folder whose name marks it as test equipment.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Equipment {
+    /// Its path.
     pub path: PathBuf,
     /// Whether only a word in its name suggests that.
     pub is_guess: bool,
@@ -291,7 +287,6 @@ pub struct Equipment {
 ///
 /// A crate without `src/testing` may rely on the words of release 0.1.0, so those count there too, as guesses. Names do
 /// not count at or above the crate's folder, nor at or above a path that the user has asked for.
-#[doc(hidden)]
 pub fn equipment(file: &Path, tool: Tool, is_requested: impl Fn(&Path) -> bool) -> Option<Equipment> {
     let package = file.ancestors().find(|folder| folder.join("Cargo.toml").exists());
     // A program may run where its sources are not.
@@ -332,7 +327,6 @@ fn as_in_repository(file: &Path) -> String {
 }
 
 /// The path relative to the current folder if it is inside it, so that an editor started here can open it.
-#[doc(hidden)]
 pub fn shown(file: &Path) -> String {
     let below = std::env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok().map(Path::to_owned));
     let path = below.as_deref().unwrap_or(file);

@@ -3,11 +3,9 @@
 use crate::file::diagnostic::listed;
 use kernel::EffectKind;
 use kernel::internal::NextEffect;
-use serde::{Deserialize, Serialize};
 
 /// A value such as `sync` or `sync 3`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call(pub(crate) NextEffect);
 
 impl From<NextEffect> for Call {

@@ -10,7 +10,7 @@ use toml::value::{Datetime, Offset};
 /// The wall clock overflows in 2262, and a run may last 73 years.
 const YEARS: RangeInclusive<u16> = 1970..=2150;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Date(pub(crate) u64);
 
 impl Value for Date {

@@ -17,9 +17,11 @@ use kernel::{FaultKind, Profile, Scope};
 /// One key of a table.
 #[derive(Clone, Copy)]
 pub struct Key {
+    /// Its name in the file.
     pub name: &'static str,
     /// Its description in the schema and the book.
     pub about: &'static str,
+    /// The kind of value that it takes.
     pub form: Form,
     /// Its field in the scenario, if it has one.
     pub field: Option<fn(&Scenario) -> &dyn Field>,
@@ -28,9 +30,11 @@ pub struct Key {
 /// The kind of value that a key takes.
 #[derive(Clone, Copy)]
 pub enum Form {
+    /// Any text.
     Text,
     /// A kind of mark, or a list of them.
     Marks,
+    /// The path of a scenario file.
     File,
     /// A whole number between these two.
     Integer(u64, u64),
@@ -40,13 +44,17 @@ pub enum Form {
     Occurrences,
     /// The identity of a message, or a list of them.
     Identities,
+    /// A duration.
     Time,
+    /// A duration, or a span of them.
     Span,
     /// A probability or a fraction, from 0 to 1.
     Chance,
     /// A size in bytes, or a span of sizes from which each seed draws one.
     Sizes,
+    /// True or false.
     Switch,
+    /// A range of seeds.
     Seeds,
     /// One name of a vocabulary.
     Name(Vocabulary),
@@ -71,12 +79,17 @@ pub enum Form {
 /// Which names a key accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vocabulary {
+    /// Kinds of faults.
     Fault,
+    /// The operator's actions.
     Action,
     /// Roles and nodes of this scenario.
     Target,
+    /// The registered oracles.
     Oracle,
+    /// The registered workloads.
     Workload,
+    /// The planted defects.
     Defect,
     /// How many nodes an occurrence affects.
     Scope,

@@ -1,6 +1,5 @@
 //! Scenario files: their parts, their parser and their writer.
 
-#[doc(hidden)]
 pub mod action;
 pub mod diagnostic;
 pub mod schema;
@@ -9,28 +8,20 @@ pub mod stamp;
 mod application;
 mod call;
 mod date;
-#[doc(hidden)]
 pub mod executable;
-#[doc(hidden)]
 pub mod fork;
-#[doc(hidden)]
 pub mod keys;
-#[doc(hidden)]
 pub mod knob;
 mod like;
 mod load;
 pub(crate) mod model;
 mod parse;
-#[doc(hidden)]
 pub mod parse_fault;
-#[doc(hidden)]
 pub mod procedure;
-#[doc(hidden)]
 pub mod program;
 pub(crate) mod reader;
 pub(crate) mod settings;
 pub(crate) mod sizes;
-#[doc(hidden)]
 pub mod slot;
 mod steps;
 #[cfg(test)]

@@ -7,13 +7,14 @@ macro_rules! procedures {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum Procedure {
-            $($variant,)*
+            $(#[doc = $about] $variant,)*
         }
 
         impl Procedure {
             /// Every procedure, with its name in scenario files.
             pub const ALL: &[(&str, Procedure)] = &[$(($name, Procedure::$variant)),*];
 
+            /// A one-line description.
             pub fn about(self) -> &'static str {
                 [$($about),*][self as usize]
             }
@@ -37,10 +38,12 @@ procedures! {
 }
 
 impl Procedure {
+    /// Its name in scenario files.
     pub fn name(self) -> &'static str {
         Procedure::ALL[self as usize].0
     }
 
+    /// The procedure with that name.
     pub fn named(name: &str) -> Option<Procedure> {
         Procedure::ALL.iter().find(|(known, _)| *known == name).map(|(_, procedure)| *procedure)
     }

@@ -7,13 +7,17 @@ use crate::units::Bounds;
 use contract::NodeId;
 use contract::knobs::Knob;
 
+/// What an `[[operator]]` does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ActionSpec {
+    /// The action.
     pub procedure: Procedure,
     /// The commands that run before and after each step.
     pub checks: Vec<NodeId>,
+    /// The knobs that `reconfigure` may change.
     pub settings: Vec<Setting>,
+    /// Its further keys.
     pub options: ActionOptions,
 }
 
@@ -39,6 +43,7 @@ pub struct Setting {
     pub group: usize,
     /// Its index among the knobs of that group's role.
     pub knob: usize,
+    /// The values that it may get.
     pub values: Bounds,
 }
 

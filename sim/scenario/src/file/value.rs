@@ -128,7 +128,7 @@ impl Value for Bounds {
 }
 
 /// A whole number or a span of them. Unlike [`Bounds`], a single number is written without quotes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Count(pub(crate) Bounds);
 
 impl Value for Count {
@@ -241,7 +241,7 @@ impl Value for BTreeSet<u32> {
 }
 
 /// `swarm.preempt`, with one bit for each number of its list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Preemptions(pub(crate) u32);
 
 impl Value for Preemptions {

@@ -267,19 +267,16 @@ impl Judge {
     }
 
     /// Whether every workload is done.
-    #[doc(hidden)]
     pub fn are_clients_done(&self) -> bool {
         self.clients.is_subset(&self.done)
     }
 
     /// The clients that have not reported that they are done.
-    #[doc(hidden)]
     pub fn unfinished_clients(&self) -> impl Iterator<Item = ProcessId> {
         self.clients.difference(&self.done).copied()
     }
 
     /// Whether some client is done, and the others have reported something, but no work.
-    #[doc(hidden)]
     pub fn are_only_watchers_left(&self) -> bool {
         !self.clients.is_disjoint(&self.done) && self.working.is_empty() && self.silent.is_empty()
     }
@@ -300,7 +297,6 @@ impl Judge {
     }
 
     /// What a healed run should still wait for, although no oracle demands it.
-    #[doc(hidden)]
     pub fn outstanding(&self) -> Option<String> {
         if !self.working.is_empty() {
             return Some(CLIENT_AT_WORK.to_owned());
@@ -368,7 +364,6 @@ impl Judge {
     }
 
     /// The operations of the clients.
-    #[doc(hidden)]
     pub fn work(&self) -> &Work {
         &self.work
     }

@@ -44,13 +44,11 @@ impl HostFiles {
     }
 
     /// A line for each file, with its digest and its path.
-    #[doc(hidden)]
     pub fn list(&self) -> String {
         Vec::from_iter(self.0.iter().map(|file| format!("{} {}\n", file.digest, file.path.escape_debug()))).concat()
     }
 
     /// The digests in such a list.
-    #[doc(hidden)]
     pub fn digests_in(list: &str) -> String {
         list.lines().filter_map(|line| line.get(..WIDTH)).collect()
     }

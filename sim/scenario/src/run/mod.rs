@@ -19,11 +19,9 @@ use contract::plan::{NodePlan, PlanError};
 use contract::time::nanos;
 use kernel::internal::restart_loops;
 use kernel::{FaultKind, World};
-#[doc(hidden)]
 pub use oracles::memoizing;
 
 /// The entry of [`Verdict::coverage`] that counts the operations that were open while a fault was active.
-#[doc(hidden)]
 pub const UNDER_FAULTS: &str = "system.operations_under_faults";
 
 const NEVER_SERVED: &str = "no fault occurred, because `budget.after_first_success` waited in vain: \

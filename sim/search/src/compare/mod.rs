@@ -20,9 +20,13 @@ const FACTOR: f64 = 2.0;
 /// A distribution of times, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Times {
+    /// How many times were measured.
     pub count: u64,
+    /// Their median.
     pub median: u64,
+    /// Their 99th percentile.
     pub p99: u64,
+    /// The longest of them.
     pub longest: u64,
 }
 

@@ -14,13 +14,18 @@ use std::time::Instant;
 
 /// One of the three runs.
 pub struct Column {
+    /// The heading of the column.
     pub name: &'static str,
+    /// How its run ended.
     pub verdict: Verdict,
+    /// What was measured in the run.
     pub measured: Measured,
+    /// The real time that the run took.
     pub took: Duration,
 }
 
 impl Column {
+    /// The column as JSON, with its differences from the `real` one.
     pub fn object(&self, real: &Column) -> Value {
         json!({
             "name": self.name, "run": self.verdict.object(), "seconds": self.took.as_secs_f64(),
@@ -30,7 +35,6 @@ impl Column {
 }
 
 /// Leaves the simulator only the faults that the real run attempted.
-#[doc(hidden)]
 pub fn keep_attempted(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) {
     for slot in &mut drawn.settings.faults {
         // Actions and variants exist only in the simulator.
@@ -46,7 +50,6 @@ pub fn keep_attempted(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) 
 }
 
 /// When each occurrence of a fault ends.
-#[doc(hidden)]
 pub fn fault_ends(drawn: &Drawn) -> Vec<(&'static str, Time)> {
     let world = drawn.world();
     let mut reliefs = Vec::new();
@@ -59,7 +62,6 @@ pub fn fault_ends(drawn: &Drawn) -> Vec<(&'static str, Time)> {
 }
 
 /// Runs and measures one simulated column.
-#[doc(hidden)]
 pub fn simulated_column(
     name: &'static str,
     scenario: &Scenario,
@@ -76,7 +78,6 @@ pub fn simulated_column(
 }
 
 /// Gives the simulator the middle half of the measured times. Returns them as a part of a scenario file.
-#[doc(hidden)]
 pub fn apply_times(settings: &mut kernel::Settings, times: &BTreeMap<String, Vec<u64>>) -> String {
     let (network, disk) = (&mut settings.network, &mut settings.disk);
     let spans = [

@@ -24,7 +24,6 @@ pub enum Background {
 
 impl Background {
     /// The default for a scenario. Many planted defects show up only together with another fault.
-    #[doc(hidden)]
     pub fn default_for(scenario: &Scenario) -> Background {
         if scenario.is_negative() { Background::Helping } else { Background::Quiet }
     }
@@ -45,13 +44,18 @@ impl Background {
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct CrashTarget<'a> {
+    /// The scenario.
     pub scenario: &'a Scenario,
+    /// What the scenario may name.
     pub registry: &'a Registry,
+    /// The seed.
     pub seed: u64,
+    /// Which of the scenario's own faults stay on.
     pub background: Background,
 }
 
 impl<'a> CrashTarget<'a> {
+    /// The run of this seed of the scenario.
     pub fn new(scenario: &'a Scenario, registry: &'a Registry, seed: u64, background: Background) -> Self {
         CrashTarget { scenario, registry, seed, background }
     }
@@ -60,9 +64,13 @@ impl<'a> CrashTarget<'a> {
 /// A run without extra crashes, with its boundaries and its verdict.
 #[non_exhaustive]
 pub struct BaseRun<'a> {
+    /// Which run it is.
     pub subject: CrashTarget<'a>,
+    /// The seed's decisions, with only the faults of the background.
     pub drawn: Drawn,
+    /// The places at which a process may crash.
     pub boundaries: Boundaries,
+    /// How the run ended.
     pub verdict: Verdict,
 }
 

@@ -22,6 +22,7 @@ pub struct Boundary {
     pub moment: Time,
     /// On which side of the effect it lies. A boundary shared by two effects counts as the one after the first.
     pub side: Side,
+    /// The effect next to which it lies.
     pub effect: Effect,
     /// Whether it is the node's first boundary at this time: one power loss hits all processes of the node.
     pub first_on_node: bool,
@@ -114,7 +115,9 @@ impl fmt::Display for CrashKind {
 pub struct CrashPoint {
     /// The process that crashes, or whose node loses power.
     pub process: ProcessId,
+    /// When, in true time.
     pub moment: Time,
+    /// Whether only the process ends, or its node loses power.
     pub kind: CrashKind,
 }
 

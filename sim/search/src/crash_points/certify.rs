@@ -41,6 +41,7 @@ pub struct Options {
 pub struct Failure {
     /// The crashes, in order: one, or a second one during the recovery from the first.
     pub struck: Vec<(Boundary, CrashPoint)>,
+    /// How the run ended.
     pub verdict: Verdict,
 }
 
@@ -55,6 +56,7 @@ pub struct Certificate {
     pub gone: u64,
     /// Second crashes that were tried, and how many are possible.
     pub second: (u64, u64),
+    /// How many runs were made.
     pub runs: u64,
     /// The first failure in boundary order; second crashes come after all first ones.
     pub failure: Option<Failure>,

@@ -19,7 +19,6 @@ pub use base::Background;
 pub use boundary::{Boundary, CrashKind, CrashPoint};
 pub use certify::{Certificate, Failure, Options};
 
-#[doc(hidden)]
 pub use tally::CRASH_KINDS as STRIKES;
 pub use tally::{CRASH_KINDS, Count, Group};
 

@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 /// How many boundaries were tested, and from how many of them every run recovered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Count {
+    /// The boundaries from which every run recovered.
     pub recovered: u64,
+    /// The boundaries that were tested.
     pub of: u64,
 }
 

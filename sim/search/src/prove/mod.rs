@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
-#[doc(hidden)]
 pub struct Claim<'a> {
+    /// What the scenario may name.
     pub registry: &'a Registry,
     /// The scenario that failed.
     pub scenario: Scenario,
@@ -28,13 +28,15 @@ pub struct Claim<'a> {
     pub loose: Scenario,
     /// Today's result of the run that used to fail.
     pub own: Verdict,
-    /// The hash of the commit before the fix, and what the user calls it.
+    /// The hash of the commit before the fix.
     pub before: String,
+    /// What the user calls that commit.
     pub before_name: &'a str,
     /// How many other schedules, fresh seeds and biased seeds to run, each.
     pub runs: u64,
     /// Changed oracles and scenarios that the user knows to be no weaker.
     pub reviewed: &'a [String],
+    /// How thoroughly to try crash points.
     pub crashes: &'a crash_points::Options,
     /// Arguments for `cargo build`.
     pub cargo: &'a [String],
@@ -43,6 +45,7 @@ pub struct Claim<'a> {
 /// The checks that a claim has undergone so far.
 #[derive(Default)]
 pub struct Proof {
+    /// Their results, in order.
     pub checks: Vec<Check>,
     /// The gravest of their verdicts.
     pub exit: Exit,
@@ -53,15 +56,25 @@ pub struct Proof {
 /// One part of the proof.
 #[derive(Serialize)]
 pub struct Check {
+    /// Its name.
     pub check: &'static str,
+    /// Its result.
     pub verdict: Exit,
+    /// What it has found, as a sentence.
     pub says: String,
 }
 
 /// What a check is doing.
 pub enum Progress<'a> {
     /// It has done some of its runs.
-    Running { what: &'a str, done: u64, of: u64 },
+    Running {
+        /// What it runs.
+        what: &'a str,
+        /// How many are done.
+        done: u64,
+        /// How many there are.
+        of: u64,
+    },
     /// It builds the commit before the fix.
     Building,
 }
@@ -72,7 +85,6 @@ type Checked = Result<(Exit, String), Box<dyn std::error::Error>>;
 
 impl Proof {
     /// Runs the next check, cheapest first; `None` once all are done or one has found a failure.
-    #[doc(hidden)]
     pub fn check_next(&mut self, claim: &Claim<'_>, tell: Tell<'_>) -> Result<Option<&Check>, String> {
         let (check, checked) = match self.checks.len() {
             _ if !matches!(self.exit, Exit::Passed | Exit::Vacuous) => return Ok(None),
@@ -92,7 +104,6 @@ impl Proof {
     }
 
     /// The conclusion.
-    #[doc(hidden)]
     pub fn conclusion(&self, runs: u64) -> String {
         let open: Vec<&str> = self.checks.iter().filter(|it| it.verdict == self.exit).map(|it| it.check).collect();
         let failed = self.failed_before;

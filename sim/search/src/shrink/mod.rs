@@ -45,7 +45,6 @@ mod trial;
 
 pub use dimension::Shape;
 pub use explicit::explicit;
-#[doc(hidden)]
 pub use others::OtherFailure;
 pub use size::Size;
 
@@ -96,7 +95,6 @@ pub struct Progress {
 /// The smallest scenario found.
 #[derive(Clone)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct Shrunk {
     /// The scenario.
     pub scenario: Scenario,
@@ -118,6 +116,7 @@ pub struct Shrunk {
     pub minimal: bool,
     /// What the file says about a stall.
     pub stall: Option<String>,
+    /// The steps of the workloads, before and after.
     pub steps: StepCounts,
     /// What the shrunk run needs from its disk.
     pub disk: Option<DiskNeeds>,
@@ -148,11 +147,12 @@ pub struct Refusal {
 }
 
 /// How many steps the workloads took; 0 if they take none from the simulator.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct StepCounts {
+    /// In the original run.
     pub before: u64,
+    /// In the shrunk run.
     pub after: u64,
 }
 

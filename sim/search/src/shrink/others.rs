@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 const KEPT_MAX: usize = 8;
 
 /// A candidate that has failed with another signature.
-#[doc(hidden)]
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct OtherFailure {
+    /// Its signature.
     pub signature: String,
     scenario: Scenario,
     events: u64,

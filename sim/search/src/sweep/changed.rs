@@ -23,7 +23,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The variable with which `mutants` tells a sweep the most runs to do, and to report after a signal as after its last run.
-#[doc(hidden)]
 pub const TRIAL_RUNS: &str = crate::watchdog::TRIAL_RUNS;
 
 /// A guess leaves out a scenario that would get less than this part of the largest portion.
@@ -68,7 +67,6 @@ struct Learned {
 /// # Errors
 /// When `ran.txt` or `reach.txt` cannot be read, or neither knows any of the scenarios.
 /// For each changed source file, `tell` gets a line that says how its scenarios were picked.
-#[doc(hidden)]
 pub fn apportion(
     scenarios: &mut Vec<Scenario>,
     changed: &[PathBuf],

@@ -36,7 +36,7 @@ pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name,
 /// The marks that faults wait for.
 pub(super) fn triggers(scenario: &Scenario) -> BTreeSet<String> {
     let enabled = scenario.faults.iter().filter(|fault| !fault.is_disabled());
-    enabled.filter_map(|fault| fault.trigger().map(str::to_owned)).collect()
+    enabled.filter_map(|fault| fault.awaited().map(str::to_owned)).collect()
 }
 
 /// A warning for each trigger that no run reached. Another fault of the same kind would hide that in the counts.

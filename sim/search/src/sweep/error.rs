@@ -52,7 +52,6 @@ impl From<Error> for String {
 
 /// Why a sweep has no result, by what the user must do next.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Stopped {
     /// The stored results belong to other inputs, so the sweep must start over.

@@ -19,20 +19,18 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
 pub use locate::is_requested as guesses;
 
 /// The most signatures of a sweep that are shrunk and explained: each may take the whole `--shrink-time`.
 pub const FINDINGS_MAX: usize = 20;
 
-#[doc(hidden)]
+/// The name of the smallest scenario in a finding's folder.
 pub const MINIMAL: &str = "minimal.toml";
 pub(super) const TOKEN: &str = "token";
 pub(super) const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
-#[doc(hidden)]
 pub struct Finding<'a> {
     /// Its scenario.
     pub scenario: &'a Scenario,
@@ -43,7 +41,6 @@ pub struct Finding<'a> {
 
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
 /// that they hide no real one.
-#[doc(hidden)]
 pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
     let mut order: Vec<usize> = (0..scenarios.len().min(tallies.len())).collect();
     order.sort_by_key(|at| scenarios[*at].is_negative());

@@ -31,7 +31,7 @@ impl IdleFaults {
         let entries = random.filter_map(|(slot, fault)| {
             let kind = fault.fault_kind()?;
             let number = faults[..=slot].iter().filter(|other| other.fault_kind() == Some(kind)).count();
-            Some(Entry { slot, kind, number, trigger: fault.trigger().map(str::to_owned) })
+            Some(Entry { slot, kind, number, trigger: fault.awaited().map(str::to_owned) })
         });
         IdleFaults(entries.collect())
     }

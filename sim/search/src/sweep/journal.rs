@@ -20,9 +20,9 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
+/// The name of the file with a line for each run.
 pub const RESULTS: &str = "results.jsonl";
-#[doc(hidden)]
+/// The name of the file that says which runs the sweep makes.
 pub const HEADER: &str = "sweep.json";
 /// Written last: its presence says that the sweep has finished.
 pub const SUMMARY: &str = "summary.json";
@@ -33,7 +33,6 @@ pub const FAILURES: &str = "failures";
 
 /// The options that decide which runs a sweep does and in which order. All other options may change when it is resumed.
 /// Reading the whole program takes a while, so its hash is left out unless the header `is_kept`.
-#[doc(hidden)]
 pub fn header(scenarios: &[Scenario], options: &Options, is_kept: bool) -> Value {
     let named: Vec<Value> = scenarios
         .iter()

@@ -17,7 +17,6 @@ pub(crate) mod digest;
 pub(crate) mod error;
 mod extra_runs;
 pub mod findings;
-#[doc(hidden)]
 pub mod folder;
 mod idle_faults;
 mod inputs;
@@ -30,16 +29,13 @@ pub mod novelty;
 pub mod options;
 mod pressure;
 pub mod queue;
-#[doc(hidden)]
 pub mod ran;
 pub mod reach;
-#[doc(hidden)]
 pub mod recipe;
 pub mod reports;
 mod schedule;
 pub mod tally;
 
-#[doc(hidden)]
 pub use error::Stopped;
 pub use options::Options;
 pub use pressure::Pressure;
@@ -58,7 +54,6 @@ use std::time::Instant;
 use tally::Tally;
 
 /// Receives the result of each run, in seed order.
-#[doc(hidden)]
 pub trait Watcher {
     /// Called for each finished run, with the index of its scenario.
     fn finished(&mut self, index: usize, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
@@ -136,7 +131,6 @@ impl Sweep<'_> {
 /// results cannot be written, or if `past` belongs to another sweep.
 ///
 /// If a handler never returns and runs have a time limit, this prints the seed and exits the process with code 3.
-#[doc(hidden)]
 pub fn sweep(
     scenarios: &[Scenario],
     registry: &Registry,

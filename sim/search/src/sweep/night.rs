@@ -11,13 +11,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const PAGE: &str = include_str!("night.js");
-#[doc(hidden)]
+/// The name of the file with a line for each sweep in a folder.
 pub const NIGHTS: &str = "nights.jsonl";
 const NIGHTS_MAX: usize = 365;
 const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the three files. `summary` is the sweep as `--json` prints it.
-#[doc(hidden)]
 pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept: Value) -> Result<(), String> {
     summary["kept"] = kept;
     let mut failures = BTreeMap::<&str, u64>::new();
@@ -45,7 +44,6 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
 }
 
 /// The summaries of earlier sweeps, oldest first.
-#[doc(hidden)]
 pub fn read(file: &Path) -> Result<Vec<Value>, String> {
     let text = match input::Text::open(file).and_then(|text| text.bytes_max(HISTORY_BYTES_MAX).whole()) {
         Err(error) if error.is_missing() => String::new(),

@@ -29,13 +29,8 @@ pub struct Reach {
     pub marks: BTreeMap<String, Share>,
     /// Milliseconds for a run, as a power of two so that the file rarely changes; 0 if unknown.
     pub millis: u64,
-}
-
-/// All that `reach.txt` says of one scenario. The released [`Reach`] cannot gain fields.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Learned {
-    pub reach: Reach,
-    pub amounts: Baseline,
+    /// How often its marks occur, and what grows.
+    pub(super) amounts: Baseline,
 }
 
 /// In how many runs a mark was seen.
@@ -64,13 +59,8 @@ pub fn usual(scenario: &str) -> Result<Reach, String> {
     Ok(usual_of([scenario])?.pop().unwrap_or_default())
 }
 
-/// The entries of each scenario.
+/// The entries of each scenario. Reads each file once.
 pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Reach>, Error> {
-    Ok(learned_of(scenarios)?.into_iter().map(|learned| learned.reach).collect())
-}
-
-/// What was learned about each scenario. Reads each file once.
-pub(super) fn learned_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Result<Vec<Learned>, Error> {
     let places: Vec<(PathBuf, String)> = scenarios.into_iter().map(|path| (file(path), name(path))).collect();
     let names: BTreeSet<&str> = places.iter().map(|(_, name)| &**name).collect();
     let mut files = BTreeMap::new();
@@ -86,20 +76,20 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     let mut all = read(&file, |_| true)?;
     let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
     let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
-    let reach = Reach { marks: shares.collect(), millis };
-    let runs = reach.marks.keys().map(|mark| (mark.clone(), tally.counts.runs)).collect();
+    let marks: BTreeMap<String, Share> = shares.collect();
+    let runs = marks.keys().map(|mark| (mark.clone(), tally.counts.runs)).collect();
     let amounts = Baseline { runs, bands: tally.amounts.rates.bands(), growth: tally.amounts.growth.to_learn() };
-    all.insert(name(&tally.path), Learned { reach, amounts });
+    all.insert(name(&tally.path), Reach { marks, millis, amounts });
     let mut text = HEAD.to_owned();
-    for (name, learned) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
-        text += &lines(name, learned);
+    for (name, reach) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
+        text += &lines(name, reach);
     }
     super::journal::replace(&file, &text)?;
     Ok(file)
 }
 
-fn lines(name: &str, Learned { reach, amounts }: &Learned) -> String {
-    let Baseline { bands, growth, .. } = amounts;
+fn lines(name: &str, reach: &Reach) -> String {
+    let Baseline { bands, growth, .. } = &reach.amounts;
     let mut text = format!("{name} {}ms\n", reach.millis);
     if growth.as_ref().is_some_and(BTreeSet::is_empty) {
         text += &format!("{name}{GROWS}{NOTHING}\n");
@@ -115,7 +105,6 @@ fn lines(name: &str, Learned { reach, amounts }: &Learned) -> String {
 }
 
 /// The file that holds what was learned about a scenario.
-#[doc(hidden)]
 pub fn file(scenario: &str) -> PathBuf {
     Path::new(scenario).with_file_name("reach.txt")
 }
@@ -126,12 +115,12 @@ fn name(scenario: &str) -> String {
 }
 
 /// Checks all lines, but keeps only the marks of the wanted scenarios.
-fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Learned>, Error> {
+fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, Error> {
     let text = match input::read(file) {
         Err(error) if error.is_missing() => String::new(),
         text => text?,
     };
-    let mut all = BTreeMap::<String, Learned>::new();
+    let mut all = BTreeMap::<String, Reach>::new();
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#')) {
         read_line(line.trim_end(), &wants, &mut all)
             .ok_or_else(|| Error::MalformedReach { path: file.to_owned(), line: number })?;
@@ -140,7 +129,7 @@ fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Le
 }
 
 /// Adds what a line says; `None` if it is malformed.
-fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String, Learned>) -> Option<()> {
+fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String, Reach>) -> Option<()> {
     // First, because the name of a field may end in `ms`.
     if let Some((name, what)) = line.split_once(GROWS) {
         let growth = all.entry(name.to_owned()).or_default().amounts.growth.get_or_insert_default();
@@ -149,14 +138,14 @@ fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String
     }
     let (rest, last) = line.rsplit_once(' ')?;
     if let Some(millis) = last.strip_suffix("ms") {
-        all.entry(rest.to_owned()).or_default().reach.millis = millis.parse().ok()?;
+        all.entry(rest.to_owned()).or_default().millis = millis.parse().ok()?;
         return Some(());
     }
     let band = Band::parse(last);
     let (name, mark, share) = parse(if band.is_some() { rest } else { line })?;
     if wants(name) {
         let learned = all.entry(name.to_owned()).or_default();
-        learned.reach.marks.insert(mark.to_owned(), share);
+        learned.marks.insert(mark.to_owned(), share);
         learned.amounts.runs.insert(mark.to_owned(), share.of);
         learned.amounts.bands.extend(band.map(|band| (mark.to_owned(), band)));
     }

@@ -36,8 +36,8 @@ const REHEARSAL_TIMES: [Duration; 5] = [
 
 /// How the seeds of a scenario are run.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Recipe<'a> {
+    /// The scenario.
     pub scenario: Scenario,
     pub(super) registry: &'a Registry,
     /// The strategy and what it has learned; `None` for uniform runs.

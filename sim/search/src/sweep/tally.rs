@@ -202,11 +202,11 @@ impl Tally {
         // A strategy changes how often marks are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
-        let mut reaches = reach::learned_of(paths)?.into_iter();
+        let mut reaches = reach::usual_of(paths)?.into_iter();
         Ok(recipes.iter().map(|recipe| Tally::new(recipe, reaches.next().unwrap_or_default(), options)).collect())
     }
 
-    fn new(recipe: &Recipe<'_>, learned: reach::Learned, options: &Options) -> Tally {
+    fn new(recipe: &Recipe<'_>, learned: reach::Reach, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
         let requested_faults: BTreeSet<FaultKind> = enabled().filter_map(|fault| fault.fault_kind()).collect();
@@ -224,7 +224,7 @@ impl Tally {
             demanded: demanded::of(scenario, options),
             amounts: Amounts::new(&learned.amounts),
             notices: Notices::new(recipe.strategy.is_none().then(|| StoredRun::of_file(scenario))),
-            usual: learned.reach.marks,
+            usual: learned.marks,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },

@@ -81,11 +81,6 @@ impl FaultEntry {
         if let EntryKind::Fault { kind, .. } = self.kind { Some(kind) } else { None }
     }
 
-    /// The kind of mark that a fault waits for.
-    pub fn trigger(&self) -> Option<&str> {
-        if let EntryKind::Fault { after, .. } = &self.kind { after.as_deref() } else { None }
-    }
-
     /// Whether it is a fault whose kind passes the test.
     pub fn is(&self, test: impl FnOnce(FaultKind) -> bool) -> bool {
         self.fault_kind().is_some_and(test)

@@ -3,10 +3,9 @@
 use crate::file::Scenario;
 use contract::{NodeId, Time};
 use kernel::Step;
-use serde::{Deserialize, Serialize};
 
 /// A step names its node by group and index, because node IDs change when a group shrinks.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct ListedStep {
     group: usize,
     index: usize,
