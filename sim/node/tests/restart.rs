@@ -137,6 +137,10 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
         shown.contains("\nshaky_starts 2.0\n") && shown.contains("\nhost_mailbox{process=\"shaky-0/main\"} "),
         "{shown}"
     );
+    let file = scratch.path().join("measured.toml");
+    std::fs::write(&file, format!("name = 't'\nnodes.shaky-0 = '{first}'\nmetrics.shaky-0 = '{metrics}'\n")).unwrap();
+    let top = stormproof_node::node::cli::top(&catalog, &["program".into(), "top".into(), file.into()]);
+    assert_eq!(top, std::process::ExitCode::SUCCESS, "`top` reads that the node is ready");
 
     // The address is in use by the nodes above, and so is the folder.
     let refused = ExitStatus::from(Embedded::launch(cluster(), &catalog).map(|_| ()).unwrap_err());
