@@ -259,8 +259,8 @@ fn a_view_has_the_open_requests_apart_from_the_state() {
     let (scenario, registry) = with_lookalike();
     let mut engine = scenario.checked_engine(&registry, &scenario.draw(1, 1, false).unwrap());
     engine.run_to(contract::Time(500_000_000));
-    let adder = kernel::internal::cell(engine.world(), contract::ProcessId(1)).unwrap();
-    let view = adder.view(contract::internal::Style::Pretty);
+    let adder = engine.world().cell(contract::ProcessId(1)).unwrap();
+    let view = adder.view(contract::report::Style::Pretty);
     assert!(view.requests.concat().contains("key: 7") && !view.state.contains("key: 7"), "{view:?}");
 }
 

@@ -2,9 +2,8 @@
 
 use component::trial::{observed, set};
 use contract::{Observed, Value};
-use oracles::internal::read_edn;
+use oracles::{read_edn, OracleKind, Panel};
 use oracles::linearizability::Linearizability;
-use oracles::{OracleKind, Panel};
 use std::process::Command;
 
 #[test]

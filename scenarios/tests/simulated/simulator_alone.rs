@@ -16,7 +16,7 @@ fn check(arguments: &[&str], expected: Exit) -> String {
     let mut console = Console { out: &mut out, err: &mut err, colour: false, live: false };
     let arguments = ["stormproof"].iter().chain(arguments).map(OsString::from).collect();
     let omitted = parts::omitted(|| INSTALL.to_owned());
-    let exit = runner::internal::execute(&parts::registry(), omitted, arguments, &mut console);
+    let exit = runner::cli::execute_in(&parts::registry(), None, Some(omitted), arguments, &mut console);
     let printed = String::from_utf8([out, err].concat()).unwrap();
     assert_eq!(exit, expected, "{printed}");
     printed

@@ -13,7 +13,7 @@
 
 use crate::service::{Ctx, Service, Serving};
 use contract::calls::Retry;
-use contract::internal::{is_story, tag};
+use contract::report::{is_story, tag};
 use contract::message::Refused;
 use contract::plan::Directory;
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};

@@ -33,8 +33,6 @@ pub trait Judge: Clone + Default + Send + 'static {
     }
 
     /// An observation that may still come, as a sentence. A healed run waits for it, but only warns if it never comes.
-    ///
-    /// Internal.
     #[doc(hidden)]
     fn outstanding(&self) -> Option<String> {
         None

@@ -19,7 +19,6 @@
 //!
 //! The crate depends on the contract, but on no host: [`Serving`] turns a [`Service`] into a [`contract::Actor`].
 
-#[doc(hidden)]
 pub mod admission;
 pub mod alone;
 pub mod ask;
@@ -33,10 +32,7 @@ pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
 pub mod judge;
-#[doc(hidden)]
 pub mod meaning;
 pub mod memo;
 pub mod metrics;

@@ -1,6 +1,6 @@
 //! The interface of oracles, and the violations that they report.
 
-pub use crate::promises::{Promise, Promises};
+pub use crate::promises::{Promise, Promises, Report};
 
 use contract::{Observed, ProcessId};
 use std::fmt;
@@ -57,8 +57,6 @@ pub trait Oracle: Send {
         None
     }
     /// An observation that may still come, as a sentence. A healed run waits for it, but only warns if it never comes.
-    ///
-    /// Internal.
     #[doc(hidden)]
     fn outstanding(&self) -> Option<String> {
         None

@@ -5,7 +5,7 @@ use crate::facts::Facts;
 use crate::family::Supervision;
 use contract::actor::Handlers;
 use contract::calls::Retry;
-use contract::internal::{Parts, ProcessEvent};
+use contract::report::{Parts, ProcessEvent};
 use contract::message::Refused;
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
 use std::fmt;

@@ -2,7 +2,7 @@
 
 use crate::address::ProcessId;
 use crate::context::Context;
-use crate::internal::view::Parts;
+use crate::report::Parts;
 use crate::message::Inbox;
 use std::fmt::Debug;
 

@@ -4,7 +4,7 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
-use crate::internal::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
+use crate::report::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
 use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;

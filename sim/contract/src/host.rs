@@ -2,7 +2,7 @@
 
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
-use crate::internal::event::ProcessEvent;
+use crate::report::ProcessEvent;
 use crate::machine::Machine;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};

@@ -29,18 +29,14 @@ pub mod disk;
 pub mod file_protocol;
 pub mod history;
 pub mod host;
-#[doc(hidden)]
-pub mod internal;
+pub mod report;
 pub mod knobs;
 mod limit;
-#[doc(hidden)]
 pub mod machine;
 pub mod mark;
 pub mod message;
 pub mod plan;
-#[doc(hidden)]
 pub mod program;
-#[doc(hidden)]
 pub mod step;
 pub mod time;
 pub mod timer;

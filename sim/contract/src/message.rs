@@ -49,7 +49,6 @@ pub trait Payload: Debug + Send {
     fn encode(&self, out: &mut Vec<u8>) -> Result<(), CodecError>;
     /// Like [`Payload::encode`], and lists the offsets in `out` of all process ids and addresses, so that the network
     /// can renumber them.
-    /// Internal.
     #[doc(hidden)]
     fn encode_with_ids(&self, out: &mut Vec<u8>, _ids: &mut Vec<usize>) -> Result<(), CodecError> {
         self.encode(out)

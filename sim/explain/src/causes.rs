@@ -9,8 +9,7 @@
 //! therefore includes everything that a fault prevented or delayed before the evidence, and what led to it.
 
 use crate::model::{Deed, Run};
-use kernel::internal::Target;
-use kernel::{FaultKind, What};
+use kernel::{Target, FaultKind, What};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why an event depends on an earlier one.

@@ -4,7 +4,7 @@
 
 use crate::model::Run;
 use contract::Time;
-use contract::internal::TAG;
+use contract::report::TAG;
 use scenario::legible;
 
 /// Values that are nested deeper count as plain text.

@@ -31,6 +31,8 @@ pub mod summary;
 mod touched;
 mod wire;
 
+pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
+pub use wire::fuzz_wire;
 pub use causes::{Near, Slice};
 pub use locate::Spot;
 pub use locate::tracee::{Tracee, Twin};
@@ -39,9 +41,3 @@ pub use report::{Passing, Report};
 pub use sites::Site;
 pub use story::Story;
 
-/// Only the framework's crates use these items, and any release may change them.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
-    pub use crate::wire::fuzz_wire;
-}

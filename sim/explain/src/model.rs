@@ -5,8 +5,7 @@
 use contract::Protocol;
 use contract::plan::{Plan, ProcessPlan};
 use contract::timer::Alarm;
-use kernel::internal::DiskCall;
-use kernel::{Family, FaultKind, FaultSpec, FaultVariant, What};
+use kernel::{DiskCall, Family, FaultKind, FaultSpec, FaultVariant, What};
 use scenario::file::procedure::Procedure;
 use scenario::{Exit, Verdict};
 

@@ -14,8 +14,7 @@ use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
 use scenario::engine::Engine;
-use scenario::internal::{Blame, DiskNeeds};
-use scenario::{Drawn, Exit, Registry, Scenario};
+use scenario::{Blame, DiskNeeds, Drawn, Exit, Registry, Scenario};
 
 /// An explained run.
 pub struct Report {

@@ -9,7 +9,7 @@ use crate::course::Course;
 use crate::model::{Deed, Effect, Run};
 use crate::nearest::quiet;
 use contract::ProcessId;
-use contract::internal::Style;
+use contract::report::Style;
 use kernel::What;
 use scenario::engine::Engine;
 use scenario::places::{Place, Symbols};
@@ -150,7 +150,7 @@ fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<
     let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
     let [before_cut, before, after] = [before_cut, before, after].map(|index| {
         engine.follow(course.check(), run.events[index?].number);
-        Some(kernel::internal::cell(engine.world(), ProcessId(process as u32))?.view(Style::Pretty).state)
+        Some(engine.world().cell(ProcessId(process as u32))?.view(Style::Pretty).state)
     });
     let after = after.unwrap_or_default();
     let mut changes = changes::by_path(&before.unwrap_or_default(), &after);

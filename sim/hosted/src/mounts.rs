@@ -1,6 +1,6 @@
 //! The files of this machine that the executables of a node can read.
 
-use scenario::internal::{Aspect, PROJECT, hash_file};
+use scenario::{Aspect, PROJECT, hash_file};
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io;

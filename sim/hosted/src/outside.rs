@@ -6,8 +6,8 @@ use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
-use contract::internal::{Attributes, InodeId, InodeMetadata, ProcessEvent, Update};
-use contract::machine::{Conditions, DiskTiming, Machine, Notice};
+use contract::machine::{Attributes, InodeId, InodeMetadata, Update, Conditions, DiskTiming, Machine, Notice};
+use contract::report::{ProcessEvent};
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
@@ -26,7 +26,7 @@ pub const HISTORY_MAX: usize = 2 << 30;
 
 /// Ends the run because a program has departed from its tape.
 pub fn diverge() -> ! {
-    scenario::internal::Interruption::Diverged.raise(DIVERGED)
+    scenario::Interruption::Diverged.raise(DIVERGED)
 }
 /// About what the oracles keep of a mark.
 const MARK_BYTES: usize = 512;

@@ -2,7 +2,7 @@
 
 use crate::addresses::is_group;
 use contract::Blob;
-use contract::internal::{PacketKind, TcpSegment};
+use contract::report::{PacketKind, TcpSegment};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};

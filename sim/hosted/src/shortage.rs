@@ -1,6 +1,6 @@
 //! Ends a run for which this machine lacks memory, descriptors or processes. That says nothing about the program.
 
-use scenario::internal::{Blame, Interruption};
+use scenario::{Blame, Interruption};
 use std::fmt::Display;
 
 /// The reason for any error of a file that lives in memory.

@@ -26,8 +26,6 @@ pub mod fault;
 mod fault_state;
 mod heal;
 mod inject;
-#[doc(hidden)]
-pub mod internal;
 mod lifecycle;
 mod limits;
 mod lowered;
@@ -62,13 +60,18 @@ pub mod world;
 /// Whether this crate is optimised. If not, runs take many times longer.
 pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0");
 
+pub use disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
+pub use disk::call::{CallWords, DiskCall, Operation, Target, Transfer};
+pub use disk::discarded::{Discarded, Exposure};
+pub use disk::weakness::{Weakness, Weaknesses};
+pub use effect::{NextEffect, Effect, EffectKind};
+pub use note::{describe_notice, Note};
+pub use servers::DiskTemplates;
 pub use details::{Detail, Details};
 pub use disk::profile::Profile;
-pub use effect::{Effect, EffectKind};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
-pub use note::Note;
 pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};

@@ -7,7 +7,7 @@ use crate::disk::call::DiskCall;
 use crate::disk::discarded::Discarded;
 use crate::disk::loss::Loss;
 use crate::origin::Origin;
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use contract::machine::Notice;
 use contract::{Mark, NodeId, Payload, ProcessId, Time};
 use std::collections::BTreeMap;

@@ -1,5 +1,6 @@
 //! Read-only views of a world: counts, states, files and the trace. Nothing here changes a run.
 
+use crate::disk::audit::UsedWeaknesses;
 use crate::fault::{FaultCount, FaultKind};
 use crate::fault_state::Decision;
 use crate::note::Note;
@@ -35,12 +36,12 @@ impl World {
 
     /// An actor's state as text; `None` while it is down.
     pub fn inspect(&self, process: ProcessId) -> Option<String> {
-        cell(self, process).map(Cell::inspect)
+        self.cell(process).map(Cell::inspect)
     }
 
     /// What a report needs to know about an actor; `None` while it is down, and for other kinds of process.
     pub fn glimpse(&self, process: ProcessId) -> Option<contract::cell::Glimpse> {
-        cell(self, process)?.glimpse()
+        self.cell(process)?.glimpse()
     }
 
     /// Whether a node's disk has no unsynced changes, so that a power loss now has only one possible result.
@@ -223,15 +224,29 @@ impl World {
             fingerprint: record.fingerprint,
         }
     }
-}
 
 /// The running incarnation of a process, or `None` while it is down.
-pub fn cell(world: &World, process: ProcessId) -> Option<&dyn Cell> {
-    world.processes.get(process.0 as usize)?.cell.as_deref()
+pub fn cell(&self, process: ProcessId) -> Option<&dyn Cell> {
+    self.processes.get(process.0 as usize)?.cell.as_deref()
 }
 
 /// Like [`World::last_events`], but without the protocol number and digest of a message whose text is shown.
-pub fn last_events_in_brief(world: &World, count: usize) -> Vec<TraceLine> {
-    let last = world.trace.records().skip(world.trace.records().count().saturating_sub(count));
-    last.map(|record| world.line(record, world.trace.notes(record.event).is_empty())).collect()
+pub fn last_events_in_brief(&self, count: usize) -> Vec<TraceLine> {
+    let last = self.trace.records().skip(self.trace.records().count().saturating_sub(count));
+    last.map(|record| self.line(record, self.trace.notes(record.event).is_empty())).collect()
+}
+
+/// The weaknesses that the power losses so far have used; `None` if it takes an experiment to label them.
+pub fn used_weaknesses(&self) -> Option<UsedWeaknesses> {
+    let mut all = UsedWeaknesses::new();
+    for node in self.nodes.iter() {
+        for (weakness, uses) in node.disk.used_weaknesses()? {
+            let sum = all.entry(*weakness).or_insert_with(|| uses.clone());
+            sum.first_at = sum.first_at.min(uses.first_at);
+            sum.last_at = sum.last_at.max(uses.last_at);
+            sum.paths.extend(uses.paths.iter().cloned());
+        }
+    }
+    Some(all)
+}
 }

@@ -73,8 +73,6 @@ mod reading;
 mod reserve;
 mod segment;
 
-#[doc(hidden)]
-pub use crash_points as files;
 pub use failure::Failure;
 pub use log::Log;
 pub use name::{Name, Names};

@@ -39,7 +39,7 @@ pub struct Log<T> {
 impl<T: fmt::Debug> fmt::Debug for Log<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Log { prefix, file_bytes, names, start, files, torn, entries } = self;
-        if contract::internal::is_story(f) {
+        if contract::report::is_story(f) {
             return f.debug_struct("Log").field("start", start).finish_non_exhaustive();
         }
         let mut log = f.debug_struct("Log");

@@ -26,7 +26,6 @@ const REPLACING_ACTIONS: [&str; 7] =
 
 /// The worst that an event can do to stored data. Each level also explains the alarms of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Harm {
     /// It leaves the data alone.
@@ -39,7 +38,6 @@ pub enum Harm {
 
 /// The oracle; see the module documentation. It judges every simulated run, whether the scenario names it or not.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Alarms {
     knows_faults: bool,
     /// When each [`Harm`] first became possible.

@@ -31,8 +31,6 @@ pub mod durability;
 pub mod edn;
 pub mod fold;
 mod import;
-#[doc(hidden)]
-pub mod internal;
 mod keyed;
 pub mod leadership;
 pub mod limits;
@@ -48,15 +46,19 @@ pub mod set;
 mod spelling;
 pub mod supervision;
 
-#[doc(hidden)]
 pub use component::admission;
+pub use assertions::{Assertion, assertions};
+pub use import::assertion::{REPORTED_ONCE, parse_sdk_record};
+pub use import::jepsen::read_edn;
+pub use import::json::{fuzz_fact, parse_fact};
+pub use import::{ImportError, fuzz_history, read_facts};
+pub use panel::{announce_healing, healing, outstanding, reports, Panel, UnknownOracle};
+pub use spelling::check_spelling;
+pub use component::facts::Facts;
+pub use component::oracle::{Report, Oracle, OracleKind, Promise, Promises, Violation};
 pub use component::family::Outline;
-#[doc(hidden)]
 pub use component::memo::memoizing;
-#[doc(hidden)]
 pub use component::operator::{RESTORED, restore_record};
-pub use component::oracle::{Oracle, OracleKind, Promise, Promises, Violation};
 pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};
-pub use panel::{Panel, UnknownOracle};
 pub use registry::{all, optional};

@@ -1,7 +1,6 @@
 //! A set of oracles that check one run together.
 
-use component::internal::Report;
-use component::oracle::{Oracle, OracleKind, Violation};
+use component::oracle::{Report, Oracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time};
 use std::fmt;
 
@@ -48,7 +47,6 @@ impl Panel {
     }
 
     /// The oracles that read marks of this kind, by their places in the panel.
-    #[doc(hidden)]
     pub fn readers(&self, kind: &str) -> Vec<usize> {
         (0..self.oracles.len()).filter(|place| self.oracles[*place].reads_kind(kind)).collect()
     }
@@ -69,7 +67,6 @@ impl Panel {
     }
 
     /// Like [`Panel::observe`], given the [`Panel::readers`] of the mark's kind.
-    #[doc(hidden)]
     #[inline]
     pub fn observe_with(&mut self, readers: &[usize], seen: &Observed) -> Result<(), Violation> {
         readers.iter().try_for_each(|place| self.oracles[*place].observe(seen))

@@ -2,10 +2,9 @@
 
 use crate::{Exit, Registry};
 use clap::Parser;
-use oracles::internal::{check_spelling, outstanding, read_edn, read_facts};
-use oracles::{OracleKind, Panel, Violation};
+use oracles::{check_spelling, outstanding, read_edn, read_facts, OracleKind, Panel, Violation};
 use scenario::diagnostic::nearest;
-use scenario::internal::Tested;
+use scenario::Tested;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};

@@ -9,10 +9,9 @@ use explain::determinism;
 use kernel::{FaultCount, FaultKind, FaultSpec, TraceLine};
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
-use scenario::internal::{Blame, FaultEntry, NodeGroup};
+use scenario::{Blame, FaultEntry, NodeGroup, Drawn, Exit, Scenario, Verdict};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::hex;
-use scenario::{Drawn, Exit, Scenario, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.

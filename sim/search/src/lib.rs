@@ -7,16 +7,13 @@ pub mod checkout;
 pub mod compare;
 pub mod crash_points;
 pub mod detection;
-/// For our own crates. Nothing here is part of the supported interface.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::crash_points::base::{BaseRun, CrashTarget};
-    pub use crate::run_limit::RunLimit;
-    pub use crate::sweep::digest::{Detail, Digest};
-    pub use crate::sweep::nodes::INPUTS;
-}
 pub mod prove;
 mod run_limit;
 pub mod shrink;
 pub mod sweep;
 mod watchdog;
+
+pub use crash_points::base::{BaseRun, CrashTarget};
+pub use run_limit::RunLimit;
+pub use sweep::digest::{Detail, Digest};
+pub use sweep::nodes::INPUTS;

@@ -4,7 +4,6 @@
 
 use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
-use kernel::internal::used_weaknesses;
 use scenario::engine::{Alarm, End, Ended, Engine};
 use scenario::{Finished, Registry, Scenario};
 use std::sync::Arc;
@@ -67,7 +66,7 @@ impl RunLimit {
     /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
     pub fn diagnose_disk(&self, scenario: &Scenario, registry: &Registry, run: &mut Finished) {
         let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
-        scenario.diagnose_disk(registry, &mut run.verdict, used_weaknesses(&run.world), &|engine| {
+        scenario.diagnose_disk(registry, &mut run.verdict, run.world.used_weaknesses(), &|engine| {
             self.run(scenario, &what, engine)
         });
     }

@@ -6,8 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a stuck run shows only in real time")]
 
 use contract::time::Duration;
-use scenario::internal::{Blame, ChildTime};
-use scenario::{Exit, Scenario, Verdict, parallel};
+use scenario::{Blame, ChildTime, Exit, Scenario, Verdict, parallel};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -39,16 +39,12 @@ const ELOOP: i32 = 40;
 
 impl Failed {
     /// Whether this user lacks the permission for the call.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn is_denied(&self) -> bool {
         matches!(self.error, DiskError::Other(EPERM | EACCES))
     }
 
     /// Whether `open` found a directory, a symbolic link or a special file.
-    ///
-    /// Internal.
     #[doc(hidden)]
     pub fn is_not_a_file(&self) -> bool {
         matches!(self.error, DiskError::IsDirectory | DiskError::Invalid | DiskError::Other(ELOOP))

@@ -25,5 +25,5 @@ struct Arguments {
 
 fn main(args: &[OsString]) -> ExitCode {
     let Arguments { folder } = Arguments::parse_from(&args[1..]);
-    output::finish(runner::internal::write_examples(&folder, FILES, FIRST_STEPS).into())
+    output::finish(runner::write_examples(&folder, FILES, FIRST_STEPS).into())
 }

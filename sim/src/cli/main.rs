@@ -19,12 +19,12 @@ fn main() -> ExitCode {
         return (extra.main)(&args);
     }
     let omitted = parts::omitted(install_command);
-    runner::internal::on_standard_streams(|console| runner::internal::execute(&registry, omitted, args, console))
+    runner::on_standard_streams(|console| runner::cli::execute_in(&registry, None, Some(omitted), args, console))
 }
 
 /// The command that installs the whole program from where this one came. `--force` lets it take over the name.
 fn install_command() -> String {
-    use runner::internal::quoted_for_shell as quoted;
+    use runner::quoted_for_shell as quoted;
     let package = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("scenarios");
     let source = match Framework::unpack(FRAMEWORK).and_then(|framework| framework.git) {
         Some(Git { url, rev }) => format!("--git {} --rev {rev} stormproof-scenarios", quoted(&url)),

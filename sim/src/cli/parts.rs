@@ -2,8 +2,7 @@
 //!
 //! `scenarios/tests/simulated/simulator_alone.rs` compares these lists with the whole program.
 
-use runner::internal::{JUDGE_ABOUT, Omitted, judge_command};
-use runner::{Extra, Registry};
+use runner::{JUDGE_ABOUT, Omitted, judge_command, Extra, Registry};
 
 /// The command `judge` for files. Real clusters need the whole program.
 pub const JUDGE: Extra = Extra { name: "judge", about: JUDGE_ABOUT, main: |args| judge_command(&registry(), args) };

@@ -5,8 +5,8 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    explain::internal::fuzz_wire(bytes);
-    oracles::internal::fuzz_fact(bytes);
+    explain::fuzz_wire(bytes);
+    oracles::fuzz_fact(bytes);
     // Hosted programs exist only on this platform.
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     {

@@ -6,8 +6,8 @@ use libfuzzer_sys::fuzz_target;
 use std::io::Read;
 
 fuzz_target!(|bytes: &[u8]| {
-    oracles::internal::fuzz_history(bytes);
-    explain::internal::fuzz_debug_text(bytes);
+    oracles::fuzz_history(bytes);
+    explain::fuzz_debug_text(bytes);
     let Some((cut, bytes)) = bytes.split_first() else { return };
     let lines = |cut: usize| {
         let (first, second) = bytes.split_at(cut.min(bytes.len()));

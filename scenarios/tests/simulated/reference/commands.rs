@@ -4,7 +4,7 @@ use super::markdown::{code, code_list, sentence, table, verbatim};
 use crate::program;
 use clap::builder::PossibleValue;
 use clap::{Arg, Command};
-use runner::cli::internal::{EXIT_CODES, commands};
+use runner::cli::{EXIT_CODES, commands};
 
 pub fn page() -> String {
     let mut page = help(&["--help"]);

@@ -8,7 +8,7 @@ use super::Planted;
 use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, TURN, Task, Tree, mix};
 use crate::{Service, Serving, Supervision};
 use contract::cell::{Blueprint, Cell, Stop};
-use contract::internal::{Style, View};
+use contract::report::{Style, View};
 use contract::message::{ForChild, Refused};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};

@@ -3,7 +3,7 @@
 use super::tree::{Due, Mail, ROOT, Tree, mix};
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
 use std::any::Any;

@@ -1,8 +1,6 @@
 //! Draws the debugger and turns keys into commands. It uses ratatui's buffers and needs no terminal.
 
-use super::Debugger;
-use super::command;
-use super::show;
+use super::{Debugger, command, show};
 use contract::ProcessId;
 use ratatui::Frame;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
@@ -173,7 +171,7 @@ impl Screen {
 
     fn draw_trace(&self, frame: &mut Frame<'_>, area: Rect) {
         let height = usize::from(area.height.saturating_sub(2));
-        let events = kernel::internal::last_events_in_brief(self.debugger.timeline.here.engine.world(), height);
+        let events = self.debugger.timeline.here.engine.world().last_events_in_brief(height);
         let last = events.len().saturating_sub(1);
         let line = |(nth, event): (usize, &kernel::TraceLine)| {
             let line = Line::raw(show::event(event)).style(self.tone(event.what));

@@ -3,7 +3,6 @@
 use super::command::{Error, count, help, node, process};
 use super::{Debugger, hex};
 use contract::{NodeId, ProcessId, Time};
-use kernel::internal::last_events_in_brief;
 use kernel::{TraceLine, World};
 use scenario::engine::{End, Phase};
 use scenario::units::{counted, show_ppm};
@@ -24,7 +23,7 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
     let (lines, none) = match words[0] {
         "trace" => {
             let count = count(second, TRACED)? as usize;
-            (last_events_in_brief(world, count).iter().map(event).collect(), "no event yet")
+            (world.last_events_in_brief(count).iter().map(event).collect(), "no event yet")
         }
         "processes" => (processes(world), "no process"),
         "state" => (state(world, process(plan, name)?), "the process is down: its state is gone"),
@@ -59,7 +58,7 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
         lines.extend(verdict.signature.iter().map(|signature| format!("  {signature}")));
         lines.extend(verdict.facts.iter().map(|fact| format!("  {fact}")));
     }
-    lines.extend(last_events_in_brief(world, 1).iter().map(|line| format!("  {}", event(line))));
+    lines.extend(world.last_events_in_brief(1).iter().map(|line| format!("  {}", event(line))));
     let name = |process: ProcessId| world.plan().processes.get(process.0 as usize).map_or("?", |it| &it.name);
     let marks = timeline.here.marks.iter().take(MARKS_SHOWN);
     lines.extend(marks.map(|seen| format!("  mark at {} by {}: {}", seen.at, name(seen.process), seen.mark)));

@@ -6,7 +6,7 @@ use super::watched::{PacketText, Watched};
 use crate::causes::Slice;
 use crate::model::{Deed, Effect, Run, matters};
 use contract::DiskError;
-use kernel::internal::DiskCall;
+use kernel::DiskCall;
 use std::collections::BTreeSet;
 
 /// What is known about the events of a run.
@@ -63,7 +63,7 @@ impl<'a> Case<'a> {
     /// Whether the episode that begins with `first` ends an attempt at `finally`.
     pub fn is_final_check(&self, first: usize) -> bool {
         let mut effects = self.episodes.events(first).iter().flat_map(|event| &self.run.events[*event].effects);
-        effects.any(|effect| matches!(&effect.deed, Deed::Mark { kind, .. } if kind == scenario::internal::CHECKED))
+        effects.any(|effect| matches!(&effect.deed, Deed::Mark { kind, .. } if kind == scenario::CHECKED))
     }
 
     /// Whether the verdict points at an event of the episode that begins with `first`.

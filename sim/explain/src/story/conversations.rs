@@ -4,7 +4,7 @@ use super::subject::Subject;
 use super::watched::{PacketText, Watched};
 use crate::model::Run;
 use crate::wire::{self, Frame};
-use contract::internal::TcpSegment;
+use contract::report::TcpSegment;
 use kernel::What;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

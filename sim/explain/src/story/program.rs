@@ -6,8 +6,8 @@ use super::watched::PacketText;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::{Deed, Effect};
 use contract::Open;
-use contract::internal::{PacketKind, ProcessEvent};
-use kernel::internal::{CallWords, DiskCall, Operation, Target};
+use contract::report::{PacketKind, ProcessEvent};
+use kernel::{CallWords, DiskCall, Operation, Target};
 use std::collections::BTreeSet;
 
 /// The shortest run of zeros in a name that is abbreviated.
@@ -173,7 +173,7 @@ fn weight(case: &Case<'_>, index: usize, it: WatchedEffect<'_>, suspects: &BTree
     let Some(call) = it.call else {
         return it.is_notable().then(|| match &it.effect.deed {
             Deed::Mark { kind, .. } if is_bookkeeping(case, kind) => Weight::Detail,
-            Deed::Mark { kind, .. } if kind == scenario::internal::CHECKED => Weight::Essential,
+            Deed::Mark { kind, .. } if kind == scenario::CHECKED => Weight::Essential,
             Deed::Send { .. } if it.said.is_some_and(|said| said.is_repeated) => Weight::Suspect,
             Deed::Send { .. } if it.said.is_some() => Weight::Essential,
             Deed::Mark { text, .. } if case.is_cited(index, text) => Weight::Essential,

@@ -10,8 +10,7 @@ use super::watch::is_handler;
 use crate::causes::Because;
 use crate::model::{Deed, Event};
 use contract::machine::Notice;
-use kernel::internal::{Operation, Target};
-use kernel::{FaultKind, What};
+use kernel::{Operation, Target, FaultKind, What};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 

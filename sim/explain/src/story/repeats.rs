@@ -3,7 +3,7 @@
 use super::output::is_warning;
 use crate::debug_text::without_main;
 use crate::model::{Deed, Run};
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use contract::{DiskError, Duration};
 use kernel::{Note, World};
 use scenario::legible;

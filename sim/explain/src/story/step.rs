@@ -4,8 +4,7 @@ use super::case::Case;
 use super::program;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::Event;
-use kernel::internal::Target;
-use kernel::{Origin, What};
+use kernel::{Target, Origin, What};
 use scenario::places::{Place, Symbols};
 use std::collections::BTreeSet;
 

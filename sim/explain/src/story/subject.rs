@@ -23,7 +23,7 @@ struct Value {
 impl Subject {
     pub fn of(run: &Run) -> Subject {
         let named = Subject::named_in(run.verdict.facts.first().map_or("", |fact| fact), &run.nodes);
-        if run.verdict.oracle.as_deref() != Some(oracles::internal::assertions().name) {
+        if run.verdict.oracle.as_deref() != Some(oracles::assertions().name) {
             return named;
         }
         // An assertion need not name an operation, but it is most likely about the latest one.

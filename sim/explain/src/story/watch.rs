@@ -7,9 +7,8 @@ use super::watched::{self, Watched};
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
-use contract::internal::{Style, View, Wait};
+use contract::report::{Style, View, Wait};
 use contract::{ProcessId, Time};
-use kernel::internal::cell;
 use kernel::{What, World};
 use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,7 +111,7 @@ pub(super) fn waits(course: &Course) -> Vec<String> {
     let mut waits = Vec::<(Wait, Vec<&str>)>::new();
     for (id, process) in (0..).map(ProcessId).zip(&world.plan().processes) {
         let name = without_main(&process.name);
-        for wait in cell(world, id).map(|cell| cell.waits()).unwrap_or_default() {
+        for wait in world.cell(id).map(|cell| cell.waits()).unwrap_or_default() {
             match waits.iter_mut().find(|(known, _)| *known == wait) {
                 Some((_, names)) => names.push(name),
                 None if wait.call_chain.is_none() => {}
@@ -162,5 +161,5 @@ impl Past {
 }
 
 fn view(world: &World, process: usize) -> Option<View> {
-    Some(cell(world, ProcessId(process as u32))?.view(Style::Story))
+    Some(world.cell(ProcessId(process as u32))?.view(Style::Story))
 }

@@ -8,9 +8,8 @@ use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
 use crate::faults;
 use crate::model::{Deed, Event, Run};
-use contract::internal::ProcessEvent;
-use kernel::internal::{CallWords, DiskCall, Exposure, Operation, Target, describe_notice};
-use kernel::{Origin, What};
+use contract::report::ProcessEvent;
+use kernel::{CallWords, DiskCall, Exposure, Operation, Target, describe_notice, Origin, What};
 use serde::Serialize;
 use std::collections::BTreeSet;
 

@@ -29,7 +29,7 @@ pub(crate) trait Backend: Send {
     /// Abandons all threads. As after `kill -9`, no destructor runs.
     fn release(&mut self);
     /// Where each thread waits, if that shows without running them.
-    fn waits(&mut self) -> Option<Vec<contract::internal::Wait>> {
+    fn waits(&mut self) -> Option<Vec<contract::report::Wait>> {
         None
     }
 

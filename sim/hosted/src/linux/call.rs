@@ -4,7 +4,7 @@ use super::ids::Handle;
 use crate::abi::memory::In;
 use crate::abi::{Errno, Registers, table};
 use contract::{Duration, Time};
-use scenario::internal::Blame;
+use scenario::Blame;
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use super::ids::Handle;
 use crate::abi::memory::{In, Out};
 use crate::abi::syscall::InterfaceCall;
 use crate::abi::{PAGE, names};
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 
 /// The crate `libc` lacks this command of linux/fcntl.h.
 const F_SET_RW_HINT: i32 = 1036;

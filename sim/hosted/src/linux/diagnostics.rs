@@ -1,6 +1,6 @@
 //! The state behind traces and messages. None of it can change a run.
 
-use scenario::internal::is_traced;
+use scenario::is_traced;
 use std::collections::BTreeSet;
 
 #[derive(Default)]

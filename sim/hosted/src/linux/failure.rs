@@ -8,10 +8,10 @@ use super::{Next, Os, SPIN_LIMIT};
 use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::outside::HISTORY_MAX;
-use contract::internal::{self, ProcessEvent, Waiter};
+use contract::report::{self, ProcessEvent, Waiter};
 use contract::plan::RoleKind;
 use kernel::Origin;
-use scenario::internal::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
+use scenario::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
 use std::any::Any;
@@ -49,7 +49,7 @@ pub struct Evidence {
     is_deadlocked: bool,
     stacks: Vec<(ThreadId, Origin)>,
     /// Where each thread waits, once they have shown their stacks.
-    waits: Vec<internal::Wait>,
+    waits: Vec<report::Wait>,
 }
 
 impl Evidence {
@@ -58,7 +58,7 @@ impl Evidence {
         self.is_deadlocked
     }
 
-    pub fn take_waits(&mut self) -> Vec<internal::Wait> {
+    pub fn take_waits(&mut self) -> Vec<report::Wait> {
         std::mem::take(&mut self.waits)
     }
 }
@@ -208,10 +208,10 @@ impl Os {
     }
 
     /// Where a thread waits.
-    pub fn describe_wait(&self, thread: ThreadId, origin: &Origin) -> internal::Wait {
+    pub fn describe_wait(&self, thread: ThreadId, origin: &Origin) -> report::Wait {
         let lines = lines(origin);
         let call_chain = (!lines.is_empty()).then(|| call_chain(&lines));
-        internal::Wait { waiter: Waiter::Thread(self.threads.name(thread).to_string()), call_chain }
+        report::Wait { waiter: Waiter::Thread(self.threads.name(thread).to_string()), call_chain }
     }
 
     pub(super) fn crash(&mut self, signal: i32, cause: &str) {

@@ -5,7 +5,7 @@ use super::call::{Gap, Reply, Stop, decline, errno, lack, refuse};
 use crate::abi::flags::{self, Missing};
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, names};
-use scenario::internal::{Unsimulated, is_strict, report_unsimulated};
+use scenario::{Unsimulated, is_strict, report_unsimulated};
 
 const WITHOUT_STRICT: &str = "remove `strict` from [program.ROLE], so that the program gets an error instead";
 const AS_EXECUTABLE: &str = "run the program as an executable, with `Sim::executable` or a `path` in [program.ROLE]";

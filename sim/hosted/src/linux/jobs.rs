@@ -9,10 +9,10 @@ use super::process::{Exit, State};
 use super::steps::Drawn;
 use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
-use contract::internal::{Application, Main};
+use contract::program::{Application, Main};
 use contract::plan::RoleKind;
 use contract::{Duration, Mark, Time, Value};
-use scenario::internal::CHECKED;
+use scenario::CHECKED;
 use scenario::template::fill_step;
 
 /// Seven digits keep an id apart from the ports, process ids and sizes in a log.

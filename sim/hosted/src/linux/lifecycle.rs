@@ -9,7 +9,7 @@ use crate::abi::plain::zeroed;
 use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
 use crate::setup::Command;
 use contract::plan::RoleKind;
-use scenario::internal::NodeLog;
+use scenario::NodeLog;
 use std::sync::Arc;
 
 /// The most processes of a node at a time, and since it started.

@@ -48,7 +48,7 @@ use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
 use ids::Handle;
-use scenario::internal::Blame;
+use scenario::Blame;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 

@@ -9,7 +9,7 @@
 use super::Os;
 use super::threads::ThreadId;
 use crate::outside::Random;
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use contract::{Duration, Time};
 
 /// An incarnation watches one slice in this many. The first entry stands for none.

@@ -8,7 +8,7 @@ use super::{Next, Os};
 use crate::outside::Random;
 use crate::setup::Setup;
 use contract::Duration;
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use contract::plan::RoleKind;
 
 /// The number in `swarm.preempt` that stands for scheduling by priority. The others stand for preemptions.

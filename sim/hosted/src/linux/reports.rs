@@ -4,8 +4,8 @@ use super::Os;
 use super::descriptors::{Dialect, Object};
 use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE};
-use oracles::internal::{parse_fact, parse_sdk_record};
-use scenario::internal::Blame;
+use oracles::{parse_fact, parse_sdk_record};
+use scenario::Blame;
 use std::ffi::CString;
 
 const LINE_MAX: usize = 16 << 20;

@@ -95,7 +95,7 @@ impl Os {
     pub fn trace_remark(&mut self, text: Arguments<'_>) {
         if self.diagnostics.is_traced() && !self.outside.is_replay() {
             let (time, thread) = (self.outside.true_time(), self.threads[self.threads.current].number);
-            scenario::internal::trace(format_args!("{time} {}[{thread}] {text}", self.process().program()));
+            scenario::trace(format_args!("{time} {}[{thread}] {text}", self.process().program()));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::failure::{call_chain, lines};
 use crate::abi::syscall::WakerCall;
-use contract::internal::{Wait, Waiter};
+use contract::report::{Wait, Waiter};
 use kernel::Origin;
 use scenario::places;
 use std::collections::{BTreeMap, BTreeSet};

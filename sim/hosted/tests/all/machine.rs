@@ -225,7 +225,7 @@ fn racy(input: Input, host: &mut dyn Host) -> Result<(), Halt> {
     let conditions = machine(host).conditions();
     assert_ne!(input, Input::Timer, "an update is lost");
     if conditions.preemptions & NEEDED == NEEDED && conditions.overlaps_disk_calls {
-        host.narrate_event(&|| contract::internal::ProcessEvent::Preempted("thread 2 is interrupted".to_owned()));
+        host.narrate_event(&|| contract::report::ProcessEvent::Preempted("thread 2 is interrupted".to_owned()));
         set_timer(host, 100);
     }
     Ok(())

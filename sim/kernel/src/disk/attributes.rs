@@ -9,7 +9,7 @@ use super::linux::{Commits, FAST_COMMIT_AGE, SLOW_COMMIT_AGE, commit_age};
 use super::weakness::Weakness;
 use super::{Doer, FileSystem, Ino};
 use contract::Duration;
-use contract::internal::{Attributes, InodeMetadata, Update};
+use contract::machine::{Attributes, InodeMetadata, Update};
 
 /// Beyond this many unsynced changes, the older ones are written back, so that a loop cannot fill the memory.
 const CHANGES_MAX: usize = 1 << 16;

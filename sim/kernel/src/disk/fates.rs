@@ -11,7 +11,7 @@ use super::weakness::Weaknesses;
 use super::{FileSystem, Ino, SECTOR};
 use crate::disk::profile::Profile;
 use crate::draw::within;
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -8,7 +8,7 @@
 use super::change::{Change, Pending};
 use super::{Body, Doer, FileSystem, Ino};
 use contract::ProcessId;
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use std::collections::{BTreeMap, BTreeSet};
 
 const SECOND: u64 = 1_000_000_000;

@@ -1,6 +1,6 @@
 //! The values of `disk.profile`.
 
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 
 /// Which file system a disk imitates when the power fails. Under every profile, a sync makes earlier
 /// changes of its file or directory durable, and any other change may be lost. [`Profile::PosixMin`] allows

@@ -3,7 +3,7 @@
 //! The models of ext4, XFS and btrfs enforce this table, and reports quote it, so the two cannot disagree.
 //! `book/src/reference/disks.md` gives the source of each row.
 
-use contract::internal::LinuxFs::{self, Btrfs, Ext4, Xfs};
+use contract::machine::LinuxFs::{self, Btrfs, Ext4, Xfs};
 
 macro_rules! weaknesses {
     ($($variant:ident, $name:literal, [$($linux:ident),*], $about:literal, $remedy:literal;)*) => {

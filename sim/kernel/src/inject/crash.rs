@@ -75,7 +75,8 @@ impl World {
         self.cancel_pending_crashes();
     }
 
-    pub(crate) fn cancel_pending_crashes(&mut self) {
+    /// Drops the crashes that still wait for an effect, which healing would carry out.
+    pub fn cancel_pending_crashes(&mut self) {
         for (process, lifecycle) in self.processes.iter_mut().zip(self.lifecycles.iter_mut()) {
             process.deferred_crash = None;
             lifecycle.pending_crashes.clear();
@@ -163,4 +164,14 @@ impl World {
     fn is_sigterm(&self, slot: usize) -> bool {
         self.slots[slot].fault().is_some_and(|fault| fault.variant == Some(FaultVariant::Sigterm))
     }
+
+/// Lets nearly all crashes wait until their victim is at work, because each restart is costly.
+pub fn aim_crashes(&mut self) {
+    self.work.aims_crashes = true;
+}
+
+/// The effect before which the crash of this decision came, if it waited for one.
+pub fn cut_effect(&self, decision: &crate::Decision) -> Option<crate::NextEffect> {
+    self.work.cut_effects.get(&(decision.slot, decision.key)).copied()
+}
 }

@@ -120,4 +120,9 @@ impl World {
         let occurrence = (u64::from(self.fault_key(slot)) << 32) | u64::from(self.faults.occurrence(slot));
         self.draw.bits(Identity(occurrence), purpose)
     }
+
+/// After [`World::protect_bootstrap`]: lets all faults wait for the end of the bootstrap.
+pub fn hold_faults(&mut self) {
+    self.work.held_faults = Some(Vec::new());
+}
 }

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::check;
-use oracles::internal::{fuzz_fact, parse_fact, parse_sdk_record};
+use oracles::{fuzz_fact, parse_fact, parse_sdk_record};
 
 #[test]
 fn only_a_false_always_is_rejected() {

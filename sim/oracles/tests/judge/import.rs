@@ -3,7 +3,7 @@
 use crate::kind;
 use component::trial::{each_case, observed, told, verdict};
 use contract::{Mark, Value};
-use oracles::internal::{fuzz_fact, fuzz_history, parse_fact, read_edn, read_facts};
+use oracles::{fuzz_fact, fuzz_history, parse_fact, read_edn, read_facts};
 
 const LINES: [&str; 3] = [
     r#"{"kind": "log.read", "log": "a", "digests": [1, null, true]}"#,

@@ -3,8 +3,7 @@
 use crate::kind;
 use component::trial::observed;
 use contract::Observed;
-use oracles::internal::check_spelling;
-use oracles::{Oracle, OracleKind, Panel, Violation};
+use oracles::{check_spelling, Oracle, OracleKind, Panel, Violation};
 
 fn complaint(oracle: &str, fact: &str) -> Option<String> {
     let seen = &observed(&format!("client {fact}"))[0];

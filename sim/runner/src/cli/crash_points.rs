@@ -7,7 +7,7 @@ use explain::determinism;
 use kernel::TraceLine;
 use scenario::run::Keep;
 use search::crash_points::{Background, CrashPoint, Options};
-use search::internal::{BaseRun, CrashTarget};
+use search::{BaseRun, CrashTarget};
 
 mod report;
 

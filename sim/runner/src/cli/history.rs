@@ -3,8 +3,7 @@
 use super::{ChosenRun, Error, Outcome, Session, write_file};
 use clap::{Args, ValueEnum};
 use oracles::edn::EdnError;
-use oracles::internal::healing;
-use oracles::{write_edn, write_log};
+use oracles::{healing, write_edn, write_log};
 use scenario::run::Keep;
 use scenario::units::counted;
 use scenario::{Exit, Finished};

@@ -38,6 +38,8 @@ mod worker;
 pub use dependency::carry_framework;
 pub use version::set_version;
 
+pub use commands::EXIT_CODES;
+
 use crate::console::Console;
 use crate::real::RealWorld;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches};
@@ -62,15 +64,9 @@ use std::time::{Duration, Instant};
 /// The time between two lines of progress.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-/// What the book's reference is generated from. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::commands::EXIT_CODES;
-
-    /// The simulator's commands with their flags and help.
-    pub fn commands() -> clap::Command {
-        <super::Cli as clap::CommandFactory>::command()
-    }
+/// The simulator's commands with their flags and help, from which the book's reference is generated.
+pub fn commands() -> clap::Command {
+    Cli::command()
 }
 
 /// The run that a command works on.
@@ -112,7 +108,8 @@ pub fn execute(
     execute_in(registry, real, None, args.into_iter().collect(), console)
 }
 
-pub(crate) fn execute_in(
+/// Like [`execute`], for a program that may leave out parts of a larger one.
+pub fn execute_in(
     registry: &Registry,
     real: Option<&dyn RealWorld>,
     omitted: Option<Omitted>,
@@ -161,7 +158,7 @@ pub(crate) fn execute_in(
 /// Checks the command's output files, then runs it.
 fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
     let cli = Cli::from_arg_matches(matches).map_err(|error| Error::Reported(usage(&error, session)))?;
-    scenario::internal::check_checkpoint_setting().map_err(Error::usage)?;
+    scenario::check_checkpoint_setting().map_err(Error::usage)?;
     if let Some((name, args)) = matches.subcommand() {
         for file in destinations::files(name, args) {
             session.reserve(&file)?;

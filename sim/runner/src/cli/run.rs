@@ -10,7 +10,7 @@ use scenario::run::Keep;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
 use scenario::{Exit, Finished, Scenario, Verdict};
-use search::internal::RunLimit;
+use search::RunLimit;
 use search::sweep::options::time_or_zero;
 use std::path::PathBuf;
 use std::time::Duration;

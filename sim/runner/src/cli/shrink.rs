@@ -4,10 +4,9 @@ use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, wr
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::internal::DiskNeeds;
+use scenario::{DiskNeeds, Exit, Scenario, parallel, units};
 use scenario::token::Token;
 use scenario::units::counted;
-use scenario::{Exit, Scenario, parallel, units};
 use search::shrink::{self, Options, Progress, Shrunk};
 use serde_json::json;
 use std::path::{Path, PathBuf};

@@ -290,7 +290,7 @@ fn a_subject_selects_its_part_of_the_list() {
 
 #[test]
 fn no_heading_of_the_help_has_more_than_eight_flags() {
-    for command in runner::cli::internal::commands().get_subcommands() {
+    for command in runner::cli::commands().get_subcommands() {
         let flags = || command.get_arguments().filter(|it| !it.is_positional() && !it.is_hide_set());
         for heading in flags().map(clap::Arg::get_help_heading) {
             let count = flags().filter(|flag| flag.get_help_heading() == heading).count();

@@ -8,11 +8,9 @@
 use crate::fixture::{Folder, PASSING, planted, registry};
 use contract::Duration;
 use oracles::OracleKind;
-use runner::Scenario;
-use runner::{Exit, Registry};
-use scenario::Verdict;
+use runner::{Scenario, Exit, Registry};
+use scenario::{Verdict, Aspect};
 use scenario::file::LoadError;
-use scenario::internal::Aspect;
 use search::sweep;
 use search::sweep::queue::serve::{News, Trouble, Worker};
 use search::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue};

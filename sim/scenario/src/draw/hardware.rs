@@ -2,7 +2,7 @@
 
 use super::{Draws, below, between, scaled, stretched};
 use crate::file::{Hardware, Scenario};
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use kernel::{Profile, Span};
 use rand_chacha::ChaCha8Rng;
 

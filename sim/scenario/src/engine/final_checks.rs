@@ -1,7 +1,6 @@
 //! Lets a healed run repeat its commands `finally` until they are decided.
 
 use super::{Engine, Phase};
-use kernel::internal::request_final_check;
 
 impl Engine {
     /// Ends a slice of the liveness phase while the checks are open. Returns whether the other oracles take over.
@@ -15,7 +14,7 @@ impl Engine {
                 return self.check_marks(Ok(())).is_some();
             }
             for process in self.judge.final_checks.processes() {
-                request_final_check(&mut self.world, process);
+                self.world.request_final_check(process);
             }
             is_time_up = now >= deadline || self.world.is_idle();
         }

@@ -15,14 +15,13 @@ mod servers;
 pub mod stalls;
 mod steps;
 
-use crate::draw;
+use crate::{draw, operator};
 use crate::draw::liveness::{AT_THE_END, Check};
 use crate::draw::setup::Drawn;
 use crate::failure::panics;
 use crate::failure::panics::Interruption;
 use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
-use crate::operator;
 use crate::programs::running;
 use crate::registry::Registry;
 use contract::time::Duration;
@@ -486,7 +485,7 @@ impl Engine {
             self.check = check.cloned();
             self.slice = None;
             // The fork shows the harm that is done already, so a crash that has yet to happen must not.
-            kernel::internal::cancel_pending_crashes(&mut self.world);
+            self.world.cancel_pending_crashes();
             self.heal();
             // The fork has more work left than the run had, so it also gets the unused time.
             if let Phase::Calm(deadline) = &mut self.phase {

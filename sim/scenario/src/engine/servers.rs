@@ -4,25 +4,24 @@ use super::{End, Engine, Phase};
 use crate::draw::setup::Drawn;
 use crate::failure::panics::Caught;
 use contract::plan::PlanError;
-use kernel::internal::{aim_crashes, back_off_restarts, hold_faults, set_disk_templates};
 
 impl Engine {
     pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {
         let Engine { scenario, world, .. } = self;
         if scenario.has_step_command() {
-            aim_crashes(world);
+            world.aim_crashes();
         }
         if scenario.holds_faults() {
-            hold_faults(world);
+            world.hold_faults();
         }
         if scenario.options.limits.backoff.unwrap_or(true) {
             let servers = scenario.nodes_where(|group, _| group.is_executable_server());
-            back_off_restarts(world, &servers, scenario.limits.liveness);
+            world.back_off_restarts(&servers, scenario.limits.liveness);
         }
         match scenario.prepare(&drawn.knobs) {
             Ok(None) => {}
             Ok(Some(prepared)) => {
-                set_disk_templates(world, prepared.disks.clone());
+                world.set_disk_templates(prepared.disks.clone());
                 self.judge.host_files.extend(&prepared.host_files);
                 self.judge.logs.inherit(&prepared.logs);
                 self.judge.calls.add_copy(&prepared.calls);

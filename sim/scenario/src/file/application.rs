@@ -7,7 +7,7 @@ use super::reader::{Placed, Section};
 use super::value::quoted;
 use crate::file::{Limits, NodeGroup, Scenario, knob};
 use contract::Duration;
-use contract::internal::{Application, FinalCheck, Main};
+use contract::program::{Application, FinalCheck, Main};
 use contract::plan::RoleKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

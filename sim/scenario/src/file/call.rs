@@ -1,8 +1,7 @@
 //! The key `before` of a crash: the call that it cuts off.
 
 use crate::file::diagnostic::listed;
-use kernel::EffectKind;
-use kernel::internal::NextEffect;
+use kernel::{EffectKind, NextEffect};
 
 /// A value such as `sync` or `sync 3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::reader::{Place, Placed, Section};
 use super::value::{integer, quoted};
 use crate::programs::installation::{SHELL, search, with_real_folder};
 use crate::registry::Registry;
-use contract::internal::Main;
+use contract::program::Main;
 use contract::plan::{Core, Role, RoleKind};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,11 +4,11 @@
 
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
-use contract::internal::Main;
+use contract::program::Main;
 use contract::plan::Plan;
 use contract::{Duration, Mark, Observed, ProcessId, Time, Value};
 use oracles::delivery::Fact;
-use oracles::internal::{Assertion, Facts};
+use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of the mark with which a node reports an attempt. It has `lines` after a success, and otherwise the texts

@@ -13,11 +13,10 @@ use crate::programs::node_logs::{NodeLogs, node_of};
 use crate::programs::prepared::Prepared;
 use crate::programs::surroundings::Surroundings;
 use crate::programs::system_calls::CallLog;
-use contract::internal::Main;
+use contract::program::Main;
 use contract::knobs::Knobs;
 use contract::plan::{PlanError, RoleKind};
 use contract::{Duration, NodeId, ProcessId, Time};
-use kernel::internal::{back_off_restarts, backdate, disk_template, set_disk_templates, shut_down};
 use kernel::{Settings, World};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,8 +35,8 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
         // A seed of a sweep would generate the same random ids again.
         let mut world = world_for(cluster, index, knobs, u64::MAX - nth as u64)?;
         // Files and certificates must not come from the future of a later stage or of the run.
-        backdate(&mut world, TIME_MAX * (order.len() - nth) as u32);
-        set_disk_templates(&mut world, prepared.disks.clone());
+        world.backdate(TIME_MAX * (order.len() - nth) as u32);
+        world.set_disk_templates(prepared.disks.clone());
         let commands = cluster.nodes_where(|it, _| it.role.name == group.role.name);
         let servers = cluster.nodes_where(|it, _| needs(group, it));
         let mut stage = Stage::new(world, &commands, &servers, &mut prepared.host_files);
@@ -49,7 +48,7 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             ));
         }
         prepared.logs.inherit(&stage.logs);
-        prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, disk_template(&stage.world, *node))));
+        prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, stage.world.disk_template(*node))));
     }
     Ok(prepared)
 }
@@ -100,7 +99,7 @@ impl<'a> Stage<'a> {
                 world.hold_node(node);
             }
         }
-        back_off_restarts(&mut world, servers, TIME_MAX);
+        world.back_off_restarts(servers, TIME_MAX);
         let [commands, servers] = [commands, servers].map(|nodes| {
             let all = (0..).map(ProcessId).zip(&world.plan().processes);
             all.filter(|(_, process)| nodes.contains(&process.node)).map(|(id, _)| id).collect()
@@ -111,13 +110,13 @@ impl<'a> Stage<'a> {
     fn run(&mut self) -> Result<(), String> {
         while let Some(&command) = self.commands.first() {
             self.advance(command, "finished its command; if that waits for a server, name the role in `setup_needs`")?;
-            let loops = kernel::internal::restart_loops(&self.world);
+            let loops = self.world.restart_loops();
             let is_hopeless = |count| count >= SERVER_FAILURES_MAX || self.servers.len() == loops.len();
             if let Some((server, _)) = loops.iter().find(|(_, count)| is_hopeless(*count)) {
                 return Err(format!("{} cannot start", self.name(*server)));
             }
         }
-        self.servers.retain(|server| shut_down(&mut self.world, *server));
+        self.servers.retain(|server| self.world.shut_down(*server));
         while let Some(&server) = self.servers.iter().find(|server| self.world.is_up(**server)) {
             self.advance(server, "stopped on SIGTERM")?;
         }

@@ -7,7 +7,7 @@ use crate::programs::system_calls::CallLog;
 use contract::Wall;
 use contract::plan::PlanError;
 use contract::program::ProgramSpec;
-use kernel::internal::DiskTemplates;
+use kernel::DiskTemplates;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 

@@ -17,7 +17,7 @@ use crate::registry::Registry;
 use crate::run::{Finished, Keep};
 use crate::verdict::Verdict;
 use crate::verdict::disk_needs::DiskNeeds;
-use kernel::internal::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses, begin_disk_experiment, used_weaknesses};
+use kernel::{DiskExperiment, UsedWeaknesses, Weakness, Weaknesses};
 
 /// The result of an experiment.
 enum Rerun {
@@ -90,13 +90,13 @@ impl Scenario {
         }
         let mut engine = self.checked_engine(registry, drawn);
         engine.explains = false;
-        begin_disk_experiment(engine.world_mut(), experiment);
+        engine.world_mut().begin_disk_experiment(experiment);
         let Finished { verdict, world, .. } = self.finish(drawn.seed, run(engine));
         // One missing sync shows as a damaged entry or as a missing one, so any complaint of the same oracle counts.
         let is_alike = (verdict.exit, &verdict.oracle) == (failure.exit, &failure.oracle)
             && (verdict.oracle.is_some() || verdict.signature == failure.signature);
         if is_alike {
-            used_weaknesses(&world).map(Rerun::Fails)
+            world.used_weaknesses().map(Rerun::Fails)
         } else {
             (verdict.is_reproducible() && verdict.blame.is_none_or(|it| it == Blame::Program))
                 .then_some(Rerun::FailureIsGone)

@@ -17,7 +17,6 @@ use contract::Time;
 use contract::history::INVOKE;
 use contract::plan::{NodePlan, PlanError};
 use contract::time::nanos;
-use kernel::internal::restart_loops;
 use kernel::{FaultKind, World};
 pub use oracles::memoizing;
 
@@ -159,7 +158,7 @@ fn why_unrepeatable(scenario: &Scenario, world: &World, judge: &Judge) -> Option
 fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> bool {
     let mut facts = Vec::new();
     // A liveness check leaves some nodes broken on purpose.
-    for (process, count) in restart_loops(world).into_iter().filter(|(process, _)| !judge.excused.contains(process)) {
+    for (process, count) in world.restart_loops().into_iter().filter(|(process, _)| !judge.excused.contains(process)) {
         let Some(failure) = judge.logs.failure(process) else { continue };
         let NodePlan { name, role, .. } = node_of(world.plan(), process);
         if let (Some(oracle), Some(invariant), []) = (&verdict.oracle, &verdict.invariant, &facts[..]) {

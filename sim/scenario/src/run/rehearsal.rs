@@ -7,7 +7,6 @@ use crate::registry::Registry;
 use crate::run::{Finished, Keep};
 use contract::ProcessId;
 use contract::plan::PlanError;
-use kernel::internal::restart_loops;
 
 /// The result of a run without faults. The lines say what went wrong.
 pub enum Rehearsal {
@@ -49,7 +48,7 @@ fn causes(Finished { verdict, world, judge }: &Finished, end: &End) -> Vec<Strin
     let missing = judge.logs.missing_files().map(|process| {
         format!("{} misses a command or a library: install it on this machine or in the project", name(process))
     });
-    let loops = restart_loops(world).into_iter().filter_map(|(process, _)| {
+    let loops = world.restart_loops().into_iter().filter_map(|(process, _)| {
         let failure = judge.logs.failure(process)?;
         Some(format!("{} keeps failing, with {}: {}", name(process), failure.status, failure.reasons.join("; ")))
     });

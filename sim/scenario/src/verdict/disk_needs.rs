@@ -1,8 +1,7 @@
 //! The weaknesses of its disk that a failure needs, as reports show them. `disk_diagnosis` finds them.
 
-use contract::internal::LinuxFs;
-use kernel::Profile;
-use kernel::internal::{UsedWeaknesses, Weakness};
+use contract::machine::LinuxFs;
+use kernel::{Profile, UsedWeaknesses, Weakness};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A line of text names at most this many paths.

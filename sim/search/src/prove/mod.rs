@@ -6,7 +6,7 @@ mod helpers;
 
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background};
-use crate::internal::{BaseRun, CrashTarget};
+use crate::{BaseRun, CrashTarget};
 use contract::Time;
 use helpers::Helpers;
 use scenario::file::{Fork, Strategy};

@@ -5,10 +5,9 @@ use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::Scenario;
+use scenario::{Scenario, FaultEntry, NodeGroup};
 use scenario::file::Hardware;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{FaultEntry, NodeGroup};
 use std::collections::BTreeSet;
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! Moves a failure to the strongest disk on which it still happens, where it is hardest to dismiss.
 
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use kernel::{FaultKind, Profile};
 use scenario::Scenario;
 

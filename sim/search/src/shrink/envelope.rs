@@ -11,9 +11,8 @@ use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
 use scenario::file::knob::reach;
-use scenario::internal::{FaultEntry, NodeGroup};
+use scenario::{FaultEntry, NodeGroup, Drawn, Scenario, draw};
 use scenario::units::Bounds;
-use scenario::{Drawn, Scenario, draw};
 
 /// The original scenario, as a limit for candidates.
 #[derive(Clone, Copy)]

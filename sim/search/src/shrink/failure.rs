@@ -9,11 +9,8 @@ use super::trial::{Failing, Injection};
 use crate::run_limit::RunLimit;
 use contract::NodeId;
 use contract::time::Duration;
-use kernel::internal::cut_effect;
 use scenario::engine::{Alarm, End, Phase};
-use scenario::internal::Blame;
-use scenario::{Drawn, Finished, Scenario, Verdict, run, run::Keep};
-use scenario::{Exit, Registry};
+use scenario::{Blame, Drawn, Finished, Scenario, Verdict, run, run::Keep, Exit, Registry};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.
@@ -232,7 +229,7 @@ fn observe(
     let is_late = *engine.phase() == Phase::Over(End::Late);
     let world = engine.world();
     let injection =
-        |it: &kernel::Decision| Injection { decision: *it, lasts: world.lasting(it), before: cut_effect(world, it) };
+        |it: &kernel::Decision| Injection { decision: *it, lasts: world.lasting(it), before: world.cut_effect(it) };
     let failing = Failing {
         injections: world.decisions().iter().map(injection).collect(),
         events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),

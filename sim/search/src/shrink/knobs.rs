@@ -9,7 +9,7 @@ use super::size::PRICE;
 use contract::knobs::{Knob, Unit};
 use contract::time::Duration;
 use kernel::Span;
-use scenario::internal::FaultEntry;
+use scenario::FaultEntry;
 use scenario::units::Bounds;
 
 /// Divisors for the times of the faults: if a knob shortens the whole run, the faults have to move with it.

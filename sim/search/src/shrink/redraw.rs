@@ -8,8 +8,7 @@ use super::envelope::{Envelope, Floor};
 use super::search::Search;
 use contract::time::Duration;
 use kernel::Span;
-use scenario::Scenario;
-use scenario::internal::FaultEntry;
+use scenario::{Scenario, FaultEntry};
 
 /// Schedules tried for each amount of work.
 const DRAWS: u32 = 160;

@@ -11,9 +11,8 @@ use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{Scope, Span};
 use rand_chacha::ChaCha8Rng;
-use scenario::Scenario;
+use scenario::{Scenario, FaultEntry};
 use scenario::draw::{Draws, below};
-use scenario::internal::FaultEntry;
 use scenario::units::Bounds;
 
 /// Runs tried in one restart ...

@@ -3,10 +3,8 @@
 use super::search::Search;
 use super::trial::Injection;
 use contract::time::{Duration, nanos};
-use kernel::internal::NextEffect;
-use kernel::{Decision, Scope, Span};
-use scenario::Scenario;
-use scenario::internal::FaultEntry;
+use kernel::{NextEffect, Decision, Scope, Span};
+use scenario::{Scenario, FaultEntry};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;

@@ -1,8 +1,7 @@
 //! Words the results of one scenario, so that the terminal and the reports for CI say the same.
 
 use super::tally::{DISK_SAMPLE, Tally};
-use scenario::Exit;
-use scenario::internal::{Blame, Tested};
+use scenario::{Exit, Blame, Tested};
 use scenario::units::counted;
 
 /// The most distinct error exits of one scenario in a brief report.

@@ -7,8 +7,7 @@
 
 use super::error::Error;
 use super::recipe::Recipe;
-use scenario::Verdict;
-use scenario::internal::HostInput;
+use scenario::{Verdict, HostInput};
 use std::collections::BTreeSet;
 
 /// The most inputs that are remembered, to bound memory. Further ones are listed by every run that has them.

@@ -5,7 +5,7 @@ use super::digest::{Detail, Digest};
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
 use explain::page::tables;
-use scenario::internal::Blame;
+use scenario::Blame;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;

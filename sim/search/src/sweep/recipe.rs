@@ -11,12 +11,10 @@ use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Fork, Strategy};
-use scenario::internal::Blame;
-use scenario::program;
+use scenario::{Blame, program, Finished, Registry, Scenario, Verdict};
 use scenario::run::{self, Keep};
 use scenario::token::Token;
 use scenario::verdict::{Explored, TOO_LONG};
-use scenario::{Finished, Registry, Scenario, Verdict};
 use std::borrow::Cow;
 
 const UNEXPLAINED: &str =

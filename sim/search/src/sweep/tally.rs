@@ -16,10 +16,9 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::internal::{Blame, Tested, how_to_decide};
+use scenario::{Blame, Tested, how_to_decide, Exit, Verdict};
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::{Exit, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.

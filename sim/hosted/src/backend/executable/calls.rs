@@ -14,7 +14,7 @@ use crate::linux::Next;
 use crate::linux::call::{Call, Reply, Stop, Wait, errno, lack};
 use crate::linux::encoding::to_text;
 use crate::setup::Command;
-use contract::internal::ProcessEvent;
+use contract::report::ProcessEvent;
 use libc::*;
 use std::cell::RefCell;
 use std::ffi::CString;

@@ -12,7 +12,7 @@ use crate::abi::{Errno, PAGE, Registers, TICKS_PER_SECOND};
 use crate::backend::region::{self, Content, WRITABLE};
 use crate::shortage::{NO_MEMORY, Needed};
 use libc::*;
-use scenario::internal::{ChildTime, check_alarm};
+use scenario::{ChildTime, check_alarm};
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::mem::offset_of;

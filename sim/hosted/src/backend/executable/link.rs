@@ -11,8 +11,8 @@ use super::stepping::{Event, TimeSlice};
 use crate::abi::Errno;
 use crate::abi::remote::{Remote, RemoteMemory};
 use crate::linux::busy_wait::BusyWaits;
-use contract::internal::Checkpoints;
-use scenario::internal::checkpoint_store;
+use contract::program::Checkpoints;
+use scenario::checkpoint_store;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 

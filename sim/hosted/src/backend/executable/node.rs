@@ -22,7 +22,7 @@ use contract::Time;
 use contract::time::nanos;
 use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
 use scenario::foreign::Caller;
-use scenario::internal::Blame;
+use scenario::Blame;
 use std::collections::BTreeMap;
 
 /// Measuring the memory in use is slow, so this many ticks pass between measurements.
@@ -88,7 +88,7 @@ impl Backend for Node {
         self.spaces.clear();
     }
 
-    fn waits(&mut self) -> Option<Vec<contract::internal::Wait>> {
+    fn waits(&mut self) -> Option<Vec<contract::report::Wait>> {
         Some(self.threads.values().map(|it| self.os.describe_wait(it.id, &self.stack(it).walk())).collect())
     }
 }

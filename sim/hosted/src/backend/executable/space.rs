@@ -14,7 +14,7 @@ use crate::backend::x86::TRAP;
 use crate::linux::mapped::Extent;
 use crate::linux::robust::Place;
 use crate::shortage::Needed;
-use contract::internal::Checkpoints;
+use contract::program::Checkpoints;
 use libc::{
     MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, O_RDONLY, O_RDWR, SYS_mmap, SYS_mprotect,
 };

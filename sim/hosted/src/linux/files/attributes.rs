@@ -6,7 +6,7 @@
 use super::paths::parent;
 use crate::linux::Os;
 use contract::Duration;
-use contract::internal::{Attributes, Update};
+use contract::machine::{Attributes, Update};
 use contract::time::nanos;
 use std::collections::BTreeMap;
 

@@ -16,7 +16,7 @@ use crate::shortage::{NO_MEMORY, Needed};
 use contract::DiskError;
 use contract::disk::Storage;
 use contract::machine::DiskTiming;
-use scenario::internal::Blame;
+use scenario::Blame;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;

@@ -16,7 +16,7 @@ use crate::linux::descriptors::Object;
 use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
-use contract::internal::{Attributes, LinuxFs, Update};
+use contract::machine::{Attributes, LinuxFs, Update};
 use std::os::unix::fs::MetadataExt;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -141,7 +141,7 @@ impl Os {
                 let mut attributes = self.attributes(inode);
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
                     attributes.permissions = Some(file.metadata.mode() & self.mounted_permissions(inode));
-                    scenario::internal::Aspect::Size.note_as(&file.source, || len);
+                    scenario::Aspect::Size.note_as(&file.source, || len);
                     // Python uses its compiled modules only if they have the time of their source. Without any,
                     // that time must not reach the program, because it differs between two checkouts.
                     if file.source.extension() == Some("py".as_ref())

@@ -11,8 +11,7 @@ use crate::linux::descriptors::{Dialect, Object};
 use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
-use contract::internal::InodeId;
-use contract::machine::SHARED_MEMORY;
+use contract::machine::{InodeId, SHARED_MEMORY};
 
 pub const NAME_MAX: usize = 255;
 /// The longest path, with its final zero.

@@ -10,7 +10,7 @@ use crate::outside::Change;
 use crate::volume::RECORDS;
 use contract::disk::Storage;
 use contract::{DiskError, Open};
-use scenario::internal::Blame;
+use scenario::Blame;
 
 // From linux/futex.h.
 const WAITERS: u32 = 1 << 31;

@@ -88,9 +88,9 @@ fn an_exported_history_shows_a_loss_after_healing() {
         project.expect(Exit::Passed, &format!("history @/test.toml --seed 0 --format {format} --out @/history"));
         let text = fs::read_to_string(project.0.path().join("history")).unwrap();
         let facts = if format == "edn" {
-            oracles::internal::read_edn(&text, &[])
+            oracles::read_edn(&text, &[])
         } else {
-            oracles::internal::read_facts(&text)
+            oracles::read_facts(&text)
         };
         let mut panel = oracles::Panel::by_name(&oracles::all(), &["cycles"]).unwrap();
         panel.observe_all(&facts.unwrap()).unwrap();

@@ -187,7 +187,7 @@ fn a_sweep_is_not_resumed_after_a_change_of_a_mounted_file_that_any_seed_has_rea
 
 #[test]
 fn the_time_of_executables_is_counted_for_the_run_limit() {
-    let children = scenario::internal::ChildTime::of_this_thread();
+    let children = scenario::ChildTime::of_this_thread();
     let before = children.get();
     script("i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; sleep 999").expect(Exit::Vacuous, "run @/test.toml");
     assert!(children.get() > before + std::time::Duration::from_millis(20));

@@ -2,7 +2,7 @@
 
 use super::{Desk, State, act, all_states, drawn, op, state};
 use contract::ProcessId;
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use kernel::Profile;
 use kernel::disk::{Doer, ROOT};
 use proptest::prelude::*;

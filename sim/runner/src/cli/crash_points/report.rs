@@ -7,13 +7,12 @@ use crate::show;
 use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
-use scenario::internal::Blame;
+use scenario::{Blame, Exit, Verdict};
 use scenario::units::counted;
-use scenario::{Exit, Verdict};
 use search::crash_points::{
     Background, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group,
 };
-use search::internal::BaseRun;
+use search::BaseRun;
 use serde_json::{Value, json};
 
 /// Prints what will be tested.

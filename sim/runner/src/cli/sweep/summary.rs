@@ -5,7 +5,7 @@ use crate::show;
 use contract::time::Duration;
 use scenario::Exit;
 use scenario::units::counted;
-use search::internal::{Detail, Digest};
+use search::{Detail, Digest};
 use search::sweep::Pressure;
 use search::sweep::tally::{Counts, Tally};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Turns on the checkpoints of executables, for commands that make many similar runs. See decision 0102.
 
 use super::Scenario;
-use contract::internal::Checkpoints;
+use contract::program::Checkpoints;
 use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, LazyLock, OnceLock};

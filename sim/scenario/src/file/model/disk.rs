@@ -1,7 +1,7 @@
 //! Which `disk.profile` a scenario states, and which one it has otherwise.
 
 use crate::file::{NodeGroup, Scenario};
-use contract::internal::LinuxFs;
+use contract::machine::LinuxFs;
 use kernel::Profile;
 
 impl Scenario {

@@ -20,7 +20,7 @@ use crate::file::stamp::Migration;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::programs::prepared;
 use crate::units::Bounds;
-use contract::internal::{Application, Main};
+use contract::program::{Application, Main};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
 use contract::{Duration, NodeId, Wall};

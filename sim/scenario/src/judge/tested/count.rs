@@ -4,7 +4,7 @@ use super::Finding;
 use super::exposure::Exposure;
 use contract::Time;
 use contract::mark::Name;
-use oracles::internal::Report;
+use oracles::Report;
 use serde::{Deserialize, Serialize};
 
 /// A share of at most one in this many is negligible.

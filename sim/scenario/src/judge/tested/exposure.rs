@@ -3,8 +3,7 @@
 use crate::file::Scenario;
 use contract::{Observed, Time};
 use kernel::{FaultKind, World};
-use oracles::Panel;
-use oracles::internal::Report;
+use oracles::{Panel, Report};
 
 /// The faults of one run, as far as the counts of promises need them. The default knows of no faults.
 #[derive(Clone, Debug, Default)]

@@ -2,7 +2,7 @@
 
 use super::Finding;
 use contract::Mark;
-use oracles::internal::{Assertion, Facts, REPORTED_ONCE};
+use oracles::{Assertion, Facts, REPORTED_ONCE};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

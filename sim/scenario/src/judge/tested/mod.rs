@@ -15,8 +15,7 @@ pub(crate) use sameness::Sameness;
 
 use contract::mark::Name;
 use count::{Count, is_default};
-use oracles::Panel;
-use oracles::internal::reports;
+use oracles::{Panel, reports};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! Runs a scenario without faults and with more requests, and measures what the system holds once it is at rest.
 
 use super::state;
-use contract::internal::Style;
+use contract::report::Style;
 use contract::plan::{PlanError, RoleKind};
 use contract::time::Duration;
 use contract::{NodeId, ProcessId};
@@ -152,7 +152,7 @@ fn holdings(world: &World) -> Holdings {
         let owner = format!("{}/{}", node.role, kind_of(&process.name));
         add(format!("{owner} timers"), world.live_timers(id) as u64);
         add(format!("{owner} open files"), world.open_files(id) as u64);
-        let view = kernel::internal::cell(world, id).map(|cell| cell.view(Style::Pretty)).unwrap_or_default();
+        let view = world.cell(id).map(|cell| cell.view(Style::Pretty)).unwrap_or_default();
         for (path, size) in state::sizes(&view.state) {
             add(if path.is_empty() { format!("{owner} state") } else { format!("{owner} field {path}") }, size);
         }

@@ -1,6 +1,6 @@
 //! Measures an actor's state from the text that the debugger shows, so that an actor needs no code for it.
 
-use explain::internal::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
+use explain::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
 use std::collections::BTreeMap;
 
 /// The number of entries in each collection, and of bytes in each string or blob, by path. `text` is what `{:#?}`

@@ -52,7 +52,7 @@ fn a_run_without_records_tests_nothing_and_is_no_stall() {
     for seen in component::trial::observed(history) {
         repositories.observe(&seen).unwrap();
     }
-    let report = component::internal::Report::of(repositories.promises().unwrap());
+    let report = component::oracle::Report::of(repositories.promises().unwrap());
     assert_eq!((report.made, report.tested, report.expects_some), (1, 0, true));
 }
 

@@ -5,7 +5,6 @@ use crate::timer::Alarm;
 use std::fmt::{self, Debug, Display, Formatter};
 
 /// A place at which a program is blocked.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
     pub waiter: Waiter,
@@ -14,7 +13,6 @@ pub struct Wait {
 }
 
 /// A thread by its name, or the number of async tasks that wait at one place.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Waiter {
     Thread(String),
@@ -33,7 +31,6 @@ impl Display for Wait {
 }
 
 /// A process between two events.
-/// Internal.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// The `Debug` text of the user's state.
@@ -47,7 +44,6 @@ pub struct View {
 }
 
 /// A timer that is set.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimerView {
     pub alarm: Alarm,
@@ -58,7 +54,6 @@ pub struct TimerView {
 }
 
 /// The parts of an actor from which its [`View`] is made.
-/// Internal.
 pub struct Parts<'a> {
     pub state: &'a dyn Debug,
     pub requests: Option<&'a dyn Debug>,

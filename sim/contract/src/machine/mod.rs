@@ -1,8 +1,11 @@
 //! What a hosted program needs from a simulated host, beyond what an actor does.
 
+mod inodes;
+
+pub use inodes::{Attributes, InodeId, InodeMetadata, LinuxFs, Update};
+
 use crate::address::ProcessId;
 use crate::disk::{DiskError, File, Storage};
-use crate::internal::disk::{Attributes, InodeId, InodeMetadata, LinuxFs, Update};
 use crate::time::{Duration, Time};
 use std::ops::Range;
 
@@ -40,18 +43,12 @@ pub trait Machine {
         false
     }
     /// The mode, times and link count of a file.
-    /// Internal.
-    #[doc(hidden)]
     fn inode_metadata(&mut self, _inode: InodeId) -> InodeMetadata {
         InodeMetadata::default()
     }
     /// Stores the mode and times of a file. That takes no time and meets no fault.
-    /// Internal.
-    #[doc(hidden)]
     fn set_attributes(&mut self, _inode: InodeId, _attributes: Attributes, _update: Update) {}
     /// Returns the `now` of the first call on this disk, which dates the files that were there from the start.
-    /// Internal.
-    #[doc(hidden)]
     fn first_use_of_disk(&mut self, now: Duration) -> Duration {
         now
     }
@@ -70,12 +67,8 @@ pub struct Conditions {
     /// `swarm.overlap`: other threads run while one waits for the disk.
     pub overlaps_disk_calls: bool,
     /// `swarm.rests`: the client of an executable may have to wait for its next step.
-    /// Internal.
-    #[doc(hidden)]
     pub has_rests: bool,
     /// `swarm.omit`: the steps of an executable may never draw some of their values.
-    /// Internal.
-    #[doc(hidden)]
     pub omits_values: bool,
     /// These hold for actors too.
     pub disk: DiskGuarantees,
@@ -90,8 +83,6 @@ pub struct DiskGuarantees {
     /// `disk.atomic_sectors`: a power loss leaves no garbage in a sector.
     pub has_atomic_sectors: bool,
     /// The file system whose guarantees the disk has, if `disk.profile` is that of a real one.
-    /// Internal.
-    #[doc(hidden)]
     pub linux: Option<LinuxFs>,
 }
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 /// Carries the store of checkpoints from a scenario to the host of its executables. The default has none.
 ///
 /// Checkpoints never change a run, so all values are equal.
-/// Internal.
 #[derive(Clone, Default)]
 pub struct Checkpoints(pub Option<Arc<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>);
 

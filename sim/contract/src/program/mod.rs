@@ -1,6 +1,11 @@
 //! How the hosted programs of a role are started.
 
-use crate::internal::{Application, Checkpoints};
+mod application;
+mod checkpoints;
+
+pub use application::{Application, FinalCheck, Main};
+pub use checkpoints::Checkpoints;
+
 use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,7 +22,6 @@ pub struct ProgramSpec {
     /// The files by their paths on the disk, which have no leading slash.
     pub files: BTreeMap<String, Contents>,
     /// What the nodes run, if that is no function of this program.
-    #[doc(hidden)]
     pub executable: Option<Arc<Executable>>,
 }
 
@@ -37,11 +41,7 @@ pub struct Executable {
     pub core: Core,
     /// Where its `files` were copied from, by their paths on a node.
     pub sources: BTreeMap<String, PathBuf>,
-    /// Internal.
-    #[doc(hidden)]
     pub application: Application,
-    /// Internal.
-    #[doc(hidden)]
     pub checkpoints: Checkpoints,
 }
 

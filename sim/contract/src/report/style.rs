@@ -3,7 +3,6 @@
 use std::fmt::{self, Debug, Formatter, Write};
 
 /// How `Debug` text is written.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     /// The text is that of `{:#?}`.

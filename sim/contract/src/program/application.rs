@@ -21,7 +21,6 @@ pub struct Application {
 }
 
 /// What a node runs from its start.
-/// Internal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Main {
     #[default]
@@ -33,7 +32,6 @@ pub enum Main {
 }
 
 /// The key `finally`.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalCheck {
     pub command: String,

@@ -4,7 +4,6 @@ use crate::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// A file system of Linux, with its default mount options.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LinuxFs {
@@ -27,7 +26,6 @@ impl LinuxFs {
 }
 
 /// An inode of a node's disk or of its tmpfs.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct InodeId {
     pub number: u32,
@@ -35,7 +33,6 @@ pub struct InodeId {
 }
 
 /// The mode of a file, and its times since the Unix epoch.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attributes {
     /// `None` stands for the default permissions.
@@ -47,7 +44,6 @@ pub struct Attributes {
 }
 
 /// What an inode holds besides its contents.
-/// Internal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct InodeMetadata {
     /// A file that no program has created or changed has none.
@@ -56,7 +52,6 @@ pub struct InodeMetadata {
 }
 
 /// Why the attributes of a file change.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Update {
     /// The program has set them, as with `chmod`.

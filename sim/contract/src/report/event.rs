@@ -34,7 +34,6 @@ impl Display for ProcessEvent {
 }
 
 /// The kinds of packet that a story abridges.
-/// Internal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PacketKind {
     /// The packet only opens a connection or keeps it going: SYN, ACK or a window probe.
@@ -44,7 +43,6 @@ pub enum PacketKind {
 }
 
 /// What a story needs of a TCP packet to reassemble its stream.
-/// Internal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TcpSegment {
     /// Each end of a connection has a number that is unique in the run. A SYN goes to 0.
