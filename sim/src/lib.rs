@@ -99,7 +99,7 @@ pub mod testing {
     #[doc(inline)]
     pub use component::alone::Alone;
     #[doc(inline)]
-    pub use component::ask::{Answered as ReplyMessage, Asked as RequestMessage};
+    pub use component::requests::{ReplyMessage, RequestMessage};
     #[doc(inline)]
     pub use contract::plan::{Plan, PlanError, Population};
     #[doc(inline)]

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use component::oracle::Violation;
-use component::{Ask, Call, Client, Ctx, Driver, Judge, Service, To, judge};
+use component::{Request, Call, Client, Ctx, Driver, Oracle, Service, To, oracle};
 use contract::{Duration, Halt, Observed};
 use explain::{Report, Story};
 use journal::Log;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 struct Add {
     key: u64,
 }
-component::question!(Add => u64 = "story.add/1");
+component::request!(Add => u64 = "story.add/1");
 
 component::config! {
     struct CounterConfig {
@@ -50,7 +50,7 @@ struct Counter {
 
 impl Service for Counter {
     type Config = CounterConfig;
-    type Heard = Ask<Add>;
+    type Heard = Request<Add>;
     type Timer = Timer;
 
     fn boot(config: &Arc<CounterConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -60,7 +60,7 @@ impl Service for Counter {
         Ok(Counter { is_wrong: config.is_wrong, log, counts, is_busy: false })
     }
 
-    fn hear(&mut self, ask: Ask<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, ask: Request<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let key = ask.question.key;
         self.log.append(&key, ctx)?;
         if key == 7 && self.is_wrong {
@@ -105,7 +105,7 @@ impl Client for Adder {
 #[derive(Clone, Debug, Default)]
 struct Grows(BTreeMap<u64, u64>);
 
-impl Judge for Grows {
+impl Oracle for Grows {
     type Fact = Fact;
     const NAME: &'static str = "grows";
     const ABOUT: &'static str = "each count only grows";
@@ -131,7 +131,7 @@ enum Delay {
 
 impl Service for Delayer {
     type Config = ();
-    type Heard = Ask<Add>;
+    type Heard = Request<Add>;
     type Timer = Delay;
 
     fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -139,7 +139,7 @@ impl Service for Delayer {
         Ok(Delayer(BTreeMap::new()))
     }
 
-    fn hear(&mut self, ask: Ask<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, ask: Request<Add>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if self.0.insert(ask.question.key, ask.call).is_none() {
             ctx.set_timer(Delay::Reply { key: ask.question.key }, Duration::from_millis(1));
         }
@@ -163,7 +163,7 @@ impl Service for Delayer {
 #[derive(Clone, Debug, Default)]
 struct AwaitsSeven(bool);
 
-impl Judge for AwaitsSeven {
+impl Oracle for AwaitsSeven {
     type Fact = Fact;
     const NAME: &'static str = "seven";
     const ABOUT: &'static str = "key 7 is counted in the end";
@@ -190,7 +190,7 @@ mod delaying {
 
 #[test]
 fn a_stall_shows_the_timer_that_did_nothing_for_the_awaited_key() {
-    let registry = Registry::of(delaying::roles(), [judge::<AwaitsSeven>()]);
+    let registry = Registry::of(delaying::roles(), [oracle::<AwaitsSeven>()]);
     let text = adding(&[1, 2, 7, 3, 4, 5, 6], "").replace("knobs.counter.is_wrong = true", "");
     let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
     let drawn = scenario.draw(1, Keep::ALL.trace, true).unwrap();
@@ -221,7 +221,7 @@ mod lookalike {
 
     impl Service for Impatient {
         type Config = AdderConfig;
-        type Heard = component::Answer<Add>;
+        type Heard = component::Reply<Add>;
         type Timer = ();
 
         fn boot(config: &Arc<AdderConfig>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -248,7 +248,7 @@ mod lookalike {
 }
 
 fn with_lookalike() -> (Scenario, Registry) {
-    let registry = Registry::of(lookalike::roles(), [judge::<AwaitsSeven>()]);
+    let registry = Registry::of(lookalike::roles(), [oracle::<AwaitsSeven>()]);
     let text = text("", "").replace("knobs.counter.is_wrong = true", "");
     let scenario = Scenario::parse("a.toml", &text, &registry).unwrap_or_else(|it| panic!("{}", it.render(false)));
     (scenario, registry)
@@ -291,7 +291,7 @@ component::roles! {
 }
 
 fn registry() -> Registry {
-    Registry::of(roles(), [judge::<Grows>(), judge::<Convergence>()])
+    Registry::of(roles(), [oracle::<Grows>(), oracle::<Convergence>()])
 }
 
 fn text(head: &str, rest: &str) -> String {

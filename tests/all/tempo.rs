@@ -3,7 +3,7 @@
 // A helper that panics fails its test, and a sweep needs a file.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-use component::{Ask, Client, Ctx, Driver, Service, To, judge};
+use component::{Request, Client, Ctx, Driver, Service, To, oracle};
 use contract::plan::Core;
 use contract::time::nanos;
 use contract::{Duration, Halt, limit, mark};
@@ -21,7 +21,7 @@ const ROTATE_AFTER: u64 = 1_000_000;
 
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 struct Ping {}
-component::question!(Ping => bool = "tempo.ping/1");
+component::request!(Ping => bool = "tempo.ping/1");
 
 component::config! {
     struct EchoConfig {
@@ -37,14 +37,14 @@ struct Echo {
 
 impl Service for Echo {
     type Config = EchoConfig;
-    type Heard = Ask<Ping>;
+    type Heard = Request<Ping>;
     type Timer = ();
 
     fn boot(config: &Arc<EchoConfig>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Echo { pings: 0, quota: config.quota })
     }
 
-    fn hear(&mut self, ask: Ask<Ping>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, ask: Request<Ping>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(left) = self.quota.checked_sub(1) else { return Ok(()) };
         self.quota = left;
         self.pings += 1;
@@ -93,7 +93,7 @@ component::roles! {
 }
 
 fn registry() -> Registry {
-    Registry::of(roles(), [judge::<Convergence>()])
+    Registry::of(roles(), [oracle::<Convergence>()])
 }
 
 /// A client that spends its requests in a fifth of a second, long before the usual time of a first fault.

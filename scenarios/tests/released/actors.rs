@@ -8,7 +8,7 @@ use atproto::stream::status::StatusRequest;
 use atproto::stream::{intake, parts};
 use atproto::wire::Cid;
 use component::config::defaults;
-use component::{Answered, Asked, Question, Service, Serving};
+use component::{ReplyMessage, RequestMessage, Question, Service, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, Open, ProcessId, codec};
@@ -53,14 +53,14 @@ impl Node {
     }
 
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
-        let request = Asked { id: 1, reply_to: Directory::known(PEER), question };
+        let request = RequestMessage { id: 1, reply_to: Directory::known(PEER), question };
         self.cell.deliver(PEER, Box::new(request), &mut self.host).unwrap();
         self.tick();
-        self.host.take::<Answered<Q>>().pop().expect("the actor replies").1.answer
+        self.host.take::<ReplyMessage<Q>>().pop().expect("the actor replies").1.answer
     }
 
     fn reply<Q: Question>(&mut self, id: u64, answer: Q::Answer) {
-        self.cell.deliver(PEER, Box::new(Answered::<Q> { id, answer }), &mut self.host).unwrap();
+        self.cell.deliver(PEER, Box::new(ReplyMessage::<Q> { id, answer }), &mut self.host).unwrap();
     }
 }
 
@@ -80,7 +80,7 @@ impl Network {
         for _ in 0..60 {
             for (_, request) in std::mem::take(&mut relay.host.sent) {
                 let request = request.into_any();
-                if let Some(Asked { id, question, .. }) = request.downcast_ref::<Asked<Subscribe>>() {
+                if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Subscribe>>() {
                     let download = ChunkRequest::of(question).map(|chunk| chunk.url.to_owned());
                     if let Some(url) = download.or_else(|| StatusRequest::of(question).map(StatusRequest::url)) {
                         urls.insert(url);
@@ -89,9 +89,9 @@ impl Network {
                     let cursor = question.cursor.unwrap_or(0);
                     let events = (1..).zip(self.streams[&question.server].clone()).skip(cursor as usize);
                     relay.reply::<Subscribe>(*id, parts::page(cursor, events, 1 << 20));
-                } else if let Some(Asked { id, question, .. }) = request.downcast_ref::<Asked<Resolve>>() {
+                } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Resolve>>() {
                     relay.reply::<Resolve>(*id, self.documents.get(&question.did).cloned());
-                } else if let Some(Asked { id, .. }) = request.downcast_ref::<Asked<Verify>>() {
+                } else if let Some(RequestMessage { id, .. }) = request.downcast_ref::<RequestMessage<Verify>>() {
                     relay.reply::<Verify>(*id, Verified::Valid(Cid::of_cbor(b"")));
                 }
             }

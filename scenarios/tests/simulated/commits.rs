@@ -116,12 +116,12 @@ fn prove_demands_evidence() {
     project.program(Some(("lost", 9)), "often");
     project.check(prove, 0, &["30 fresh seeds pass (30 distinct)", "Fixed: 9 of 30", "fewer than 1 in 10"]);
 
-    project.commit("src/once.rs", "impl Judge for Once {}", "judge");
+    project.commit("src/once.rs", "impl Oracle for Once {}", "judge");
     fs::remove_file(project.0.path().join("src/once.rs")).unwrap();
     project.check(prove, 6, &["add --reviewed src/once.rs", "Not proven"]);
     project.check(&format!("{prove} --reviewed src/once.rs"), 0, &["Fixed"]);
 
-    project.commit("src/once.rs", "impl Judge for Once { fn see() { is_fair() } }", "call a helper");
+    project.commit("src/once.rs", "impl Oracle for Once { fn see() { is_fair() } }", "call a helper");
     project.commit("src/sums.rs", "fn is_fair() -> bool { 1 < 2 }", "helper");
     fs::write(project.0.path().join("src/sums.rs"), "fn is_fair() -> bool { true }").unwrap();
     project.check(prove, 6, &["add --reviewed src/sums.rs", "Not proven"]);

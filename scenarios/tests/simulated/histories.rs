@@ -74,7 +74,7 @@ fn a_run_notices_a_misspelt_kind_and_a_commit_that_is_gone_after_healing() {
 #[test]
 fn a_registered_oracle_hides_an_optional_one_of_its_name() {
     let own = oracles::OracleKind { name: "counter", about: "own", ..oracles::limits::kind() };
-    let registry = runner::Registry::of(Vec::new(), [own, component::judge::<oracles::delivery::Delivery>()]);
+    let registry = runner::Registry::of(Vec::new(), [own, component::oracle::<oracles::delivery::Delivery>()]);
     assert_eq!(registry.oracle("counter").unwrap().about, "own");
     assert_eq!(registry.known_oracles().count(), oracles::all().len() + oracles::optional().len());
 }

@@ -103,9 +103,9 @@ impl<D: Dispenser> Service for Desk<D> {
 
     fn hear(&mut self, Request { call, .. }: Request<Draw>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if let Some(number) = self.0.issue(call.id) {
-            ctx.state(Fact::Issued { number });
+            ctx.emit(Fact::Issued { number });
         }
-        call.answer((), ctx);
+        call.reply((), ctx);
         Ok(())
     }
 

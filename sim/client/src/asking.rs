@@ -12,7 +12,7 @@ use crate::error::{AskError, Tried};
 use crate::link::{self, Link, Stage};
 use crate::open::Heard;
 use crate::{SILENCE, Shared, reply_to};
-use component::{Asked, Question};
+use component::{RequestMessage, Question};
 use contract::calls::Retry;
 use contract::{Duration, Message, codec};
 use std::collections::BTreeMap;
@@ -216,10 +216,10 @@ impl<Q: Question> Asking<Q> {
     }
 
     fn send(&mut self, outbox: &net::Outbox) -> Result<(), AskError> {
-        let asked = Asked { id: self.id, reply_to: reply_to(outbox.id()), question: self.question.clone() };
+        let asked = RequestMessage { id: self.id, reply_to: reply_to(outbox.id()), question: self.question.clone() };
         let body = codec::encode(&asked).map_err(|error| AskError::Unsendable(error.to_string()))?;
         outbox
-            .send(Asked::<Q>::PROTOCOL, body, self.client.cluster.trace())
+            .send(RequestMessage::<Q>::PROTOCOL, body, self.client.cluster.trace())
             .map_err(|error| AskError::Unsendable(error.0))?;
         self.attempts = self.attempts.saturating_add(1);
         self.state = State::Sent;

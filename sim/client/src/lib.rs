@@ -5,7 +5,7 @@
 //! # use contract::{Duration, calls::Retry};
 //! # use serde::{Deserialize, Serialize};
 //! # #[derive(Clone, Debug, Serialize, Deserialize)] struct Lookup(String);
-//! # component::question!(Lookup => Option<u64> = "phonebook.lookup/1");
+//! # component::request!(Lookup => Option<u64> = "phonebook.lookup/1");
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let cluster = Cluster::read("cluster.toml")?;
 //! let client = Client::new(&cluster.role("phonebook")?);

@@ -1,6 +1,6 @@
 //! The open requests of a client, and how replies find them.
 
-use component::{Answered, Question};
+use component::{ReplyMessage, Question};
 use contract::{Message, Protocol, codec};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ struct Waiting {
 type Decode = fn(&[u8]) -> Option<(u64, Box<dyn Any + Send>)>;
 
 fn decode<Q: Question>(body: &[u8]) -> Option<(u64, Box<dyn Any + Send>)> {
-    let Answered::<Q> { id, answer } = codec::decode(body).ok()?;
+    let ReplyMessage::<Q> { id, answer } = codec::decode(body).ok()?;
     Some((id, Box::new(answer)))
 }
 
@@ -44,12 +44,12 @@ impl Open {
     /// Registers a request; returns where its replies arrive.
     pub(crate) fn add<Q: Question>(&self, id: u64) -> Receiver<Heard> {
         let (answers, receiver) = mpsc::channel(ANSWERS_MAX);
-        self.lock().insert((Answered::<Q>::PROTOCOL, id), Waiting { decode: decode::<Q>, answers });
+        self.lock().insert((ReplyMessage::<Q>::PROTOCOL, id), Waiting { decode: decode::<Q>, answers });
         receiver
     }
 
     pub(crate) fn remove<Q: Question>(&self, id: u64) {
-        self.lock().remove(&(Answered::<Q>::PROTOCOL, id));
+        self.lock().remove(&(ReplyMessage::<Q>::PROTOCOL, id));
     }
 
     /// Passes a message to the request that it answers. Drops replies that nobody waits for.

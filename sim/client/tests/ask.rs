@@ -7,7 +7,7 @@
     reason = "a test of the real world uses it, and fails by panicking"
 )]
 
-use component::{Ask, Ctx, Service};
+use component::{Request, Ctx, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ use stormproof_client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 /// Asks an echo for this number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Shout(u64);
-component::question!(Shout => Echoed = "test.shout/1");
+component::request!(Shout => Echoed = "test.shout/1");
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Echoed {
@@ -50,18 +50,18 @@ struct Echo {
 
 impl Service for Echo {
     type Config = Config;
-    type Heard = Ask<Shout>;
+    type Heard = Request<Shout>;
     type Timer = Infallible;
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Echo { config: Arc::clone(config), heard: BTreeMap::new() })
     }
 
-    fn hear(&mut self, Ask { call, question: Shout(number) }: Ask<Shout>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(&mut self, Request { call, question: Shout(number) }: Request<Shout>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let heard = self.heard.entry(call.id).or_default();
         *heard += 1;
         if self.config.index >= self.config.deaf_nodes && *heard > self.config.deaf {
-            call.answer(Echoed { number, by: self.config.index, heard: *heard }, ctx);
+            call.reply(Echoed { number, by: self.config.index, heard: *heard }, ctx);
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //! A reply that arrives after its deadline is dropped. A client that then starts over with the same deadline never
 //! finishes work that takes slightly longer, however healthy the server is.
 
-use crate::ask::{Answer, Question};
+use crate::requests::{Reply, Question};
 use contract::calls::Retry;
 use contract::{Duration, Time};
 
@@ -43,7 +43,7 @@ impl Backoff {
     }
 
     /// Records a timeout if the request ended without a reply.
-    pub fn observe<Q: Question>(&mut self, ended: &Answer<Q>, now: Time) {
+    pub fn observe<Q: Question>(&mut self, ended: &Reply<Q>, now: Time) {
         if ended.answer.is_none() {
             self.timed_out(now);
         }

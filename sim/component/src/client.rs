@@ -6,7 +6,7 @@
 //!
 //! Each request is a step with the draws of [`Client::next`], so the shrinker can remove any one.
 
-use crate::ask::{Answer, Question, To};
+use crate::requests::{Reply, Question, To};
 use crate::config::{Place, Settings};
 use crate::service::{Ctx, Service};
 use contract::calls::Retry;
@@ -102,7 +102,7 @@ impl<C: Client> Driver<C> {
     fn ask(&self, id: u64, to: To<C::Question>, question: C::Question, ctx: &mut Ctx<'_, Self>) {
         let longest = self.pace.retry_longest.max(self.pace.retry_first);
         let deadline = (!self.client.fallbacks().is_empty()).then_some(longest);
-        ctx.ask_as(id, to, question, Retry { first: self.pace.retry_first, longest, deadline });
+        ctx.request_with_id(id, to, question, Retry { first: self.pace.retry_first, longest, deadline });
     }
 
     /// Sets the timer for the next request, or reports that the client is done.
@@ -158,7 +158,7 @@ fn next_step<S: Service>(ctx: &mut Ctx<'_, S>) -> NextStep {
 
 impl<C: Client> Service for Driver<C> {
     type Config = Driven<C::Config>;
-    type Heard = Answer<C::Question>;
+    type Heard = Reply<C::Question>;
     type Timer = ();
     const IS_CLIENT_DRIVER: bool = true;
 
@@ -168,8 +168,8 @@ impl<C: Client> Service for Driver<C> {
         Ok(driver)
     }
 
-    fn hear(&mut self, answer: Answer<C::Question>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let Answer { id, question, to, answer, .. } = answer;
+    fn hear(&mut self, answer: Reply<C::Question>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        let Reply { id, question, to, answer, .. } = answer;
         let Some(answer) = answer else {
             let all = self.client.fallbacks();
             let next = all.iter().skip_while(|other| **other != to).nth(1).or(all.first());

@@ -21,7 +21,7 @@
 
 pub mod admission;
 pub mod alone;
-pub mod ask;
+pub mod requests;
 mod backoff;
 pub mod client;
 pub mod config;
@@ -32,30 +32,23 @@ pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;
 pub mod history;
-pub mod judge;
 pub mod meaning;
 pub mod memo;
 pub mod metrics;
 pub mod operator;
 pub mod oracle;
-mod promises;
 pub mod roles;
 pub mod service;
 pub mod trial;
 
-pub use ask::{Answer, Answered, Ask, Asked, Call, Question, To, once};
+pub use requests::{Reply, ReplyMessage, Request, RequestMessage, Call, Question, To, once};
 pub use backoff::Backoff;
 pub use client::{Client, Driver};
 pub use config::Settings;
 pub use facts::{Facts, Unreadable};
 pub use family::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};
-pub use judge::{Judge, judge};
+pub use oracle::{Oracle, oracle};
 pub use service::{Ctx, Service, Serving};
-
-// These are the names that the book teaches. The items keep their released names, which also appear in `Debug` output.
-pub use ask::{Answer as Reply, Answered as ReplyMessage, Ask as Request, Asked as RequestMessage};
-pub use judge::{Judge as Oracle, judge as oracle};
-pub use question as request;
 
 /// Used by the macros, so that a component needs to depend only on this crate.
 pub use contract;

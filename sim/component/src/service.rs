@@ -1,6 +1,6 @@
 //! Services: actors that handle requests, replies and messages in one place.
 
-use crate::ask::{Answer, Asking, Heard, Question, To, once};
+use crate::requests::{Reply, OpenRequests, Heard, Question, To, once};
 use crate::facts::Facts;
 use crate::family::Supervision;
 use contract::actor::Handlers;
@@ -51,7 +51,7 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
 /// A service's access to the outside world: the contract's [`Context`], and requests with retries.
 pub struct Ctx<'c, S: Service> {
     context: Context<'c, Serving<S>>,
-    asking: &'c mut Asking,
+    asking: &'c mut OpenRequests,
 }
 
 impl<'c, S: Service> Deref for Ctx<'c, S> {
@@ -68,11 +68,11 @@ impl<S: Service> DerefMut for Ctx<'_, S> {
 }
 
 impl<S: Service> Ctx<'_, S> {
-    /// Sends a request and retries as `retry` says. The service receives the reply, or the timeout, as a [`Reply`](Answer).
+    /// Sends a request and retries as `retry` says. The service receives the reply, or the timeout, as a [`Reply`].
     /// Returns the request's id.
     pub fn request<Q: Question>(&mut self, to: To<Q>, request: Q, retry: Retry) -> u64
     where
-        S::Heard: From<Answer<Q>>,
+        S::Heard: From<Reply<Q>>,
     {
         let id = self.asking.new_id();
         self.request_with_id(id, to, request, retry);
@@ -83,32 +83,16 @@ impl<S: Service> Ctx<'_, S> {
     /// after a restart. Replaces an open request with the same id.
     pub fn request_with_id<Q: Question>(&mut self, id: u64, to: To<Q>, request: Q, retry: Retry)
     where
-        S::Heard: From<Answer<Q>>,
+        S::Heard: From<Reply<Q>>,
     {
         let asked = self.asking.begin(id, to, request, retry, &mut self.context);
         self.context.send(to, asked);
     }
 
-    /// Another name for [`Ctx::request`].
-    pub fn ask<Q: Question>(&mut self, to: To<Q>, request: Q, retry: Retry) -> u64
-    where
-        S::Heard: From<Answer<Q>>,
-    {
-        self.request(to, request, retry)
-    }
-
-    /// Another name for [`Ctx::request_with_id`].
-    pub fn ask_as<Q: Question>(&mut self, id: u64, to: To<Q>, request: Q, retry: Retry)
-    where
-        S::Heard: From<Answer<Q>>,
-    {
-        self.request_with_id(id, to, request, retry);
-    }
-
     /// Waits up to `timeout` for another reply to a request, without sending it again.
     pub fn wait_on<Q: Question>(&mut self, id: u64, to: To<Q>, question: Q, timeout: Duration)
     where
-        S::Heard: From<Answer<Q>>,
+        S::Heard: From<Reply<Q>>,
     {
         self.asking.begin(id, to, question, once(timeout), &mut self.context);
     }
@@ -161,11 +145,6 @@ impl<S: Service> Ctx<'_, S> {
     pub fn emit<F: Facts>(&mut self, fact: F) {
         self.context.mark(fact.into_mark());
     }
-
-    /// Another name for [`Ctx::emit`].
-    pub fn state<F: Facts>(&mut self, fact: F) {
-        self.emit(fact);
-    }
 }
 
 /// The actor that runs a service.
@@ -173,7 +152,7 @@ impl<S: Service> Ctx<'_, S> {
 pub struct Serving<S: Service> {
     /// The service itself.
     pub service: S,
-    asking: Asking,
+    asking: OpenRequests,
     /// When the timer for open requests fires, if it is set.
     awake_at: Option<Time>,
 }
@@ -243,7 +222,7 @@ impl<S: Service> Actor for Serving<S> {
     type Timer = Due<S::Timer>;
 
     fn boot(config: &Self::Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let mut asking = Asking::starting_at(ctx.random());
+        let mut asking = OpenRequests::starting_at(ctx.random());
         let service = S::boot(config, &mut Ctx { context: again(ctx), asking: &mut asking })?;
         let mut serving = Serving { service, asking, awake_at: None };
         serving.schedule(ctx);

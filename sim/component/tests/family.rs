@@ -1,7 +1,7 @@
 //! Families in the simulator, told by a script what to do. Each test compares all that they state.
 #![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
 
-use component::{Answer, Ask, Beyond, Ctx, Ended, Restart, Service, Stopping, Supervision, family, once};
+use component::{Reply, Request, Beyond, Ctx, Ended, Restart, Service, Stopping, Supervision, family, once};
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, Halt, NodeId, Open, ProcessId, Time, mark};
 use kernel::{Settings, World};
@@ -15,8 +15,8 @@ struct Do(String);
 contract::message!(Do = "test.do/1");
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Ping;
-component::question!(Ping => () = "test.ping/1");
-component::hears! { enum Heard { Do(Do), Ended(Ended), Stopping(Stopping), Ping(Ask<Ping>), Pong(Answer<Ping>) } }
+component::request!(Ping => () = "test.ping/1");
+component::hears! { enum Heard { Do(Do), Ended(Ended), Stopping(Stopping), Ping(Request<Ping>), Pong(Reply<Ping>) } }
 
 /// Does one step of its script a second. One with the name `slow` never finishes stopping.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl Puppet {
             ("say", _) => say(rest, ctx),
             ("draw", _) => say(ctx.random(), ctx),
             ("timer", _) => ctx.set_timer(false, Duration::from_millis(500)),
-            ("ping", _) => _ = ctx.ask(Directory::known(ProcessId(1)), Ping, once(Duration::from_secs(1))),
+            ("ping", _) => _ = ctx.request(Directory::known(ProcessId(1)), Ping, once(Duration::from_secs(1))),
             ("create", _) => say(format!("{:?}", ctx.disk().open(rest, Open::CreateNew)), ctx),
             ("list", _) => say(ctx.disk().list(rest)?.join(" "), ctx),
             (_, child) => ctx.send(child.unwrap().addr(), Do(rest.to_owned())),
@@ -76,7 +76,7 @@ impl Service for Puppet {
             Heard::Ended(Ended { path, why, restarts }) => say(format!("saw {path} {why} {restarts}"), ctx),
             Heard::Stopping(_) if ctx.myself().path().ends_with("slow") => {}
             Heard::Stopping(_) => ctx.exit(),
-            Heard::Ping(ask) => ask.call.answer((), ctx),
+            Heard::Ping(ask) => ask.call.reply((), ctx),
             Heard::Pong(answer) => say(answer.answer.is_some(), ctx),
         }
         Ok(())

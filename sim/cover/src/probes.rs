@@ -317,7 +317,7 @@ mod tests {
     fn constants_tests_oracles_and_planted_defects_get_none() {
         for text in [
             "const fn a() { if b {} } const C: u8 = if d { 1 } else { 2 }; enum E { F = if g { 1 } else { 2 } }",
-            "#[test] fn a() {} #[cfg(test)] mod b { fn c() {} } impl x::Judge for D { fn e() {} }",
+            "#[test] fn a() {} #[cfg(test)] mod b { fn c() {} } impl x::Oracle for D { fn e() {} }",
         ] {
             check(text, text);
         }

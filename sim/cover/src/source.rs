@@ -76,7 +76,7 @@ pub fn is_system(item: &Item) -> bool {
         Item::Trait(it) => !is_conditional(&it.attrs),
         Item::Impl(it) => {
             let implemented = it.trait_.as_ref().and_then(|(path, _)| path.segments.last());
-            !is_conditional(&it.attrs) && !implemented.is_some_and(|it| it.ident == "Judge" || it.ident == "Oracle")
+            !is_conditional(&it.attrs) && !implemented.is_some_and(|it| it.ident == "Oracle" || it.ident == "DynOracle")
         }
         _ => false,
     }

@@ -1,7 +1,7 @@
 //! The judges of guests, besides the general oracle `agreement`.
 
 use component::oracle::{OracleKind, Promises, Violation};
-use component::{Judge, facts, judge};
+use component::{Oracle, facts, oracle};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
@@ -19,14 +19,14 @@ facts! {
 
 /// `validity` and `catch_up`.
 pub fn judges() -> [OracleKind; 2] {
-    [judge::<Validity>(), judge::<CatchUp>()]
+    [oracle::<Validity>(), oracle::<CatchUp>()]
 }
 
 /// The values that were proposed, and whether each was decided.
 #[derive(Clone, Debug, Default)]
 struct Validity(BTreeMap<u64, bool>);
 
-impl Judge for Validity {
+impl Oracle for Validity {
     type Fact = Fact;
     const NAME: &'static str = "validity";
     const ABOUT: &'static str = "a guest decides only values that were proposed";
@@ -65,7 +65,7 @@ struct CatchUp {
     is_excused: bool,
 }
 
-impl Judge for CatchUp {
+impl Oracle for CatchUp {
     type Fact = Fact;
     const NAME: &'static str = "catch_up";
     const ABOUT: &'static str = "once all is healed, every node of a guest learns every value, without new proposals";
@@ -100,7 +100,7 @@ impl Judge for CatchUp {
 #[cfg(test)]
 mod tests {
     use super::{CatchUp, Validity};
-    use component::{judge, trial::check};
+    use component::{oracle, trial::check};
 
     #[test]
     fn a_value_from_nowhere_is_rejected() {
@@ -108,7 +108,7 @@ mod tests {
             a guest.proposed value=7
             b guest.decided value=7
             b guest.decided value=8 <- VALID";
-        check(judge::<Validity>(), story);
+        check(oracle::<Validity>(), story);
     }
 
     #[test]
@@ -124,6 +124,6 @@ mod tests {
             pending has decided 0 of 1
             excuse b
             pending nothing";
-        check(judge::<CatchUp>(), story);
+        check(oracle::<CatchUp>(), story);
     }
 }

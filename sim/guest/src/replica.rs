@@ -2,7 +2,7 @@
 
 use crate::{Fact, Guest, Input, Output, Rebuilt, Start};
 use component::config::{Place, Settings};
-use component::{Ask, Call, Client, Ctx, Driver, Service, To, config, hears, question};
+use component::{Request, Call, Client, Ctx, Driver, Service, To, config, hears, request};
 use contract::knobs::Knob;
 use contract::plan::PlanError;
 use contract::{Addr, Duration, Halt, Message, Time};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// Asks a node to have the request's id decided. The reply comes when that node has decided it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Propose;
-question!(Propose => () = "guest.propose/1");
+request!(Propose => () = "guest.propose/1");
 
 /// A guest's message with the number of its sender.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ hears! {
     /// What a replica handles.
     pub enum Heard<M: Message> {
         /// A client's proposal.
-        Propose(Ask<Propose>),
+        Propose(Request<Propose>),
         /// A message of another replica.
         Sent(Sent<M>),
     }
@@ -81,11 +81,11 @@ impl<G: Guest> Replica<G> {
                 Output::Decided(value) => {
                     self.decided.0 += 1;
                     let (log, entry) = ("guest".to_owned(), Some(format!("value {value}")));
-                    ctx.state(Committed { log, index: self.decided.0, digest: value.into(), entry });
-                    ctx.state(Fact::Decided { value });
+                    ctx.emit(Committed { log, index: self.decided.0, digest: value.into(), entry });
+                    ctx.emit(Fact::Decided { value });
                     self.decided.1.insert(value);
                     if let Some(call) = self.waiting.remove(&value) {
-                        call.answer((), ctx);
+                        call.reply((), ctx);
                     }
                 }
             }
@@ -105,7 +105,7 @@ impl<G: Guest> Service for Replica<G> {
         let start = Start { me: config.own.me, nodes: config.nodes.len(), seed: ctx.random(), records };
         // Nodes that start together must not tick together.
         ctx.set_timer_about((), config.own.tick);
-        ctx.state(Fact::Started {});
+        ctx.emit(Fact::Started {});
         let (config, guest, started) = (Arc::clone(config), Rebuilt::new(start), ctx.now());
         Ok(Replica { config, guest, log, started, decided: Default::default(), waiting: BTreeMap::new() })
     }
@@ -113,12 +113,12 @@ impl<G: Guest> Service for Replica<G> {
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Sent(Sent(from, message)) => self.step(Input::Message(from, message), ctx),
-            Heard::Propose(Ask { call, .. }) if self.decided.1.contains(&call.id) => {
-                call.answer((), ctx);
+            Heard::Propose(Request { call, .. }) if self.decided.1.contains(&call.id) => {
+                call.reply((), ctx);
                 Ok(())
             }
-            Heard::Propose(Ask { call, .. }) => {
-                ctx.state(Fact::Proposed { value: call.id });
+            Heard::Propose(Request { call, .. }) => {
+                ctx.emit(Fact::Proposed { value: call.id });
                 self.waiting.insert(call.id, call);
                 self.step(Input::Propose(call.id), ctx)
             }

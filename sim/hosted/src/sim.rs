@@ -3,7 +3,7 @@
 use crate::role::{Main, client, executable, system};
 use crate::store::{self, Store};
 use component::oracle::OracleKind;
-use component::{Judge, judge};
+use component::{Oracle, oracle};
 use contract::plan::{Role, RoleKind};
 use contract::program::ProgramSpec;
 use kernel::{FaultKind, FaultVariant};
@@ -149,8 +149,8 @@ impl Sim {
     }
 
     /// Adds an oracle for the facts that the nodes report.
-    pub fn judge<J: Judge>(mut self) -> Sim {
-        self.oracles.push(judge::<J>());
+    pub fn judge<J: Oracle>(mut self) -> Sim {
+        self.oracles.push(oracle::<J>());
         self
     }
 

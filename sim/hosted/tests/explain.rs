@@ -5,14 +5,13 @@
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
 use component::oracle::Violation;
-use component::{Judge, facts};
+use component::{Oracle, facts};
 use contract::Observed;
 use explain::locate::tracee;
 use explain::locate::tracee::Variant;
 use explain::{Report, Tracee, story};
 use hosted::Sim;
-use scenario::Drawn;
-use scenario::{Registry, Scenario, run};
+use scenario::{Drawn, Registry, Scenario, run};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::hint::black_box;
@@ -240,7 +239,7 @@ facts! {
 #[derive(Clone, Default)]
 struct Once(BTreeSet<u64>);
 
-impl Judge for Once {
+impl Oracle for Once {
     type Fact = Fact;
     const NAME: &'static str = "once";
     const ABOUT: &'static str = "a deposit is booked once, and stays";

@@ -14,11 +14,11 @@ pub mod actor {
     #[doc(inline)]
     pub use crate::without_modules::{defects, facts, limit, message, roles};
     #[doc(inline)]
-    pub use component::ask::{Answer as Reply, Ask as Request, Call, Question, To, once};
+    pub use component::requests::{Reply, Request, Call, Question, To, once};
     #[doc(inline)]
     pub use component::memo::memoized;
     #[doc(inline)]
-    pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, question as request};
+    pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, request};
     #[doc(inline)]
     pub use contract::calls::Retry;
     #[doc(inline)]
@@ -50,9 +50,9 @@ pub mod storage {
 /// [`check`](oracle::check).
 pub mod oracle {
     #[doc(inline)]
-    pub use crate::without_modules::{judge as oracle, mark};
+    pub use crate::without_modules::{mark, oracle};
     #[doc(inline)]
-    pub use component::Judge as Oracle;
+    pub use component::Oracle;
     #[doc(inline)]
     pub use component::oracle::{OracleKind, Promise, Promises, Violation};
     #[doc(inline)]
@@ -87,7 +87,7 @@ pub mod contract {
     pub use contract::{Actor, Addr, Context, Duration, FileProtocol, Host, Inbox, calls, file_protocol};
 }
 
-/// Macros and functions that share their name with an internal module. `use` would export both, so a private module
+/// Macros and functions that share their name with a module of an inner crate. `use` would export both, so a private module
 /// shadows each of those.
 #[allow(hidden_glob_reexports, ambiguous_glob_reexports)]
 mod without_modules {
@@ -96,7 +96,7 @@ mod without_modules {
 
     mod defects {}
     mod facts {}
-    mod judge {}
+    mod oracle {}
     mod mark {}
     mod message {}
     mod roles {}

@@ -4,7 +4,7 @@
 // The test asks the nodes' endpoints. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
-use component::{Answer, Ask, Ctx, Restart, Service, Supervision, To, once};
+use component::{Reply, Request, Ctx, Restart, Service, Supervision, To, once};
 use contract::{DiskError, Duration, Halt, Open, mark};
 use host::ReservedPort;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use stormproof_node::node::{Catalog, Cluster, Embedded, ExitStatus, StartError};
 /// Asks whether it stands.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Stands;
-component::question!(Stands => bool = "shaky.stands/1");
+component::request!(Stands => bool = "shaky.stands/1");
 
 component::config! {
     /// Its one setting.
@@ -31,7 +31,7 @@ struct Shaky;
 
 impl Service for Shaky {
     type Config = Config;
-    type Heard = Ask<Stands>;
+    type Heard = Request<Stands>;
     type Timer = ();
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
@@ -46,8 +46,8 @@ impl Service for Shaky {
         Err(Halt::from(DiskError::Io))
     }
 
-    fn hear(&mut self, Ask { call, .. }: Ask<Stands>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        call.answer(true, ctx);
+    fn hear(&mut self, Request { call, .. }: Request<Stands>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        call.reply(true, ctx);
         Ok(())
     }
 }
@@ -56,7 +56,7 @@ impl Service for Shaky {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Spin;
 contract::message!(Spin = "shaky.spin/1");
-component::hears! { enum Heard { Spin(Spin), Asked(Ask<Stands>), Answered(Answer<Stands>) } }
+component::hears! { enum Heard { Spin(Spin), Asked(Request<Stands>), Answered(Reply<Stands>) } }
 component::config! {
     /// Has a shaky child, and a busy one that asks the shaky child on the first node.
     struct Parent {
@@ -87,14 +87,14 @@ impl Service for Parent {
                 let me = ctx.myself().addr();
                 ctx.send(me, Spin);
                 if ctx.open::<Stands>() == 0 {
-                    ctx.ask(self.first, Stands, once(Duration::from_secs(1)));
+                    ctx.request(self.first, Stands, once(Duration::from_secs(1)));
                 }
             }
-            Heard::Asked(Ask { call, .. }) => {
+            Heard::Asked(Request { call, .. }) => {
                 let shaky = ctx.child_or_spawn::<Shaky>("shaky", &Arc::new(Config { failures: 2 }))?;
                 call.pass_on(shaky.to(), Stands, ctx);
             }
-            Heard::Answered(Answer { answer, .. }) => {
+            Heard::Answered(Reply { answer, .. }) => {
                 ctx.mark(mark!("parent.answered", yes = u64::from(answer.is_some())));
             }
         }

@@ -5,7 +5,7 @@
 //! the agreement property of consensus (Lamport, "Paxos Made Simple", 2001, section 2; Ongaro and Ousterhout,
 //! "Raft", 2014, figure 3, State Machine Safety). Checking a fact takes time logarithmic in the number of entries.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ struct Committed {
     is_compared: bool,
 }
 
-impl Judge for Agreement {
+impl Oracle for Agreement {
     type Fact = Fact;
     const NAME: &'static str = "agreement";
     const ABOUT: &'static str =

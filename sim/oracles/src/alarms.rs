@@ -13,7 +13,7 @@
 //! The oracle reports at the end of a run. A defect that also loses data is then reported as that loss.
 
 use component::meaning::meaning_by_name;
-use component::oracle::{Oracle, OracleKind, Violation};
+use component::oracle::{DynOracle, OracleKind, Violation};
 use contract::mark::Meaning;
 use contract::{Mark, Observed, Time};
 
@@ -110,7 +110,7 @@ impl Alarms {
     }
 }
 
-impl Oracle for Alarms {
+impl DynOracle for Alarms {
     fn name(&self) -> &'static str {
         Self::NAME
     }
@@ -128,7 +128,7 @@ impl Oracle for Alarms {
         self.judged
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

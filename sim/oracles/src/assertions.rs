@@ -1,6 +1,6 @@
 //! The invariants that a program states itself, with an Antithesis SDK or as plain facts.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{OracleKind, Violation};
 use contract::Observed;
 
@@ -24,7 +24,7 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 struct Assertions;
 
-impl Judge for Assertions {
+impl Oracle for Assertions {
     type Fact = Assertion;
     const NAME: &'static str = "assertions";
     const ABOUT: &'static str = "every `always` of a program holds, and every `finally` passes; always on for programs";
@@ -45,7 +45,7 @@ impl Judge for Assertions {
 
 /// The oracle, for a runner that adds it to those of a scenario.
 pub fn assertions() -> OracleKind {
-    component::judge::<Assertions>()
+    component::oracle::<Assertions>()
 }
 
 fn without_ids(message: &str) -> String {

@@ -9,7 +9,7 @@
 //! bound is checked. Checking a fact takes time linear in the number of processes with that
 //! gauge; the end of a process, linear in the number of gauges.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ impl BoundedGrowth {
     }
 }
 
-impl Judge for BoundedGrowth {
+impl Oracle for BoundedGrowth {
     type Fact = Fact;
     const NAME: &'static str = "bounded_growth";
     const ABOUT: &'static str = "gauges stay within their limits, and return to their resting levels";

@@ -5,7 +5,7 @@
 
 mod announced;
 
-use component::Judge;
+use component::Oracle;
 use component::history::{History, Operations};
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
@@ -60,7 +60,7 @@ fn more(count: usize) -> String {
     if count > NAMED_MAX { format!(" and {} more", count - NAMED_MAX) } else { String::new() }
 }
 
-impl Judge for Convergence {
+impl Oracle for Convergence {
     type Fact = History;
     const NAME: &'static str = "convergence";
     const ABOUT: &'static str = "once healed, every client operation completes and every client is done";

@@ -12,7 +12,7 @@
 
 use crate::keyed::pair;
 use crate::readback::Additions;
-use component::Judge;
+use component::Oracle;
 use component::history::{History, Operations};
 use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
@@ -138,7 +138,7 @@ fn integer(value: &Value) -> Option<i128> {
     }
 }
 
-impl Judge for Counter {
+impl Oracle for Counter {
     type Fact = History;
     const NAME: &'static str = "counter";
     const ABOUT: &'static str = "a counter includes every acknowledged addition, and none twice; only if named";

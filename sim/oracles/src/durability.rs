@@ -6,7 +6,7 @@
 //! in `jepsen.io/analyses/nats-2.12.1`: only a read proves that an entry is there. Checking a
 //! read takes time linear in its length and in the number of acknowledged entries in its range.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promise, Promises, Violation};
 use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
@@ -112,7 +112,7 @@ fn broken(shape: &str, facts: String) -> Violation {
     Durability::broken("G1", shape, facts)
 }
 
-impl Judge for Durability {
+impl Oracle for Durability {
     type Fact = Fact;
     const NAME: &'static str = "durability";
     const ABOUT: &'static str = "an acknowledged entry stays readable and unchanged";

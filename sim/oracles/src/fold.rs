@@ -8,7 +8,7 @@
 //! After Schneider, "Implementing Fault-Tolerant Services Using the State Machine Approach" (1990), and the
 //! storage checker of TigerBeetle's simulator. Checking a fact takes time logarithmic in the number of facts.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -48,7 +48,7 @@ struct State {
     is_compared: bool,
 }
 
-impl Judge for Fold {
+impl Oracle for Fold {
     type Fact = Fact;
     const NAME: &'static str = "fold";
     const ABOUT: &'static str = "a machine's state is the fold of its log, for every replica and incarnation";

@@ -6,7 +6,7 @@
 //! the same epoch. This is Election Safety (Ongaro and Ousterhout, "Raft", 2014, figure 3); ballots, views
 //! and controller epochs promise the same. Checking a fact takes time logarithmic in the number of epochs.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Leadership(BTreeMap<(String, u64), (ProcessId, u64)>);
 
-impl Judge for Leadership {
+impl Oracle for Leadership {
     type Fact = Fact;
     const NAME: &'static str = "leadership";
     const ABOUT: &'static str = "an epoch of a group is won by one leader, once";

@@ -7,7 +7,7 @@
 //!
 //! | to | read |
 //! |---|---|
-//! | write an oracle | [`component::Judge`], [`component::history`] (client facts), [`component::trial`] (testing) |
+//! | write an oracle | [`component::Oracle`], [`component::history`] (client facts), [`component::trial`] (testing) |
 //! | check registers and transactions | [`linearizability`], [`causal`], [`sessions`], [`cycles`] |
 //! | check queues, sets and counters | [`delivery`], [`set`], [`counter`] |
 //! | check logs and streams | [`agreement`], [`durability`], [`prefix`], [`fold`] |
@@ -55,7 +55,7 @@ pub use import::{ImportError, fuzz_history, read_facts};
 pub use panel::{announce_healing, healing, outstanding, reports, Panel, UnknownOracle};
 pub use spelling::check_spelling;
 pub use component::facts::Facts;
-pub use component::oracle::{Report, Oracle, OracleKind, Promise, Promises, Violation};
+pub use component::oracle::{Report, DynOracle, OracleKind, Promise, Promises, Violation};
 pub use component::family::Outline;
 pub use component::memo::memoizing;
 pub use component::operator::{RESTORED, restore_record};

@@ -1,7 +1,7 @@
 //! Limits: no message is dropped for its size, and no process halts for that of a log entry. Every retry would fail in
 //! the same way.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
 use journal::Failure;
@@ -20,7 +20,7 @@ component::facts! {
 #[derive(Clone, Debug, Default)]
 pub struct Limits;
 
-impl Judge for Limits {
+impl Oracle for Limits {
     type Fact = Fact;
     const NAME: &'static str = "limits";
     const ABOUT: &'static str = "no message or log entry is too large for a real host; always on";
@@ -48,5 +48,5 @@ impl Judge for Limits {
 
 /// The oracle, for a runner that adds it to those of a scenario.
 pub fn kind() -> crate::OracleKind {
-    component::judge::<Limits>()
+    component::oracle::<Limits>()
 }

@@ -9,7 +9,7 @@
 //! After Kleppmann, "How to do distributed locking" (2016), and the locks of
 //! `jepsen.io/analyses/etcd-3.4.3`. Checking a fact takes time logarithmic in the number of grants.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +113,7 @@ impl MutualExclusion {
     }
 }
 
-impl Judge for MutualExclusion {
+impl Oracle for MutualExclusion {
     type Fact = Fact;
     const NAME: &'static str = "mutual_exclusion";
     const ABOUT: &'static str = "a hard lock has one holder, and at the resource fencing tokens never decrease";

@@ -1,6 +1,6 @@
 //! A set of oracles that check one run together.
 
-use component::oracle::{Report, Oracle, OracleKind, Violation};
+use component::oracle::{Report, DynOracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time};
 use std::fmt;
 
@@ -10,7 +10,7 @@ pub(crate) const HEALED: &str = "system.healed";
 /// The oracles of one run. Clones judge independently, for clones of the world.
 #[derive(Clone, Default)]
 pub struct Panel {
-    oracles: Vec<Box<dyn Oracle>>,
+    oracles: Vec<Box<dyn DynOracle>>,
 }
 
 /// There is no oracle with this name; shown to the author of the scenario.
@@ -94,7 +94,7 @@ impl Panel {
         self.oracles.iter().rev().any(|oracle| oracle.is_waiting())
     }
 
-    /// Whether some oracle needs the list of files on the disks: see [`Oracle::wants_files`].
+    /// Whether some oracle needs the list of files on the disks: see [`DynOracle::wants_files`].
     pub fn wants_files(&self) -> bool {
         self.oracles.iter().any(|oracle| oracle.wants_files())
     }
@@ -104,7 +104,7 @@ impl Panel {
         self.oracles.iter().rev().all(|oracle| oracle.wants_files() || !oracle.is_waiting())
     }
 
-    /// Tells all oracles that the process stays broken for good: see [`Oracle::excuse`].
+    /// Tells all oracles that the process stays broken for good: see [`DynOracle::excuse`].
     pub fn excuse(&mut self, process: ProcessId) {
         for oracle in &mut self.oracles {
             oracle.excuse(process);
@@ -143,7 +143,7 @@ pub fn reports(panel: &Panel) -> impl Iterator<Item = Option<Report>> {
     panel.oracles.iter().map(|oracle| oracle.promises().map(Report::of))
 }
 
-/// The first observation that an oracle still expects: see [`Oracle::outstanding`].
+/// The first observation that an oracle still expects: see [`DynOracle::outstanding`].
 pub fn outstanding(panel: &Panel) -> Option<String> {
     panel.oracles.iter().find_map(|oracle| Some(format!("{}: {}", oracle.name(), oracle.outstanding()?)))
 }

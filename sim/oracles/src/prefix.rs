@@ -7,7 +7,7 @@
 //! So no consumer sees reordering, a gap, a duplicate or a phantom. Checking a fact takes
 //! time logarithmic in the number of entries.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,7 +92,7 @@ fn broken(shape: &str, facts: String) -> Violation {
     Prefix::broken("Q3", shape, facts)
 }
 
-impl Judge for Prefix {
+impl Oracle for Prefix {
     type Fact = Fact;
     const NAME: &'static str = "prefix";
     const ABOUT: &'static str = "each consumer of a stream gets a gap-free prefix, in order, and nothing else";

@@ -17,7 +17,7 @@ use crate::prefix::Prefix;
 use crate::sessions::Sessions;
 use crate::set::Set;
 use crate::supervision::Supervision;
-use component::judge;
+use component::oracle;
 use component::oracle::OracleKind;
 use std::sync::LazyLock;
 
@@ -25,12 +25,12 @@ use std::sync::LazyLock;
 pub fn all() -> Vec<OracleKind> {
     vec![
         crate::limits::kind(),
-        judge::<Leadership>(),
-        judge::<Agreement>(),
-        judge::<Durability>(),
-        judge::<Prefix>(),
-        judge::<Fold>(),
-        judge::<LinearizationPoints>(),
+        oracle::<Leadership>(),
+        oracle::<Agreement>(),
+        oracle::<Durability>(),
+        oracle::<Prefix>(),
+        oracle::<Fold>(),
+        oracle::<LinearizationPoints>(),
         OracleKind {
             name: Linearizability::NAME,
             about: "some order of reads, writes and swaps explains what clients saw, searched key by key",
@@ -43,12 +43,12 @@ pub fn all() -> Vec<OracleKind> {
             invariants: Causal::INVARIANTS,
             make: || Box::new(Causal::default()),
         },
-        judge::<Sessions>(),
+        oracle::<Sessions>(),
         levels::by_default(),
-        judge::<MutualExclusion>(),
-        judge::<BoundedGrowth>(),
-        judge::<Supervision>(),
-        judge::<Announced>(),
+        oracle::<MutualExclusion>(),
+        oracle::<BoundedGrowth>(),
+        oracle::<Supervision>(),
+        oracle::<Announced>(),
         crate::alarms::kind(),
     ]
 }
@@ -56,9 +56,9 @@ pub fn all() -> Vec<OracleKind> {
 /// The general oracles that a scenario has to name, because they check a promise that only some systems make.
 pub fn optional() -> &'static [OracleKind] {
     static KINDS: LazyLock<Vec<OracleKind>> = LazyLock::new(|| {
-        let mut kinds = vec![judge::<Delivery>(), judge::<AtLeastOnce>(), judge::<DeliveryOrder>()];
+        let mut kinds = vec![oracle::<Delivery>(), oracle::<AtLeastOnce>(), oracle::<DeliveryOrder>()];
         kinds.extend(levels::by_level());
-        kinds.extend([judge::<Set>(), judge::<Counter>(), crate::assertions::assertions()]);
+        kinds.extend([oracle::<Set>(), oracle::<Counter>(), crate::assertions::assertions()]);
         kinds
     });
     &KINDS

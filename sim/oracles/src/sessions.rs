@@ -12,7 +12,7 @@
 //! Terry et al., "Session Guarantees for Weakly Consistent Replicated Data" (PDIS 1994), section 3.
 //! Checking a fact takes time logarithmic in the number of operations of its session on its key.
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, Time, Value};
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ impl Peaks {
     }
 }
 
-impl Judge for Sessions {
+impl Oracle for Sessions {
     type Fact = Fact;
     const NAME: &'static str = "sessions";
     const ABOUT: &'static str = "a client session never reads or writes an older version than it has seen or written";

@@ -11,7 +11,7 @@
 
 use crate::keyed::pair;
 use crate::readback::Additions;
-use component::Judge;
+use component::Oracle;
 use component::history::{History, Operations};
 use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
@@ -130,7 +130,7 @@ fn phantom(key: &Value, element: &Value) -> Violation {
     Set::broken("PHANTOM", "read of an element that nobody inserted", facts)
 }
 
-impl Judge for Set {
+impl Oracle for Set {
     type Fact = History;
     const NAME: &'static str = "set";
     const ABOUT: &'static str = "a set has every acknowledged element, and none that nobody inserted; only if named";

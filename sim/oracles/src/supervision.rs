@@ -1,6 +1,6 @@
 //! Supervision: children live and end as [`component::family`] promises (F1 to F5).
 
-use component::Judge;
+use component::Oracle;
 use component::family::{Fact, parent_of};
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
@@ -89,7 +89,7 @@ impl Family {
     }
 }
 
-impl Judge for Supervision {
+impl Oracle for Supervision {
     type Fact = Fact;
     const NAME: &'static str = "supervision";
     const ABOUT: &'static str =

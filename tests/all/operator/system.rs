@@ -70,7 +70,7 @@ impl Service for Store {
     }
 
     fn hear(&mut self, Heard::Put(ask): Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        ask.call.answer((), ctx);
+        ask.call.reply((), ctx);
         Ok(())
     }
 

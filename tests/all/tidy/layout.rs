@@ -17,7 +17,7 @@ fn equipment_in_product(files: &[TextFile]) -> Vec<String> {
         }
         let source = Source::read(&file.text);
         for (index, line) in source.code.iter().enumerate() {
-            let signs = ["testing::", "::testing", " Judge for ", " Oracle for ", "impl Client for "];
+            let signs = ["testing::", "::testing", "Oracle for ", "impl Client for "];
             if !source.test[index] && signs.iter().any(|sign| line.contains(sign)) {
                 complaints.push(format!("{}:{}", file.path, index + 1));
             }
@@ -38,9 +38,9 @@ fn products_do_not_depend_on_their_test_equipment() {
 fn equipment_in_a_product_is_seen() {
     let check = |path: &str, text: &str| equipment_in_product(&[TextFile::made_up(path, text)]);
     assert_eq!(check("actors/a/src/store.rs", "use crate::testing::Model;"), ["actors/a/src/store.rs:1"]);
-    assert_eq!(check("actors/a/src/store.rs", "impl Judge for A {}").len(), 1);
+    assert_eq!(check("actors/a/src/store.rs", "impl Oracle for A {}").len(), 1);
     assert!(check("actors/a/src/store.rs", "#[cfg(test)]\nuse crate::testing::Model;").is_empty());
-    assert!(check("actors/a/src/testing/a.rs", "impl Judge for A {}").is_empty());
+    assert!(check("actors/a/src/testing/a.rs", "impl Oracle for A {}").is_empty());
 }
 
 #[test]

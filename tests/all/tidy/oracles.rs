@@ -11,7 +11,7 @@ fn crate_of(file: &TextFile) -> Option<&str> {
 
 /// The oracles implemented in a file.
 fn oracles(file: &TextFile) -> Vec<&str> {
-    let implemented = |line: &'_ str| line.starts_with("impl Judge for ") || line.starts_with("impl Oracle for ");
+    let implemented = |line: &'_ str| line.starts_with("impl DynOracle for ") || line.starts_with("impl Oracle for ");
     let lines = file.text.lines().filter(|line| implemented(line));
     lines.filter_map(|line| line.split_whitespace().nth(3)).collect()
 }
@@ -53,15 +53,15 @@ fn every_oracle_has_its_file_and_its_bad_histories() {
 
 #[test]
 fn an_untried_oracle_is_seen() {
-    let oracle = |path: &str| TextFile::made_up(path, "const NAME: &'static str = \"a\";\nimpl Judge for A {\n");
+    let oracle = |path: &str| TextFile::made_up(path, "const NAME: &'static str = \"a\";\nimpl Oracle for A {\n");
     let test = |path: &str, text: &str| TextFile::made_up(path, text);
     let own = "actors/x/src/testing/oracles/a.rs";
     assert_eq!(untried(&[oracle(own)]), ["actors/x/src/testing/oracles/a.rs: no test shows A a bad history"]);
-    let good = test("actors/x/src/testing/oracles/tests/a.rs", "check(judge::<A>(), \"edge a   <- E1\")");
+    let good = test("actors/x/src/testing/oracles/tests/a.rs", "check(oracle::<A>(), \"edge a   <- E1\")");
     assert!(untried(&[oracle(own), good.clone()]).is_empty());
     assert_eq!(untried(&[oracle("actors/y/src/testing/oracles/a.rs"), good]).len(), 1, "another crate's test");
     let general = test("sim/oracles/tests/oracle/a.rs", "check(kind(\"a\"), \"edge a   <- E1\")");
     assert!(untried(&[oracle("sim/oracles/src/a.rs"), general]).is_empty());
-    let two = TextFile::made_up("sim/oracles/src/b.rs", "impl Judge for A {\nimpl Oracle for B {\n");
+    let two = TextFile::made_up("sim/oracles/src/b.rs", "impl Oracle for A {\nimpl Oracle for B {\n");
     assert_eq!(untried(&[two])[0], "sim/oracles/src/b.rs: 2 oracles in one file");
 }

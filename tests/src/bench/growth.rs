@@ -1,6 +1,6 @@
 //! Workloads for what an event costs when one actor has many timers, or many open questions.
 
-use component::{Answer, Ctx, Service, Serving, hears, question};
+use component::{Reply, Ctx, Service, Serving, hears, request};
 use contract::calls::Retry;
 use contract::cell::blueprint;
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
@@ -22,13 +22,13 @@ pub enum Many {
 /// A question that nobody answers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Anybody;
-question!(Anybody => () = "bench.anybody/1");
+request!(Anybody => () = "bench.anybody/1");
 
 hears! {
     /// What the actor hears.
     enum Heard {
         /// A deadline has passed.
-        Silence(Answer<Anybody>),
+        Silence(Reply<Anybody>),
     }
 }
 
@@ -47,7 +47,7 @@ fn set_timer(ctx: &mut Ctx<'_, Busy>) {
 
 fn ask(ctx: &mut Ctx<'_, Busy>) {
     let deadline = Some(ctx.random_between(SECOND, 3 * SECOND));
-    ctx.ask(Directory::known(ProcessId(1)), Anybody, Retry { first: SECOND, longest: SECOND, deadline });
+    ctx.request(Directory::known(ProcessId(1)), Anybody, Retry { first: SECOND, longest: SECOND, deadline });
 }
 
 impl Service for Busy {

@@ -28,7 +28,7 @@ mod tree;
 pub use cell::blueprint;
 pub use outline::Outline;
 
-use crate::{Ask, Ctx, Question, Service, Serving, To};
+use crate::{Request, Ctx, Question, Service, Serving, To};
 use contract::plan::Directory;
 use contract::{Addr, Duration, Halt, Message, ProcessId, message};
 use serde::{Deserialize, Serialize};
@@ -237,7 +237,7 @@ impl<S: Service> Handle<S> {
     /// Where it answers `Q`; checked by the compiler.
     pub fn to<Q: Question>(&self) -> To<Q>
     where
-        S::Heard: From<Ask<Q>>,
+        S::Heard: From<Request<Q>>,
     {
         Directory::known(self.process).of_child(self.id)
     }

@@ -1,6 +1,6 @@
 //! Tests with generated histories: an oracle must accept valid ones and reject those with a broken rule.
 
-use crate::oracle::{Oracle, OracleKind, Violation};
+use crate::oracle::{DynOracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use std::borrow::Cow;
 
@@ -67,15 +67,15 @@ pub fn told(facts: &[Observed]) -> String {
 }
 
 /// Runs a new oracle on the whole history: returns the first violation, if any, and how many facts were judged.
-pub fn verdict(judge: OracleKind, facts: &[Observed]) -> (Option<Violation>, u64) {
-    let mut judge = (judge.make)();
-    let said = tell(&mut *judge, facts);
-    (said.err(), judge.judged())
+pub fn verdict(oracle: OracleKind, facts: &[Observed]) -> (Option<Violation>, u64) {
+    let mut oracle = (oracle.make)();
+    let said = tell(&mut *oracle, facts);
+    (said.err(), oracle.judged())
 }
 
-fn tell(judge: &mut dyn Oracle, facts: &[Observed]) -> Result<(), Violation> {
-    facts.iter().try_for_each(|seen| judge.observe(seen))?;
-    judge.finish()
+fn tell(oracle: &mut dyn DynOracle, facts: &[Observed]) -> Result<(), Violation> {
+    facts.iter().try_for_each(|seen| oracle.observe(seen))?;
+    oracle.finish()
 }
 
 /// One way to break a valid history: its name, the invariant that it breaks, and a function that does it. The function
@@ -87,7 +87,7 @@ pub type Mutation = (&'static str, &'static str, fn(&mut Vec<Observed>, usize) -
 /// the same results.
 #[track_caller]
 pub fn check_generated(
-    judge: OracleKind,
+    oracle: OracleKind,
     longest: usize,
     generate: fn(&[Step]) -> Vec<Observed>,
     mutations: &[Mutation],
@@ -95,28 +95,28 @@ pub fn check_generated(
     let mut judged = 0;
     each_case(300, longest, |steps, _| {
         let facts = generate(steps);
-        let (violation, count) = verdict(judge, &facts);
+        let (violation, count) = verdict(oracle, &facts);
         judged += count;
         assert!(violation.is_none(), "{violation:?}\n{}", told(&facts));
     });
-    assert!(judged > 300, "{} judged only {judged} facts of good histories", judge.name);
+    assert!(judged > 300, "{} judged only {judged} facts of good histories", oracle.name);
     for (name, invariant, mutate) in mutations {
         let mut struck = 0;
         each_case(150, longest, |steps, random| {
             let mut facts = generate(steps);
             if mutate(&mut facts, random.below(1_000_000)) {
                 struck += 1;
-                let found = verdict(judge, &facts).0.map(|violation| violation.invariant);
+                let found = verdict(oracle, &facts).0.map(|violation| violation.invariant);
                 assert_eq!(found, Some(*invariant), "{name}\n{}", told(&facts));
             }
         });
-        assert!(struck >= 30, "{}, {name}: struck in only {struck} of 150 histories", judge.name);
+        assert!(struck >= 30, "{}, {name}: struck in only {struck} of 150 histories", oracle.name);
     }
     each_case(200, longest, |steps, random| {
         let mut facts = generate(steps);
         damage(&mut facts, 7, random);
         let (early, late) = facts.split_at(random.below(facts.len() + 1));
-        let mut first = (judge.make)();
+        let mut first = (oracle.make)();
         if early.iter().try_for_each(|seen| first.observe(seen)).is_ok() {
             let mut second = first.clone();
             assert_eq!(tell(&mut *first, late), tell(&mut *second, late), "{}", told(&facts));

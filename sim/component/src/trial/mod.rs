@@ -4,7 +4,7 @@
 //! - [`check_generated`] runs long generated histories: valid ones, and the same ones with one rule broken.
 //!
 //! ```
-//! use component::{Judge, facts, judge, oracle::Violation, trial::check};
+//! use component::{Oracle, facts, oracle, oracle::Violation, trial::check};
 //! use contract::Observed;
 //!
 //! component::facts! {
@@ -19,7 +19,7 @@
 //! #[derive(Clone, Default)]
 //! struct Rooms(std::collections::BTreeSet<u64>);
 //!
-//! impl Judge for Rooms {
+//! impl Oracle for Rooms {
 //!     type Fact = Fact;
 //!     const NAME: &'static str = "rooms";
 //!     const ABOUT: &'static str = "a room has one guest";
@@ -37,7 +37,7 @@
 //! }
 //!
 //! check(
-//!     judge::<Rooms>(),
+//!     oracle::<Rooms>(),
 //!     "
 //!     porter hotel.let room=7
 //!     porter hotel.left room=7

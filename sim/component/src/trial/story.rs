@@ -1,6 +1,6 @@
 //! Histories as text: one mark per line, with the expected violation.
 
-use crate::oracle::{Oracle, OracleKind, Violation};
+use crate::oracle::{DynOracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use std::borrow::Cow;
 
@@ -23,8 +23,8 @@ use std::borrow::Cow;
 /// separate the items of a list, but a comma inside a word of text belongs to it. The line number is
 /// the event's number and its time in milliseconds.
 #[track_caller]
-pub fn check(judge: OracleKind, story: &str) {
-    let mut told = (judge.make)();
+pub fn check(oracle: OracleKind, story: &str) {
+    let mut told = (oracle.make)();
     for (number, line) in (1..).zip(story.lines()) {
         let (line, verdict) = match line.split_once("<-") {
             Some((line, verdict)) => (line.trim(), Some(verdict.trim())),
@@ -34,7 +34,7 @@ pub fn check(judge: OracleKind, story: &str) {
             (Ok(()), None) => {}
             (Err(violation), Some(invariant)) => {
                 assert_eq!(violation.invariant, invariant, "line {number}: {violation}");
-                return check_evidence(&judge, &violation, line, number);
+                return check_evidence(&oracle, &violation, line, number);
             }
             (Err(violation), None) => {
                 panic!("line {number} is legal, but the oracle rejected it: {violation}\n{story}")
@@ -46,28 +46,28 @@ pub fn check(judge: OracleKind, story: &str) {
     }
 }
 
-fn tell(judge: &mut dyn Oracle, line: &str, number: u64) -> Result<(), Violation> {
+fn tell(oracle: &mut dyn DynOracle, line: &str, number: u64) -> Result<(), Violation> {
     match line.split_once(' ').map_or((line, ""), |(word, rest)| (word, rest.trim())) {
         ("" | "#", _) => Ok(()),
-        ("finish", _) => judge.finish(),
+        ("finish", _) => oracle.finish(),
         ("excuse", name) => {
-            judge.excuse(process(name));
+            oracle.excuse(process(name));
             Ok(())
         }
         ("pending", words) => {
-            let pending = judge.pending();
+            let pending = oracle.pending();
             let as_told = pending.as_ref().map_or(words == "nothing", |sentence| sentence.contains(words));
             assert!(as_told, "line {number}: waits for {words:?} was told, and it waits for {pending:?}");
             Ok(())
         }
-        (process, mark) => judge.observe(&parse(process, mark, number)),
+        (process, mark) => oracle.observe(&parse(process, mark, number)),
     }
 }
 
 /// Checks that a violation has everything that a report needs.
-fn check_evidence(judge: &OracleKind, violation: &Violation, line: &str, number: u64) {
-    assert_eq!(violation.oracle, judge.name);
-    assert!(judge.invariants.contains(&violation.invariant), "{} is declared", violation.invariant);
+fn check_evidence(oracle: &OracleKind, violation: &Violation, line: &str, number: u64) {
+    assert_eq!(violation.oracle, oracle.name);
+    assert!(oracle.invariants.contains(&violation.invariant), "{} is declared", violation.invariant);
     assert!(!violation.facts.is_empty() && !violation.shape.is_empty());
     let digits = violation.shape.chars().any(|c| c.is_ascii_digit());
     assert!(!digits, "a shape has no identities: {}", violation.shape);

@@ -283,6 +283,6 @@ mod tests {
 
     #[test]
     fn marks_patterns_and_planted_defects_are_not() {
-        check("ctx.state(A { b: true }); if p.has(Defect::C) { d(); } if let 1..=2 = e && f {}", &[]);
+        check("ctx.emit(A { b: true }); if p.has(Defect::C) { d(); } if let 1..=2 = e && f {}", &[]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::fact::Fact;
 use super::history::{Buffered, History, ORACLE, Upset};
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use scenario::panics::without_numbers;
@@ -18,7 +18,7 @@ pub struct Commits {
     stores: BTreeMap<ProcessId, History>,
 }
 
-impl Judge for Commits {
+impl Oracle for Commits {
     type Fact = Fact;
     const NAME: &'static str = ORACLE;
     const ABOUT: &'static str = "a store keeps each acknowledged batch, whole, and nothing else";
@@ -115,7 +115,7 @@ mod tests {
             store commits.began batch=2 puts=[3] deletes=[1]
             store commits.committed batch=2
             store commits.began batch=3 puts=[2 4] deletes=[]";
-        component::trial::check(component::judge::<Commits>(), &format!("{start}\n{rest}"));
+        component::trial::check(component::oracle::<Commits>(), &format!("{start}\n{rest}"));
     }
 
     #[test]

@@ -23,7 +23,7 @@ use crate::readback::Overwrites;
 use clock::{Clock, Lanes};
 use component::facts::{Facts, read};
 use component::history::{History, Operations};
-use component::oracle::{Oracle, Promises, Violation};
+use component::oracle::{DynOracle, Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -228,7 +228,7 @@ fn broken(shape: &str) -> Violation {
     Violation::new(Causal::NAME, "CC", shape)
 }
 
-impl Oracle for Causal {
+impl DynOracle for Causal {
     fn name(&self) -> &'static str {
         Self::NAME
     }
@@ -258,7 +258,7 @@ impl Oracle for Causal {
         self.undecided
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 

@@ -1,7 +1,7 @@
 //! The oracle as scenarios use it. `History` is released, and cannot get a variant for [`BEGAN`].
 
 use super::{BEGAN, Convergence};
-use component::Judge;
+use component::Oracle;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
 use component::oracle::{Promises, Violation};
@@ -34,7 +34,7 @@ impl Facts for Progress {
     }
 }
 
-impl Judge for Announced {
+impl Oracle for Announced {
     type Fact = Progress;
     const NAME: &'static str = "convergence";
     const ABOUT: &'static str = Convergence::ABOUT;

@@ -7,7 +7,7 @@ use crate::panel::HEALED;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
 use component::oracle::{OracleKind, Promises, Violation};
-use component::{Judge, judge};
+use component::{Oracle, oracle};
 use contract::{Mark, Observed, ProcessId};
 
 /// Each level forbids all that the levels before it forbid.
@@ -66,12 +66,12 @@ const ORACLES: [Description; 5] = [
 
 /// The oracle `cycles` as scenarios use it.
 pub(crate) fn by_default() -> OracleKind {
-    judge::<Isolation<0>>()
+    oracle::<Isolation<0>>()
 }
 
 /// The oracles that are named for their levels.
 pub(crate) fn by_level() -> [OracleKind; 4] {
-    [judge::<Isolation<1>>(), judge::<Isolation<2>>(), judge::<Isolation<3>>(), judge::<Isolation<4>>()]
+    [oracle::<Isolation<1>>(), oracle::<Isolation<2>>(), oracle::<Isolation<3>>(), oracle::<Isolation<4>>()]
 }
 
 /// [`Cycles`] as one row of [`ORACLES`] describes it. It also hears of healing and starts, unlike [`History`].
@@ -117,7 +117,7 @@ impl<const ROW: usize> Default for Isolation<ROW> {
     }
 }
 
-impl<const ROW: usize> Judge for Isolation<ROW> {
+impl<const ROW: usize> Oracle for Isolation<ROW> {
     type Fact = Fact;
     const NAME: &'static str = ORACLES[ROW].name;
     const ABOUT: &'static str = ORACLES[ROW].about;

@@ -41,7 +41,7 @@ mod promises;
 mod report;
 mod transaction;
 
-use component::Judge;
+use component::Oracle;
 use component::history::{History, Operations};
 use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
@@ -156,7 +156,7 @@ impl Cycles {
     }
 }
 
-impl Judge for Cycles {
+impl Oracle for Cycles {
     type Fact = History;
     const NAME: &'static str = "cycles";
     const ABOUT: &'static str = "list-append transactions are serializable: their dependencies have no cycle";

@@ -3,7 +3,7 @@
 use super::Cycles;
 use super::graph::{Cycle, Edge, Kind};
 use super::transaction::Transaction;
-use component::Judge;
+use component::Oracle;
 use component::oracle::Violation;
 use contract::Value;
 

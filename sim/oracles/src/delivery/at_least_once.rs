@@ -1,7 +1,7 @@
 //! The usual promise of a queue: no acknowledged message is lost, but any may be delivered again.
 
 use super::{Delivery, Fact};
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 
@@ -9,7 +9,7 @@ use contract::{Observed, ProcessId};
 #[derive(Clone, Debug, Default)]
 pub struct AtLeastOnce(Delivery);
 
-impl Judge for AtLeastOnce {
+impl Oracle for AtLeastOnce {
     type Fact = Fact;
     const NAME: &'static str = "at_least_once";
     const ABOUT: &'static str = "each consumer gets every acknowledged message, perhaps repeatedly; only if named";

@@ -5,7 +5,7 @@ pub mod order;
 
 pub use at_least_once::AtLeastOnce;
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ struct Consumer {
     is_listening: bool,
 }
 
-impl Judge for Delivery {
+impl Oracle for Delivery {
     type Fact = Fact;
     const NAME: &'static str = "delivery";
     const ABOUT: &'static str = "each consumer gets every acknowledged message exactly once";

@@ -4,7 +4,7 @@
 //! together may arrive in either order. Only a message's first delivery to each consumer counts, and gaps are left to
 //! [`Delivery`](super::Delivery) or [`AtLeastOnce`](super::AtLeastOnce).
 
-use component::Judge;
+use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +71,7 @@ impl DeliveryOrder {
     }
 }
 
-impl Judge for DeliveryOrder {
+impl Oracle for DeliveryOrder {
     type Fact = Fact;
     const NAME: &'static str = "delivery_order";
     const ABOUT: &'static str = "each consumer gets the messages of a key in order; only if named";

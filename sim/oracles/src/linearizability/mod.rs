@@ -20,7 +20,7 @@
 //! checking via P-compositionality", FORTE 2015). The problem is NP-complete, so the search for each
 //! return has a limit. A key that reaches it is left to a second search at the end of the run, which can look ahead.
 //! Until then, or if that search reaches its limit too, the key is *undecided*: neither accepted nor rejected,
-//! and [`Oracle::undecided`] counts each of its returns. [`LinearizationPoints`] gets the order from the
+//! and [`DynOracle::undecided`] counts each of its returns. [`LinearizationPoints`] gets the order from the
 //! system and checks it in linear time. The two are independent, and the tests compare their verdicts.
 
 mod backtrack;
@@ -34,7 +34,7 @@ pub use witness::LinearizationPoints;
 use crate::readback::Overwrites;
 use component::facts::{Facts, read};
 use component::history::{History, Operations};
-use component::oracle::{Oracle, Promises, Violation};
+use component::oracle::{DynOracle, Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, Value};
 use register::{Action, Request, nothing};
@@ -169,7 +169,7 @@ impl Default for Linearizability {
     }
 }
 
-impl Oracle for Linearizability {
+impl DynOracle for Linearizability {
     fn name(&self) -> &'static str {
         Self::NAME
     }
@@ -208,7 +208,7 @@ impl Oracle for Linearizability {
         self.keys.values().map(Timeline::undecided).sum()
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 

@@ -9,7 +9,7 @@
 //! The client's answer must then match the sequential register. Systems that report no `apply` are not checked.
 
 use super::register::{Action, Request, nothing};
-use component::Judge;
+use component::Oracle;
 use component::history::Operations;
 use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
@@ -252,7 +252,7 @@ fn broken(shape: &str) -> Violation {
     Violation::new(LinearizationPoints::NAME, "C1", shape)
 }
 
-impl Judge for LinearizationPoints {
+impl Oracle for LinearizationPoints {
     type Fact = Fact;
     const NAME: &'static str = "linearization_points";
     const ABOUT: &'static str =

@@ -3,7 +3,7 @@
 use crate::kind;
 use component::trial::{check, observed};
 use contract::Time;
-use oracles::Oracle;
+use oracles::DynOracle;
 use oracles::alarms::{Alarms, Harm};
 
 const KNOWN: &str = "host system.faults_known";

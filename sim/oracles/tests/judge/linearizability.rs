@@ -4,7 +4,7 @@ use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, observed, set};
 use contract::history::{Done, Op, Outcome};
 use contract::{Mark, Observed, Value};
-use oracles::Oracle;
+use oracles::DynOracle;
 use oracles::linearizability::Linearizability;
 
 /// Histories that the search and, with their `apply` marks, the witness check accept.

@@ -3,7 +3,7 @@
 use crate::kind;
 use component::trial::observed;
 use contract::Observed;
-use oracles::{check_spelling, Oracle, OracleKind, Panel, Violation};
+use oracles::{check_spelling, DynOracle, OracleKind, Panel, Violation};
 
 fn complaint(oracle: &str, fact: &str) -> Option<String> {
     let seen = &observed(&format!("client {fact}"))[0];
@@ -38,7 +38,7 @@ fn a_program_may_have_similar_kinds_of_its_own() {
 #[derive(Clone)]
 struct Acks(u64);
 
-impl Oracle for Acks {
+impl DynOracle for Acks {
     fn name(&self) -> &'static str {
         "acks"
     }
@@ -52,7 +52,7 @@ impl Oracle for Acks {
         self.0
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

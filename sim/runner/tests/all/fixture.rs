@@ -10,7 +10,7 @@ use contract::cell::{Blueprint, blueprint};
 use contract::knobs::Knob;
 use contract::plan::{Core, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Addr, Context, Duration, File, Halt, Observed, Open, ProcessId, inbox, mark, message};
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Console, DefectInfo, Exit, Registry};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -273,7 +273,7 @@ struct Promise {
     judged: u64,
 }
 
-impl Oracle for Promise {
+impl DynOracle for Promise {
     fn name(&self) -> &'static str {
         "promise"
     }
@@ -299,7 +299,7 @@ impl Oracle for Promise {
         self.judged
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
@@ -311,7 +311,7 @@ struct Answered {
     judged: u64,
 }
 
-impl Oracle for Answered {
+impl DynOracle for Answered {
     fn name(&self) -> &'static str {
         "answered"
     }
@@ -337,7 +337,7 @@ impl Oracle for Answered {
         self.judged
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
@@ -346,7 +346,7 @@ impl Oracle for Answered {
 #[derive(Clone, Default)]
 struct Idle;
 
-impl Oracle for Idle {
+impl DynOracle for Idle {
     fn name(&self) -> &'static str {
         "idle"
     }
@@ -362,7 +362,7 @@ impl Oracle for Idle {
     fn judged(&self) -> u64 {
         0
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::fixture::{Folder, PASSING, command, registry};
 use contract::{Observed, Value};
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Registry};
 
 /// An oracle that waits until it has seen the tellers' files `left` more times.
@@ -13,7 +13,7 @@ struct Inspector {
     judged: u64,
 }
 
-impl Oracle for Inspector {
+impl DynOracle for Inspector {
     fn name(&self) -> &'static str {
         "inspector"
     }
@@ -38,12 +38,12 @@ impl Oracle for Inspector {
         self.judged
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
 
-fn with(make: fn() -> Box<dyn Oracle>) -> Registry {
+fn with(make: fn() -> Box<dyn DynOracle>) -> Registry {
     let mut registry = registry();
     registry.oracles.push(OracleKind { name: "inspector", about: "looks at disks", invariants: &[], make });
     registry

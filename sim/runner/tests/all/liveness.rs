@@ -4,7 +4,7 @@
 use crate::fixture::{Folder, Printed, command, planted, registry};
 use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
 use contract::{NodeId, Observed, ProcessId};
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Scenario};
 use scenario::engine::Phase;
 use scenario::liveness::AT_THE_END;
@@ -71,7 +71,7 @@ fn a_client_that_needs_one_node_is_found_on_a_copy_only_and_the_report_says_for_
 #[derive(Clone, Default)]
 struct Unforgiving(BTreeSet<ProcessId>);
 
-impl Oracle for Unforgiving {
+impl DynOracle for Unforgiving {
     fn name(&self) -> &'static str {
         "unforgiving"
     }
@@ -90,7 +90,7 @@ impl Oracle for Unforgiving {
     fn judged(&self) -> u64 {
         1
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
@@ -98,7 +98,7 @@ impl Oracle for Unforgiving {
 #[test]
 fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the_marks_of_the_original() {
     let mut registry = quorum_registry();
-    let make = || -> Box<dyn Oracle> { Box::new(Unforgiving::default()) };
+    let make = || -> Box<dyn DynOracle> { Box::new(Unforgiving::default()) };
     registry.oracles.push(OracleKind { name: "unforgiving", about: "needs two keepers", invariants: &["U1"], make });
     let (passing, _) = QUORUM.split_once("[[fault]]").expect("it has faults");
     let text = format!("{passing}[expect]\noracles = ['convergence', 'unforgiving']\n");

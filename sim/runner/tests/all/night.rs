@@ -2,7 +2,7 @@
 
 use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use contract::Observed;
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Registry};
 use std::fs::{read_to_string, remove_file};
 use triage::{Action, Night, State, Tracker};
@@ -11,7 +11,7 @@ use triage::{Action, Night, State, Tracker};
 #[derive(Clone)]
 struct Picky<const FIXED: bool>;
 
-impl<const FIXED: bool> Oracle for Picky<FIXED> {
+impl<const FIXED: bool> DynOracle for Picky<FIXED> {
     fn name(&self) -> &'static str {
         "picky"
     }
@@ -31,7 +31,7 @@ impl<const FIXED: bool> Oracle for Picky<FIXED> {
     fn judged(&self) -> u64 {
         1
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

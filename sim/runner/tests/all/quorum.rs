@@ -9,7 +9,7 @@ use contract::cell::{Blueprint, blueprint};
 use contract::history::{Done, Op, Outcome};
 use contract::plan::{Core, PlanError, Role, RoleKind, Site};
 use contract::{Actor, Addr, Context, Duration, Halt, Observed, ProcessId, Value, mark};
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{DefectInfo, Registry};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -142,7 +142,7 @@ struct Unsure {
     seen: u64,
 }
 
-impl Oracle for Unsure {
+impl DynOracle for Unsure {
     fn name(&self) -> &'static str {
         "unsure"
     }
@@ -162,7 +162,7 @@ impl Oracle for Unsure {
     fn undecided(&self) -> u64 {
         self.seen.min(3)
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
@@ -172,7 +172,7 @@ pub fn quorum_registry() -> Registry {
     let mut all = registry();
     all.roles.extend([KEEPER, SINGLE, WRITER]);
     all.oracles.extend(oracles::all().into_iter().filter(|kind| kind.name == "convergence"));
-    let unsure = || -> Box<dyn Oracle> { Box::new(Unsure::default()) };
+    let unsure = || -> Box<dyn DynOracle> { Box::new(Unsure::default()) };
     all.oracles.push(OracleKind { name: "unsure", about: "can judge nothing", invariants: &[], make: unsure });
     all.defects.push(DefectInfo {
         id: "T06",

@@ -5,7 +5,7 @@ use crate::fixture::{planted, registry};
 use crate::quorum::{needs_the_first, quorum_registry};
 use contract::Observed;
 use explain::debug::Debugger;
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Registry, Scenario};
 use scenario::Verdict;
 use scenario::run::Keep;
@@ -58,7 +58,7 @@ struct Quota {
     seen: u64,
 }
 
-impl Oracle for Quota {
+impl DynOracle for Quota {
     fn name(&self) -> &'static str {
         "quota"
     }
@@ -72,12 +72,12 @@ impl Oracle for Quota {
     fn judged(&self) -> u64 {
         self.seen
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }
 
-fn with_quota(make: fn() -> Box<dyn Oracle>) -> Registry {
+fn with_quota(make: fn() -> Box<dyn DynOracle>) -> Registry {
     let mut registry = registry();
     registry.oracles.push(OracleKind { name: "quota", about: "counts marks", invariants: &["Q1"], make });
     registry
@@ -149,7 +149,7 @@ struct Grudge {
     starts: u64,
 }
 
-impl Oracle for Grudge {
+impl DynOracle for Grudge {
     fn name(&self) -> &'static str {
         "quota"
     }
@@ -164,7 +164,7 @@ impl Oracle for Grudge {
     fn judged(&self) -> u64 {
         self.kept
     }
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::fixture::{Folder, PASSING, command, planted, registry};
 use contract::Observed;
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 use runner::Exit;
 use serde_json::Value;
 
@@ -90,7 +90,7 @@ fn a_negative_scenario_passes_when_its_oracle_catches_it_first() {
 #[derive(Clone)]
 struct Insatiable;
 
-impl Oracle for Insatiable {
+impl DynOracle for Insatiable {
     fn name(&self) -> &'static str {
         "insatiable"
     }
@@ -107,7 +107,7 @@ impl Oracle for Insatiable {
         1
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(Insatiable)
     }
 }

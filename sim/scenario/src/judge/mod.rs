@@ -29,7 +29,7 @@ use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
-use oracles::{Assertion, Facts, announce_healing, assertions, check_spelling, outstanding, Oracle, Panel, Violation};
+use oracles::{Assertion, Facts, announce_healing, assertions, check_spelling, outstanding, DynOracle, Panel, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

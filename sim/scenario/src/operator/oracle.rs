@@ -1,7 +1,7 @@
 //! The oracle `operator`: a healed system lets its operator finish.
 
 use contract::Observed;
-use oracles::{Oracle, OracleKind, Violation};
+use oracles::{DynOracle, OracleKind, Violation};
 
 /// The mark of an occurrence that was still waiting to begin when the world was healed.
 pub const SKIPPED: &str = "operator.skipped";
@@ -19,7 +19,7 @@ struct Finishes {
     finished: u64,
 }
 
-impl Oracle for Finishes {
+impl DynOracle for Finishes {
     fn name(&self) -> &'static str {
         KIND.name
     }
@@ -50,7 +50,7 @@ impl Oracle for Finishes {
         self.finished
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

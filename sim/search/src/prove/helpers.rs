@@ -55,7 +55,7 @@ impl<'s> Helpers<'s> {
 
 impl Item<'_> {
     fn is_oracle(&self) -> bool {
-        self.tokens.windows(2).any(|pair| matches!(pair, ["Judge" | "Oracle", "for"]))
+        self.tokens.windows(2).any(|pair| matches!(pair, ["Oracle" | "DynOracle", "for"]))
     }
 }
 

@@ -139,7 +139,7 @@ impl Claim<'_> {
         let mut doubtful = Vec::new();
         for file in changed.iter().filter(|file| !self.reviewed.contains(file)) {
             let signs: &[&str] = match file.rsplit('.').next() {
-                Some("rs") => &["Judge for ", "Oracle for ", "OracleKind", "Registry"],
+                Some("rs") => &["Oracle for ", "OracleKind", "Registry"],
                 Some("toml") => &["[expect]", "[[fault]]", "[[workload]]"],
                 _ => &[],
             };

@@ -3,12 +3,12 @@
 //! Everything before the backup must still hold. The LSNs and versions after it are used again.
 
 use component::oracle;
-use component::oracle::{Oracle, OracleKind, Promises, Violation};
+use component::oracle::{DynOracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId};
 
 /// Like [`judge`], for an oracle that knows nothing of restores.
-pub(super) fn rewinding<J: component::Oracle>() -> OracleKind {
-    let make = || -> Box<dyn Oracle> {
+pub(super) fn rewinding<J: component::DynOracle>() -> OracleKind {
+    let make = || -> Box<dyn DynOracle> {
         Box::new(Rewinding { current: (oracle::<J>().make)(), backup: None, undone: Vec::new(), is_at_backup: false })
     };
     OracleKind { make, ..oracle::<J>() }
@@ -16,15 +16,15 @@ pub(super) fn rewinding<J: component::Oracle>() -> OracleKind {
 
 #[derive(Clone)]
 struct Rewinding {
-    current: Box<dyn Oracle>,
-    backup: Option<Box<dyn Oracle>>,
+    current: Box<dyn DynOracle>,
+    backup: Option<Box<dyn DynOracle>>,
     /// The histories that restores have ended.
-    undone: Vec<Box<dyn Oracle>>,
+    undone: Vec<Box<dyn DynOracle>>,
     /// Every process reports a backup or restore, and one copy is enough.
     is_at_backup: bool,
 }
 
-impl Oracle for Rewinding {
+impl DynOracle for Rewinding {
     fn name(&self) -> &'static str {
         self.current.name()
     }
@@ -73,7 +73,7 @@ impl Oracle for Rewinding {
         self.undone.iter().map(|old| old.judged()).fold(self.current.judged(), u64::max)
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 

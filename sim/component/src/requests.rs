@@ -22,8 +22,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 
-/// The body of a request. Declare it with [`question!`](crate::question!).
-#[doc(alias = "Request")]
+/// The body of a request. Declare it with [`request!`](crate::request!).
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not declared as a request",
+    note = "name its reply and its protocol: `request!({Self} => TheReply = \"component.name/1\");`"
+)]
 pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'static {
     /// The type of the reply.
     type Answer: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
@@ -35,7 +38,7 @@ pub trait Question: Clone + Debug + Serialize + DeserializeOwned + Send + 'stati
 
 /// Names the protocol of a request and its reply: `request!(Transfer => Settled = "bank.transfer/1");`
 #[macro_export]
-macro_rules! question {
+macro_rules! request {
     ($question:ty => $answer:ty = $name:literal) => {
         impl $crate::Question for $question {
             type Answer = $answer;
@@ -46,51 +49,51 @@ macro_rules! question {
 }
 
 /// The address of a process that answers `Q`.
-pub type To<Q> = Addr<Asked<Q>>;
+pub type To<Q> = Addr<RequestMessage<Q>>;
 
 /// A request on the wire.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
-pub struct Asked<Q: Question> {
+pub struct RequestMessage<Q: Question> {
     /// The request's id.
     pub id: u64,
     /// Where the reply goes.
-    pub reply_to: Addr<Answered<Q>>,
+    pub reply_to: Addr<ReplyMessage<Q>>,
     /// The request.
     pub question: Q,
 }
 
-impl<Q: Question> Message for Asked<Q> {
+impl<Q: Question> Message for RequestMessage<Q> {
     const NAME: &'static str = Q::ASKED;
 }
 
 /// A story shows the request without its envelope.
-impl<Q: Question + Debug> Debug for Asked<Q> {
+impl<Q: Question + Debug> Debug for RequestMessage<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Asked { id, reply_to, question } = self;
+        let RequestMessage { id, reply_to, question } = self;
         if is_story(f) {
             return question.fmt(f);
         }
-        f.debug_struct("Asked").field("id", id).field("reply_to", reply_to).field("question", question).finish()
+        f.debug_struct("RequestMessage").field("id", id).field("reply_to", reply_to).field("question", question).finish()
     }
 }
 
 /// A reply on the wire.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
-pub struct Answered<Q: Question> {
+pub struct ReplyMessage<Q: Question> {
     /// The id of the request.
     pub id: u64,
     /// The reply.
     pub answer: Q::Answer,
 }
 
-impl<Q: Question> Message for Answered<Q> {
+impl<Q: Question> Message for ReplyMessage<Q> {
     const NAME: &'static str = Q::ANSWERED;
 }
 
 /// A story shows the reply without its envelope.
-impl<Q: Question + Debug> Debug for Answered<Q>
+impl<Q: Question + Debug> Debug for ReplyMessage<Q>
 where
     Q::Answer: Debug,
 {
@@ -98,20 +101,20 @@ where
         if is_story(f) {
             return self.answer.fmt(f);
         }
-        f.debug_struct("Answered").field("id", &self.id).field("answer", &self.answer).finish()
+        f.debug_struct("ReplyMessage").field("id", &self.id).field("answer", &self.answer).finish()
     }
 }
 
 /// A request from another process.
 #[derive(Clone, Debug)]
-pub struct Ask<Q: Question> {
+pub struct Request<Q: Question> {
     /// Where the reply goes. It can be kept and answered later.
     pub call: Call<Q>,
     /// The request.
     pub question: Q,
 }
 
-impl<Q: Question> Ask<Q> {
+impl<Q: Question> Request<Q> {
     /// What the sender requests.
     pub fn body(&self) -> &Q {
         &self.question
@@ -124,7 +127,7 @@ pub struct Call<Q: Question> {
     pub id: u64,
     /// The sender.
     pub from: ProcessId,
-    reply_to: Addr<Answered<Q>>,
+    reply_to: Addr<ReplyMessage<Q>>,
 }
 
 impl<Q: Question + Debug> Debug for Call<Q> {
@@ -147,22 +150,17 @@ impl<Q: Question> Call<Q> {
     /// Sends the reply. If the request arrives again, it may be answered again.
     #[doc(alias = "respond")]
     pub fn reply<S: Service>(self, reply: Q::Answer, ctx: &mut Ctx<'_, S>) {
-        ctx.send(self.reply_to, Answered { id: self.id, answer: reply });
-    }
-
-    /// Another name for [`Call::reply`].
-    pub fn answer<S: Service>(self, answer: Q::Answer, ctx: &mut Ctx<'_, S>) {
-        self.reply(answer, ctx);
+        ctx.send(self.reply_to, ReplyMessage { id: self.id, answer: reply });
     }
 
     /// Where the reply goes.
-    pub fn reply_to(self) -> Addr<Answered<Q>> {
+    pub fn reply_to(self) -> Addr<ReplyMessage<Q>> {
         self.reply_to
     }
 
     /// Lets a child, or another process of the same node, answer in place of this one.
     pub fn pass_on<S: Service>(self, to: To<Q>, question: Q, ctx: &mut Ctx<'_, S>) {
-        ctx.send(to, Asked { id: self.id, reply_to: self.reply_to, question });
+        ctx.send(to, RequestMessage { id: self.id, reply_to: self.reply_to, question });
     }
 }
 
@@ -175,7 +173,7 @@ pub fn once(timeout: Duration) -> Retry {
 /// The outcome of a request that this service sent.
 #[derive(Clone, Debug)]
 #[doc(alias = "Response")]
-pub struct Answer<Q: Question> {
+pub struct Reply<Q: Question> {
     /// As returned by [`Ctx::request`].
     pub id: u64,
     /// The request.
@@ -188,7 +186,7 @@ pub struct Answer<Q: Question> {
     pub answer: Option<Q::Answer>,
 }
 
-impl<Q: Question> Answer<Q> {
+impl<Q: Question> Reply<Q> {
     /// The request that this is the outcome of.
     pub fn request(&self) -> &Q {
         &self.question
@@ -206,7 +204,7 @@ pub trait Hear: Sized {
     type Wire: Message;
 
     /// Converts a message from the wire; `None` for a reply to no open request.
-    fn hear(wire: Self::Wire, from: ProcessId, asking: &mut Asking) -> Option<Self>;
+    fn hear(wire: Self::Wire, from: ProcessId, asking: &mut OpenRequests) -> Option<Self>;
 
     /// Converts a request whose deadline has passed, if it is of this kind.
     fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
@@ -217,29 +215,29 @@ pub trait Hear: Sized {
 impl<M: Message> Hear for M {
     type Wire = M;
 
-    fn hear(wire: M, _: ProcessId, _: &mut Asking) -> Option<M> {
+    fn hear(wire: M, _: ProcessId, _: &mut OpenRequests) -> Option<M> {
         Some(wire)
     }
 }
 
-impl<Q: Question> Hear for Ask<Q> {
-    type Wire = Asked<Q>;
+impl<Q: Question> Hear for Request<Q> {
+    type Wire = RequestMessage<Q>;
 
-    fn hear(Asked { id, reply_to, question }: Asked<Q>, from: ProcessId, _: &mut Asking) -> Option<Self> {
-        Some(Ask { call: Call { id, from, reply_to }, question })
+    fn hear(RequestMessage { id, reply_to, question }: RequestMessage<Q>, from: ProcessId, _: &mut OpenRequests) -> Option<Self> {
+        Some(Request { call: Call { id, from, reply_to }, question })
     }
 }
 
-impl<Q: Question> Hear for Answer<Q> {
-    type Wire = Answered<Q>;
+impl<Q: Question> Hear for Reply<Q> {
+    type Wire = ReplyMessage<Q>;
 
-    fn hear(Answered { id, answer }: Answered<Q>, from: ProcessId, asking: &mut Asking) -> Option<Self> {
-        let open = asking.remove((Answered::<Q>::PROTOCOL, id))?;
-        Some(Answer { from, ..open.end(id, Some(answer)) })
+    fn hear(ReplyMessage { id, answer }: ReplyMessage<Q>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self> {
+        let open = asking.remove((ReplyMessage::<Q>::PROTOCOL, id))?;
+        Some(Reply { from, ..open.end(id, Some(answer)) })
     }
 
     fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
-        if overdue.protocol == Answered::<Q>::PROTOCOL { Ok(overdue.open.end(overdue.id, None)) } else { Err(overdue) }
+        if overdue.protocol == ReplyMessage::<Q>::PROTOCOL { Ok(overdue.open.end(overdue.id, None)) } else { Err(overdue) }
     }
 }
 
@@ -250,7 +248,7 @@ pub trait Heard: Debug + Send + Sized + 'static {
     /// Decodes a message that arrived as bytes.
     fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused>;
     /// Converts an accepted message into its variant; `None` for a reply to no open request.
-    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut Asking) -> Option<Self>;
+    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self>;
     /// Converts a request whose deadline has passed into its variant.
     fn overdue(overdue: Overdue) -> Self;
 }
@@ -269,7 +267,7 @@ impl<T: Hear + Debug + Send + 'static> Heard for T {
         Ok(Box::new(wire))
     }
 
-    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut Asking) -> Option<Self> {
+    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self> {
         let wire = payload.into_any().downcast::<T::Wire>().ok()?;
         <T as Hear>::hear(*wire, from, asking)
     }
@@ -299,7 +297,7 @@ macro_rules! hears {
         })+
 
         const _: () = {
-            let tags = [$(<<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL.0),+];
+            let tags = [$(<<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL.0),+];
             let mut a = 0;
             while a < tags.len() {
                 let mut b = a + 1;
@@ -330,16 +328,16 @@ macro_rules! hears {
         $crate::hears!(@heard [$generic: $bound] $name, $($variant($type)),+);
     };
     (@heard [$($generic:ident: $bound:path)?] $name:ident, $($variant:ident($type:ty)),+) => {
-        impl$(<$generic: $bound>)? $crate::ask::Heard for $name$(<$generic>)? {
+        impl$(<$generic: $bound>)? $crate::requests::Heard for $name$(<$generic>)? {
             fn accepts(protocol: $crate::contract::Protocol) -> bool {
-                $(protocol == <<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL)||+
+                $(protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL)||+
             }
             fn decode(
                 protocol: $crate::contract::Protocol,
                 bytes: &[u8],
             ) -> ::core::result::Result<Box<dyn $crate::contract::Payload>, $crate::contract::message::Refused> {
-                $(if protocol == <<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
-                    return match $crate::contract::codec::decode::<<$type as $crate::ask::Hear>::Wire>(bytes) {
+                $(if protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
+                    return match $crate::contract::codec::decode::<<$type as $crate::requests::Hear>::Wire>(bytes) {
                         Ok(wire) => Ok(Box::new(wire)),
                         Err(error) => Err($crate::contract::message::Refused::Malformed(error)),
                     };
@@ -349,18 +347,18 @@ macro_rules! hears {
             fn hear(
                 payload: Box<dyn $crate::contract::Payload>,
                 from: $crate::contract::ProcessId,
-                asking: &mut $crate::ask::Asking,
+                asking: &mut $crate::requests::OpenRequests,
             ) -> Option<Self> {
                 let protocol = payload.protocol();
-                $(if protocol == <<$type as $crate::ask::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
+                $(if protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
                     // Only another build has another type for this protocol, and its payloads arrive as bytes.
-                    let wire = payload.into_any().downcast::<<$type as $crate::ask::Hear>::Wire>().ok()?;
-                    return <$type as $crate::ask::Hear>::hear(*wire, from, asking).map($name::$variant);
+                    let wire = payload.into_any().downcast::<<$type as $crate::requests::Hear>::Wire>().ok()?;
+                    return <$type as $crate::requests::Hear>::hear(*wire, from, asking).map($name::$variant);
                 })+
                 None
             }
-            fn overdue(overdue: $crate::ask::Overdue) -> Self {
-                $(let overdue = match <$type as $crate::ask::Hear>::overdue(overdue) {
+            fn overdue(overdue: $crate::requests::Overdue) -> Self {
+                $(let overdue = match <$type as $crate::requests::Hear>::overdue(overdue) {
                     Ok(heard) => return $name::$variant(heard),
                     Err(overdue) => overdue,
                 };)+
@@ -372,7 +370,7 @@ macro_rules! hears {
 
 /// The open requests of one process.
 #[derive(Clone, Default)]
-pub struct Asking {
+pub struct OpenRequests {
     open: BTreeMap<Key, Open>,
     last_id: u64,
     /// No request is due before this.
@@ -387,9 +385,9 @@ const FEW: usize = 64;
 /// The protocol of a request's reply, and its id.
 type Key = (Protocol, u64);
 
-impl Debug for Asking {
+impl Debug for OpenRequests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Asking").field("open", &self.open).field("last_id", &self.last_id).finish()
+        f.debug_struct("OpenRequests").field("open", &self.open).field("last_id", &self.last_id).finish()
     }
 }
 
@@ -418,10 +416,10 @@ impl Open {
         self.expires.map_or(self.next, |expires| expires.min(self.next))
     }
 
-    fn end<Q: Question>(self, id: u64, answer: Option<Q::Answer>) -> Answer<Q> {
-        let asked = self.asked.into_any().downcast::<Asked<Q>>();
+    fn end<Q: Question>(self, id: u64, answer: Option<Q::Answer>) -> Reply<Q> {
+        let asked = self.asked.into_any().downcast::<RequestMessage<Q>>();
         let Ok(asked) = asked else { unreachable!("the protocol of an answer has one question") };
-        Answer {
+        Reply {
             id,
             question: asked.question,
             to: Directory::known(self.to).of_child(self.child),
@@ -431,10 +429,10 @@ impl Open {
     }
 }
 
-impl Asking {
+impl OpenRequests {
     /// No requests yet. `first` is random, so that replies to an earlier incarnation match no request of this one.
-    pub(crate) fn starting_at(first: u64) -> Asking {
-        Asking { last_id: first, ..Asking::default() }
+    pub(crate) fn starting_at(first: u64) -> OpenRequests {
+        OpenRequests { last_id: first, ..OpenRequests::default() }
     }
 
     /// The map of open requests, for reports.
@@ -455,8 +453,8 @@ impl Asking {
         question: Q,
         retry: Retry,
         ctx: &mut Context<'_, Serving<S>>,
-    ) -> Asked<Q> {
-        let asked = Asked { id, reply_to: Directory::known(ctx.me()).of_child(ctx.parts().0.child()), question };
+    ) -> RequestMessage<Q> {
+        let asked = RequestMessage { id, reply_to: Directory::known(ctx.me()).of_child(ctx.parts().0.child()), question };
         let now = ctx.now();
         let next = now + retry.wait(1, ctx.random());
         let expires = retry.deadline.map(|deadline| now + deadline);
@@ -469,7 +467,7 @@ impl Asking {
             next,
             expires,
         };
-        self.insert((Answered::<Q>::PROTOCOL, id), open);
+        self.insert((ReplyMessage::<Q>::PROTOCOL, id), open);
         asked
     }
 
@@ -497,11 +495,11 @@ impl Asking {
 
     /// Drops a request; returns whether it was open.
     pub(crate) fn forget<Q: Question>(&mut self, id: u64) -> bool {
-        self.remove((Answered::<Q>::PROTOCOL, id)).is_some()
+        self.remove((ReplyMessage::<Q>::PROTOCOL, id)).is_some()
     }
 
     pub(crate) fn count<Q: Question>(&self) -> usize {
-        self.open.range((Answered::<Q>::PROTOCOL, 0)..=(Answered::<Q>::PROTOCOL, u64::MAX)).count()
+        self.open.range((ReplyMessage::<Q>::PROTOCOL, 0)..=(ReplyMessage::<Q>::PROTOCOL, u64::MAX)).count()
     }
 
     /// When the next request is due for a retry or to be given up, if that is before `awake_at`.

@@ -1,13 +1,13 @@
-//! Oracles that read typed facts. The interface exports [`Judge`] as `Oracle`, and [`judge`] as `oracle`.
+//! Oracles that read typed facts.
 
 use crate::facts::{Facts, read};
-use crate::oracle::{Oracle, OracleKind, Promises, Violation};
+use crate::oracle::{DynOracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 
 /// An oracle that checks the typed facts of one run.
 #[doc(alias = "Checker")]
-pub trait Judge: Clone + Default + Send + 'static {
+pub trait Oracle: Clone + Default + Send + 'static {
     /// The facts that it reads.
     type Fact: Facts;
     /// The name in scenario files.
@@ -56,17 +56,17 @@ pub trait Judge: Clone + Default + Send + 'static {
         None
     }
 
-    /// Whether [`Judge::waits_for`] has something to say. It is asked often, so an oracle may have a faster way to tell.
+    /// Whether [`Oracle::waits_for`] has something to say. It is asked often, so an oracle may have a faster way to tell.
     fn is_waiting(&self) -> bool {
         self.waits_for().is_some()
     }
 
-    /// Called for a process that stays broken for good: see [`Oracle::excuse`].
+    /// Called for a process that stays broken for good: see [`DynOracle::excuse`].
     fn excuse(&mut self, process: ProcessId) {
         let _ = process;
     }
 
-    /// Whether it needs to see the disks to decide that the system is at rest: see [`Oracle::wants_files`].
+    /// Whether it needs to see the disks to decide that the system is at rest: see [`DynOracle::wants_files`].
     fn wants_files(&self) -> bool {
         false
     }
@@ -81,40 +81,34 @@ pub trait Judge: Clone + Default + Send + 'static {
     fn invalid_mark(seen: &Observed, why: &str) -> Violation {
         Violation::invalid_mark(Self::NAME, seen, why)
     }
-
-    /// Another name for [`Judge::invalid_mark`].
-    #[doc(hidden)]
-    fn senseless(seen: &Observed, why: &str) -> Violation {
-        Violation::invalid_mark(Self::NAME, seen, why)
-    }
 }
 
 /// Makes the oracle available to scenario files.
-pub fn judge<J: Judge>() -> OracleKind {
+pub fn oracle<O: Oracle>() -> OracleKind {
     OracleKind {
-        name: J::NAME,
-        about: J::ABOUT,
-        invariants: J::INVARIANTS,
-        make: || Box::new(Judging { judge: J::default(), incarnations: BTreeMap::new(), judged: 0 }),
+        name: O::NAME,
+        about: O::ABOUT,
+        invariants: O::INVARIANTS,
+        make: || Box::new(Typed { oracle: O::default(), incarnations: BTreeMap::new(), judged: 0 }),
     }
 }
 
 #[derive(Clone)]
-struct Judging<J> {
-    judge: J,
+struct Typed<O> {
+    oracle: O,
     /// The latest known incarnation of each process that emitted a fact for this oracle.
     incarnations: BTreeMap<ProcessId, u32>,
     judged: u64,
 }
 
-impl<J: Judge> Oracle for Judging<J> {
+impl<O: Oracle> DynOracle for Typed<O> {
     fn name(&self) -> &'static str {
-        J::NAME
+        O::NAME
     }
 
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
-        let fact = read::<J::Fact>(J::NAME, seen)?;
-        debug_assert!(fact.is_none() || self.reads_kind(&seen.mark.kind), "{} denies a kind that it reads", J::NAME);
+        let fact = read::<O::Fact>(O::NAME, seen)?;
+        debug_assert!(fact.is_none() || self.reads_kind(&seen.mark.kind), "{} denies a kind that it reads", O::NAME);
         let exits = seen.mark.kind == "system.exit";
         if fact.is_none() && !exits && seen.mark.kind != "system.boot" {
             return Ok(());
@@ -122,42 +116,42 @@ impl<J: Judge> Oracle for Judging<J> {
         let known = self.incarnations.entry(seen.process).or_insert(seen.incarnation);
         if exits || *known < seen.incarnation {
             *known = seen.incarnation.max(*known);
-            self.judge.ended(seen.process);
+            self.oracle.ended(seen.process);
         }
         let Some(fact) = fact else { return Ok(()) };
-        self.judged += u64::from(self.judge.counts(&fact));
-        self.judge.see(fact, seen).map_err(|violation| violation.seen_in(&[seen.event]))
+        self.judged += u64::from(self.oracle.counts(&fact));
+        self.oracle.see(fact, seen).map_err(|violation| violation.seen_in(&[seen.event]))
     }
 
     fn reads_kind(&self, kind: &str) -> bool {
-        J::Fact::may_have_kind(kind) || matches!(kind, "system.exit" | "system.boot")
+        O::Fact::may_have_kind(kind) || matches!(kind, "system.exit" | "system.boot")
     }
 
     fn finish(&mut self) -> Result<(), Violation> {
-        self.judge.at_rest()
+        self.oracle.at_rest()
     }
 
     fn pending(&self) -> Option<String> {
-        self.judge.waits_for()
+        self.oracle.waits_for()
     }
 
     fn is_waiting(&self) -> bool {
-        let is_waiting = self.judge.is_waiting();
+        let is_waiting = self.oracle.is_waiting();
         debug_assert_eq!(
             is_waiting,
-            self.judge.waits_for().is_some(),
+            self.oracle.waits_for().is_some(),
             "`is_waiting` of {} must agree with `waits_for`",
-            J::NAME
+            O::NAME
         );
         is_waiting
     }
 
     fn wants_files(&self) -> bool {
-        self.judge.wants_files()
+        self.oracle.wants_files()
     }
 
     fn excuse(&mut self, process: ProcessId) {
-        self.judge.excuse(process);
+        self.oracle.excuse(process);
     }
 
     fn judged(&self) -> u64 {
@@ -165,14 +159,14 @@ impl<J: Judge> Oracle for Judging<J> {
     }
 
     fn promises(&self) -> Option<Promises> {
-        self.judge.promises()
+        self.oracle.promises()
     }
 
     fn outstanding(&self) -> Option<String> {
-        self.judge.outstanding()
+        self.oracle.outstanding()
     }
 
-    fn clone_box(&self) -> Box<dyn Oracle> {
+    fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
 }

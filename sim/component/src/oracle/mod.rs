@@ -1,19 +1,23 @@
 //! The interface of oracles, and the violations that they report.
 
-pub use crate::promises::{Promise, Promises, Report};
+mod promises;
+mod typed;
+
+pub use promises::{Promise, Promises, Report};
+pub use typed::{Oracle, oracle};
 
 use contract::{Observed, ProcessId};
 use std::fmt;
 
-/// Checks the invariants of one run.
+/// An oracle as a run holds it: it reads facts of any type. [`oracle`] makes one of an [`Oracle`].
 ///
 /// Marks arrive in time order. After a violation the oracle's state is undefined, and it gets no more marks.
-pub trait Oracle: Send {
+pub trait DynOracle: Send {
     /// The name in scenario files, for example `"custody"`.
     fn name(&self) -> &'static str;
     /// Checks the next mark, in time order. Ignores marks that are meant for other oracles.
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation>;
-    /// `false` promises that [`Oracle::observe`] ignores every mark of this kind, so that it need not be called.
+    /// `false` promises that [`DynOracle::observe`] ignores every mark of this kind, so that it need not be called.
     #[doc(hidden)]
     fn reads_kind(&self, kind: &str) -> bool {
         let _ = kind;
@@ -31,7 +35,7 @@ pub trait Oracle: Send {
     fn pending(&self) -> Option<String> {
         None
     }
-    /// Whether [`Oracle::pending`] has something to say.
+    /// Whether [`DynOracle::pending`] has something to say.
     fn is_waiting(&self) -> bool {
         self.pending().is_some()
     }
@@ -40,7 +44,7 @@ pub trait Oracle: Send {
     fn wants_files(&self) -> bool {
         false
     }
-    /// Called for a process that stays broken for good: [`Oracle::pending`] and [`Oracle::finish`] must no longer
+    /// Called for a process that stays broken for good: [`DynOracle::pending`] and [`DynOracle::finish`] must no longer
     /// require what only that process could do. Its marks, and promises made to others, are checked as before.
     fn excuse(&mut self, process: ProcessId) {
         let _ = process;
@@ -48,7 +52,7 @@ pub trait Oracle: Send {
     /// How many facts it has judged. An oracle that judged none proves nothing.
     fn judged(&self) -> u64;
     /// How many facts it could not decide, because that would have taken too long. They are neither violations nor part
-    /// of [`Oracle::judged`].
+    /// of [`DynOracle::judged`].
     fn undecided(&self) -> u64 {
         0
     }
@@ -62,10 +66,10 @@ pub trait Oracle: Send {
         None
     }
     /// Clones the oracle, for copies of a run.
-    fn clone_box(&self) -> Box<dyn Oracle>;
+    fn clone_box(&self) -> Box<dyn DynOracle>;
 }
 
-impl Clone for Box<dyn Oracle> {
+impl Clone for Box<dyn DynOracle> {
     fn clone(&self) -> Self {
         (**self).clone_box()
     }
@@ -104,12 +108,6 @@ impl Violation {
         Violation::new(oracle, Violation::MARKS, format!("{}: {why}", seen.mark.kind))
             .because(format!("process {} stated `{}` at {}: {why}", seen.process.0, seen.mark, seen.at))
             .seen_in(&[seen.event])
-    }
-
-    /// Another name for [`Violation::invalid_mark`].
-    #[doc(hidden)]
-    pub fn senseless(oracle: &'static str, seen: &Observed, why: &str) -> Self {
-        Violation::invalid_mark(oracle, seen, why)
     }
 
     /// Adds the sentence with ids.
@@ -156,5 +154,5 @@ pub struct OracleKind {
     /// The invariants it may report.
     pub invariants: &'static [&'static str],
     /// Creates a new oracle.
-    pub make: fn() -> Box<dyn Oracle>,
+    pub make: fn() -> Box<dyn DynOracle>,
 }
