@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use stormproof_client::{Client, Cluster};
+use client::{Client, Cluster};
 
 pub const RELAY: &str = "relay-0";
 pub const ARCHIVE: &str = "archive-0";

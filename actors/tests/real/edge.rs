@@ -2,7 +2,7 @@
 
 use contract::Duration;
 use std::collections::BTreeSet;
-use stormproof_client::rig::{Rig, in_system};
+use client::rig::{Rig, in_system};
 use stormproof_systems::edge::real::{Client, CordonControl, Cordoned, Error, Place, Status};
 
 /// Two edges whose uplink stays up, and the primary.

@@ -5,7 +5,7 @@
 use host::ReservedPort;
 use std::path::Path;
 use std::process::{Child, Command};
-use stormproof_client::{Client, Cluster};
+use client::{Client, Cluster};
 use stormproof_node::actor::{Duration, Retry};
 use tickets::Buy;
 

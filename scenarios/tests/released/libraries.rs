@@ -14,8 +14,8 @@ use search::sweep::reach;
 use search::sweep::reach::Share;
 use serde::de::DeserializeOwned;
 use std::fs;
-use stormproof_client::Cluster;
-use stormproof_client::blocking::Client;
+use client::Cluster;
+use client::blocking::Client;
 
 pub const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(5), deadline: Some(TIMEOUT) };

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use stormproof_client::Cluster;
+use client::Cluster;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 

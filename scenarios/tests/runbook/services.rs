@@ -8,7 +8,7 @@ use edge::outbound::cost::{Account, Amount};
 use edge::outbound::message::{Balances, Grant, Reserve};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use stormproof_client::{Client, Cluster};
+use client::{Client, Cluster};
 use stormproof_systems::territory::real::{Edit, Graph, Weight};
 use stormproof_systems::{consensus, edge, rls};
 

@@ -1,7 +1,7 @@
 //! Ask the actors of a running cluster from a program outside it.
 //!
 //! ```no_run
-//! # use stormproof_client::{Client, Cluster};
+//! # use client::{Client, Cluster};
 //! # use contract::{Duration, calls::Retry};
 //! # use serde::{Deserialize, Serialize};
 //! # #[derive(Clone, Debug, Serialize, Deserialize)] struct Lookup(String);

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
-use stormproof_client::rig::{Rig, in_system};
-use stormproof_client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
+use client::rig::{Rig, in_system};
+use client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 
 /// Asks an echo for this number.
 #[derive(Clone, Debug, Serialize, Deserialize)]

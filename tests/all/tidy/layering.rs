@@ -121,7 +121,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         folder: "book/",
         may_know: &["component", "journal", "stormproof", "stormproof-node", "stormproof-systems"],
-        tests_may_know: &["host", "stormproof-client"],
+        tests_may_know: &["host", "client"],
         real: false,
     },
     // The systems for users, with their libraries for ordinary programs.
@@ -144,7 +144,7 @@ const LAYERS: &[Layer] = &[
             "output",
             "rls",
             "shared",
-            "stormproof-client",
+            "client",
             "stormproof-node",
             "territory",
             "workspace",

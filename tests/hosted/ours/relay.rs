@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 use stormproof::actor::Retry;
 use stormproof::hosted::Result;
-use stormproof_client::Client;
+use client::Client;
 use stormproof_node::node::{Catalog, Cluster, Embedded};
 use stormproof_systems::atproto::real::dial::{Dialer, Reach};
 use stormproof_systems::atproto::real::front;
@@ -32,7 +32,7 @@ fn write_cluster_file() -> Result {
 
 fn client_of(role: &str) -> Result<Client> {
     write_cluster_file()?;
-    Ok(Client::new(&stormproof_client::Cluster::read(FILE)?.role(role)?))
+    Ok(Client::new(&client::Cluster::read(FILE)?.role(role)?))
 }
 
 pub fn host(nodes: &[&str]) -> Result {

@@ -5,7 +5,7 @@
 
 use super::{Change, Cluster, Error, Keys, Range, Row, Transacted, Transaction, lock, watch};
 use contract::Duration;
-use stormproof_client::blocking::Runtime;
+use client::blocking::Runtime;
 
 /// A [`Client`](super::Client) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

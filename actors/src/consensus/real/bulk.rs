@@ -4,7 +4,7 @@ use super::{Client, member, retry};
 use consensus::rcs::bulk::{Progress, Reply, Request, Transfer};
 use contract::Duration;
 use contract::codec::{BODY_MAX, CodecError};
-use stormproof_client::AskError;
+use client::AskError;
 use tokio::time::Instant;
 
 impl Client {

@@ -2,7 +2,7 @@
 
 use consensus::rcs::InvalidKind;
 use consensus::rcs::message::{Answer, Refusal};
-use stormproof_client::AskError;
+use client::AskError;
 
 /// The text of [`Error::Invalid`] for a revision that does not exist yet.
 pub(crate) const FUTURE: &str = "the store has not reached that revision";

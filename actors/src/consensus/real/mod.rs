@@ -43,7 +43,7 @@ pub use consensus::rcs::message::{Change, Compare, Keys, Range, Relation, Row, S
 pub use error::Error;
 pub use lease::Lease;
 pub use lock::Lock;
-pub use stormproof_client::{Cluster, ClusterError};
+pub use client::{Cluster, ClusterError};
 pub use watch::Watch;
 
 use consensus::rcs::bulk::{Reply, Request};
@@ -53,7 +53,7 @@ use contract::{Blob, Duration, Time, Wall};
 use guard::Guard;
 use sessions::Sessions;
 use std::sync::Arc;
-use stormproof_client::AskError;
+use client::AskError;
 
 /// The role of the service's members in a cluster file.
 pub const ROLE: &str = "rcs";
@@ -63,7 +63,7 @@ const DEADLINE: Duration = Duration::from_secs(10);
 /// A client of the service. Clones share connections and sessions; any number of requests can be open at a time.
 #[derive(Clone, Debug)]
 pub struct Client {
-    asks: stormproof_client::Client,
+    asks: client::Client,
     sessions: Arc<Sessions>,
     deadline: Duration,
     /// Refuses changes to the keys of components.
@@ -98,7 +98,7 @@ impl Client {
     /// # Errors
     /// If the cluster has no node of role [`ROLE`].
     pub fn unguarded(cluster: &Cluster) -> Result<Client, ClusterError> {
-        let asks = stormproof_client::Client::new(&cluster.role(ROLE)?);
+        let asks = client::Client::new(&cluster.role(ROLE)?);
         Ok(Client { asks, sessions: Arc::default(), deadline: DEADLINE, guard: None })
     }
 

@@ -6,7 +6,7 @@ use consensus::raft::MemberId;
 use consensus::rcs::message::{Answer, Ask, Keys, Read};
 use contract::Duration;
 use contract::calls::Retry;
-use stormproof_client::{AskError, Node};
+use client::{AskError, Node};
 
 /// How long one member is asked.
 const DEADLINE: Duration = Duration::from_secs(1);
@@ -90,14 +90,14 @@ impl Client {
     }
 }
 
-async fn status(member: &stormproof_client::Client) -> Result<admin::Status, NoState> {
+async fn status(member: &client::Client) -> Result<admin::Status, NoState> {
     match member.ask(admin::Ask::Status, RETRY).await? {
         admin::Answer::Status(status) => Ok(status),
         _ => Err(NoState::Starting),
     }
 }
 
-async fn revision(member: &stormproof_client::Client, linearizable: bool) -> Result<u64, NoState> {
+async fn revision(member: &client::Client, linearizable: bool) -> Result<u64, NoState> {
     // Any key will do: the reply says which revision was read.
     let keys = Keys::One(b"status".as_slice().into());
     let read = Read { keys, revision: 0, limit: 1, linearizable, traced: 0 };
@@ -109,7 +109,7 @@ async fn revision(member: &stormproof_client::Client, linearizable: bool) -> Res
 }
 
 /// The status of a member that has disk space, and has applied all that is committed, as a linearizable read proves.
-async fn confirmed_status(member: stormproof_client::Client) -> Result<admin::Status, NoState> {
+async fn confirmed_status(member: client::Client) -> Result<admin::Status, NoState> {
     revision(&member, true).await?;
     // A member that does not reply has stopped or restarted, and fails the request for its status.
     if let Ok(lacking_bytes @ 1..) = member.ask(SpaceLacking::default(), RETRY).await {
@@ -118,7 +118,7 @@ async fn confirmed_status(member: stormproof_client::Client) -> Result<admin::St
     status(&member).await
 }
 
-async fn state(member: stormproof_client::Client) -> Result<State, NoState> {
+async fn state(member: client::Client) -> Result<State, NoState> {
     let admin::Status { me, term, leader, mut configuration, commit } = status(&member).await?;
     let revision = revision(&member, false).await?;
     // The node's lost disk has the same name.

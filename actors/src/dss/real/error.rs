@@ -4,7 +4,7 @@ use crate::consensus::real as routing;
 use consensus::rcs::schema::Invalid;
 use dss::stream::Fault;
 use std::{fmt, io};
-use stormproof_client::AskError;
+use client::AskError;
 
 /// Why a request to the snapshot store did not succeed.
 #[derive(Debug)]

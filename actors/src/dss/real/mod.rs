@@ -32,7 +32,7 @@ mod put;
 pub use consensus::rcs::schema::Snapshot;
 pub use consensus::rcs::schema::snapshot::State;
 pub use error::Error;
-pub use stormproof_client::{Cluster, ClusterError};
+pub use client::{Cluster, ClusterError};
 
 use crate::consensus::real as routing;
 use consensus::rcs::schema::snapshot::register;
@@ -57,7 +57,7 @@ const READER_TTL: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub struct Client {
     rcs: routing::Client,
-    objects: stormproof_client::Client,
+    objects: client::Client,
     deadline: Duration,
 }
 
@@ -76,7 +76,7 @@ impl Client {
     /// # Errors
     /// If the cluster lacks one of them.
     pub fn new(cluster: &Cluster) -> Result<Client, ClusterError> {
-        let objects = stormproof_client::Client::new(&cluster.role(ROLE)?);
+        let objects = client::Client::new(&cluster.role(ROLE)?);
         Ok(Client { rcs: routing::Client::unguarded(cluster)?, objects, deadline: DEADLINE })
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Cluster, ClusterError, Error, Status};
 use contract::Duration;
-use stormproof_client::blocking::Runtime;
+use client::blocking::Runtime;
 
 /// A [`Client`](super::Client) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

@@ -19,7 +19,7 @@ pub enum CordonError {
     UnknownEdge(String),
     /// The edge did not reply in time.
     #[error("{}", .0.of_one_node())]
-    NoReply(stormproof_client::AskError),
+    NoReply(client::AskError),
 }
 
 impl Client {
@@ -53,7 +53,7 @@ impl Client {
         self.edge_named(node).await?.ask(cordon, RETRY).await.map_err(CordonError::NoReply)
     }
 
-    async fn edge_named(&self, node: &str) -> Result<stormproof_client::Client, CordonError> {
+    async fn edge_named(&self, node: &str) -> Result<client::Client, CordonError> {
         let found = self.each_edge().await.into_iter().find(|(edge, _)| edge.name == node);
         found.map(|(_, client)| client).ok_or_else(|| CordonError::UnknownEdge(node.to_owned()))
     }

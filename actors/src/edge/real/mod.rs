@@ -22,7 +22,7 @@ pub mod status;
 pub use cordon::CordonError;
 pub use edge::message::{CordonControl, Cordoned, Place};
 pub use status::Status;
-pub use stormproof_client::{Cluster, ClusterError};
+pub use client::{Cluster, ClusterError};
 
 use contract::calls::Retry;
 use contract::{Blob, Duration, Wall};
@@ -43,9 +43,9 @@ const PROBE: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub struct Client {
     cluster: Cluster,
-    edges: stormproof_client::Client,
+    edges: client::Client,
     /// A client for each edge alone, shared by all probes.
-    each_edge: Arc<OnceLock<Vec<(stormproof_client::Node, stormproof_client::Client)>>>,
+    each_edge: Arc<OnceLock<Vec<(client::Node, client::Client)>>>,
     next_id: Arc<AtomicU64>,
     deadline: Duration,
 }
@@ -76,7 +76,7 @@ impl Client {
     /// # Errors
     /// If the cluster has no node of role [`ROLE`].
     pub fn new(cluster: &Cluster) -> Result<Client, ClusterError> {
-        let edges = stormproof_client::Client::new(&cluster.role(ROLE)?);
+        let edges = client::Client::new(&cluster.role(ROLE)?);
         // Ids count up from a random number, so the ids of two clients practically never meet.
         let next_id = Arc::new(AtomicU64::new(edges.random()));
         Ok(Client { cluster: cluster.clone(), edges, each_edge: Arc::default(), next_id, deadline: DEADLINE })
@@ -138,12 +138,12 @@ impl Client {
             }
         };
         causes.sort();
-        *is_unsent = causes.is_empty() && matches!(reply, Err(stormproof_client::AskError::Unreached(_)));
+        *is_unsent = causes.is_empty() && matches!(reply, Err(client::AskError::Unreached(_)));
         match reply {
             Ok(Ingested::Accepted) => Ok(()),
             // An earlier attempt may have been accepted before `record_bytes_max` was lowered.
             Ok(Ingested::TooLong) if began.elapsed() >= first / 2 && self.is_stored(id).await => Ok(()),
-            Ok(Ingested::TooLong) | Err(stormproof_client::AskError::Unsendable(_)) => Err(Error::TooLong { bytes }),
+            Ok(Ingested::TooLong) | Err(client::AskError::Unsendable(_)) => Err(Error::TooLong { bytes }),
             Err(error) if causes.is_empty() => Err(Error::Unconfirmed { id, why: error.to_string() }),
             Err(_) => Err(Error::Unconfirmed { id, why: causes.join("; ") }),
         }

@@ -31,7 +31,7 @@ impl Client {
             probes.spawn(async move {
                 match edge.ask(ingest, offer).await {
                     Ok(Ingested::Accepted) => Some(Finding::Stored),
-                    Err(stormproof_client::AskError::Unanswered(_)) => {
+                    Err(client::AskError::Unanswered(_)) => {
                         let (located, cordon) =
                             tokio::join!(edge.ask(Locate(vec![id]), locate), edge.ask(CordonControl::Query, locate));
                         finding(&node.name, &located.ok()?, cordon.ok().flatten())
@@ -43,7 +43,7 @@ impl Client {
         probes.join_all().await.into_iter().flatten().collect()
     }
 
-    pub(crate) async fn each_edge(&self) -> Vec<(stormproof_client::Node, stormproof_client::Client)> {
+    pub(crate) async fn each_edge(&self) -> Vec<(client::Node, client::Client)> {
         if let Some(edges) = self.each_edge.get() {
             return edges.clone();
         }

@@ -4,7 +4,7 @@ use super::{Client, Place, ROLE};
 use contract::Duration;
 use contract::calls::Retry;
 use edge::message::{Locate, Located};
-use stormproof_client::{AskError, Node};
+use client::{AskError, Node};
 
 /// The role of the node with the ledger.
 pub(crate) const PRIMARY: &str = "primary";
@@ -40,7 +40,7 @@ impl Client {
         // asked is in the ledger when the primary is asked after them.
         for role in [ROLE, PRIMARY] {
             let Ok(nodes) = self.cluster.role(role) else { continue };
-            for (node, located) in stormproof_client::Client::new(&nodes).each(|node| locate(node, ids.to_vec())).await
+            for (node, located) in client::Client::new(&nodes).each(|node| locate(node, ids.to_vec())).await
             {
                 for (record, place) in
                     status.records.iter_mut().zip(located.iter().flat_map(|located| &located.records))
@@ -58,7 +58,7 @@ impl Client {
     }
 }
 
-async fn locate(node: stormproof_client::Client, ids: Vec<u64>) -> Result<Located, AskError> {
+async fn locate(node: client::Client, ids: Vec<u64>) -> Result<Located, AskError> {
     let retry = Retry { first: DEADLINE / 2, longest: DEADLINE / 2, deadline: Some(DEADLINE) };
     let mut all = Located { held: Vec::new(), records: Vec::new() };
     // Without ids, one request still brings the sizes.

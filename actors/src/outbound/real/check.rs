@@ -9,7 +9,7 @@ use outbound::request::{Examined, Prepared, Request, examine};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stormproof_client::cli::{Failure, USAGE};
+use client::cli::{Failure, USAGE};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -57,9 +57,9 @@ pub(super) fn run(args: &Arguments, catalog: &stormproof_node::node::Catalog) ->
     accounts.map_err(|why| failure(5, why, format!("change {} if it should leave", args.policy.display())))?;
     if args.json {
         let mut json = show::object(&declaration, uninspected);
-        stormproof_client::cli::bytes(&mut json, "payload", &payload);
+        client::cli::bytes(&mut json, "payload", &payload);
         output::say(json);
-        return Ok(stormproof_client::cli::finish(ExitCode::SUCCESS, args.json));
+        return Ok(client::cli::finish(ExitCode::SUCCESS, args.json));
     }
     output::track(std::io::stdout().write_all(&payload).and_then(|()| std::io::stdout().flush()));
     eprintln!(
@@ -79,5 +79,5 @@ pub(super) fn run(args: &Arguments, catalog: &stormproof_node::node::Catalog) ->
     if declaration.most.tokens > 0 || declaration.most.money > 0 {
         eprintln!("reserved: {} tokens, at a cost of {}", declaration.most.tokens, money(declaration.most.money));
     }
-    Ok(stormproof_client::cli::finish(ExitCode::SUCCESS, args.json))
+    Ok(client::cli::finish(ExitCode::SUCCESS, args.json))
 }

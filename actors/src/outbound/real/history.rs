@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::mem::take;
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 /// The chunks that are compared in memory. Conversations repeat their context, so this keeps most chunks off the disk.
 const RECENT_CHUNKS: usize = if cfg!(test) { 16 } else { 16 << 10 };

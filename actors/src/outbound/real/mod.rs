@@ -33,7 +33,7 @@ use std::fmt::Display;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::SystemTime;
-use stormproof_client::cli::{Common, Failure, USAGE, parse};
+use client::cli::{Common, Failure, USAGE, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "outbound";
@@ -150,13 +150,13 @@ fn within(deadline: Duration) -> Retry {
 
 /// The primary's ledger.
 struct Ledger {
-    client: stormproof_client::Client,
+    client: client::Client,
     deadline: Duration,
 }
 
 impl Ledger {
-    fn new(cluster: &stormproof_client::Cluster, common: &Common) -> Result<Ledger, Failure> {
-        Ok(Ledger { client: stormproof_client::Client::new(&cluster.role("primary")?), deadline: common.deadline() })
+    fn new(cluster: &client::Cluster, common: &Common) -> Result<Ledger, Failure> {
+        Ok(Ledger { client: client::Client::new(&cluster.role("primary")?), deadline: common.deadline() })
     }
 
     async fn ask<Q: Question>(&self, question: Q) -> Result<Q::Answer, Failure> {

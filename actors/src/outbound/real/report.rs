@@ -15,8 +15,8 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
-use stormproof_client::cli::{Common, Failure};
-use stormproof_client::{AskError, Client, Cluster};
+use client::cli::{Common, Failure};
+use client::{AskError, Client, Cluster};
 
 /// How long a report tries to reach nodes other than the primary. It does not need them.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use stormproof_client::cli::{Failure, USAGE};
+use client::cli::{Failure, USAGE};
 use stormproof_node::node::log::LogFormat;
 use stormproof_node::node::{Catalog, Cluster, Embedded, ExitStatus};
 use tokio::net::{TcpListener, TcpStream};

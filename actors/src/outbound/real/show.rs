@@ -12,7 +12,7 @@ use outbound::request::{Request, examine};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, USAGE};
+use client::cli::{Common, Failure, USAGE};
 use stormproof_node::node;
 
 #[derive(clap::Args)]

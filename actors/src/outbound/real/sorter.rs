@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::marker::PhantomData;
 use std::mem::take;
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 /// The memory for items that are not in a file yet.
 const BUFFER_BYTES: usize = if cfg!(test) { 1 << 10 } else { 1 << 20 };

@@ -18,7 +18,7 @@ use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use stormproof_client::cli::{Failure, USAGE};
+use client::cli::{Failure, USAGE};
 use stormproof_node::node;
 
 /// The folder's name in the cluster's data.

@@ -12,7 +12,7 @@ use futures_util::stream::FuturesOrdered;
 use rls::message::{Action, BATCH_MAX, Batch, Claim, Reply};
 use rls::owners::Kind;
 use std::collections::VecDeque;
-use stormproof_client::AskError;
+use client::AskError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -58,7 +58,7 @@ impl Appender {
     /// Takes the log over; also returns the LSN of the next record.
     pub(crate) async fn open(log: &Log, kind: Option<Kind>) -> Result<(Appender, u64), Error> {
         // A connection of its own: reads of the same program may look for the log elsewhere meanwhile.
-        let log = Log { asks: stormproof_client::Client::new(log.asks.cluster()), ..log.clone() };
+        let log = Log { asks: client::Client::new(log.asks.cluster()), ..log.clone() };
         let owner = log.asks.random().max(1);
         let producer = log.asks.random();
         let owner = kind.map_or(owner, |kind| kind.owner(owner));

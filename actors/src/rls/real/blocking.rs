@@ -4,7 +4,7 @@
 
 use super::{Cluster, Entry, Error, Holder, owner, tail};
 use contract::Duration;
-use stormproof_client::blocking::Runtime;
+use client::blocking::Runtime;
 
 /// A [`Log`](super::Log) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

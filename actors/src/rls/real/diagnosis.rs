@@ -4,7 +4,7 @@ use super::{Error, Log};
 use contract::Duration;
 use contract::calls::Retry;
 use rls::message::{BookieReply, BookieRequest, LedgerId};
-use stormproof_client::Client;
+use client::Client;
 
 /// Short, because the caller's deadline has passed.
 const TIMEOUT: Duration = Duration::from_millis(500);

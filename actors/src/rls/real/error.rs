@@ -1,7 +1,7 @@
 //! Errors, grouped by the caller's next step.
 
 use rls::message::Reply;
-use stormproof_client::AskError;
+use client::AskError;
 
 /// Why a request to a log did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -41,7 +41,7 @@ pub use error::Error;
 pub use owner::{Owner, Submitted};
 pub use rls::admin::Shortfall;
 pub use rls::message::{Holder, Status};
-pub use stormproof_client::{Cluster, ClusterError, Node};
+pub use client::{Cluster, ClusterError, Node};
 #[cfg(feature = "cli")]
 pub use survey::copies;
 pub use tail::Tail;
@@ -53,7 +53,7 @@ use rls::message::{Action, Claim, Reply, Request};
 use rls::owners::Kind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use stormproof_client::AskError;
+use client::AskError;
 
 /// The role of the nodes that serve logs in a cluster file.
 pub const ROLE: &str = "rls";
@@ -68,7 +68,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(11);
 /// One territory's log. Clones share connections.
 #[derive(Clone, Debug)]
 pub struct Log {
-    asks: stormproof_client::Client,
+    asks: client::Client,
     territory: u32,
     deadline: Duration,
     /// `None` if an engine keeps the log.
@@ -93,7 +93,7 @@ impl Log {
     /// If the cluster has no node of role [`ROLE`].
     pub fn new(cluster: &Cluster, territory: u32) -> Result<Log, ClusterError> {
         Ok(Log {
-            asks: stormproof_client::Client::new(&cluster.role(ROLE)?),
+            asks: client::Client::new(&cluster.role(ROLE)?),
             territory,
             deadline: DEADLINE,
             bookies: cluster.role("bookie").ok(),
@@ -204,7 +204,7 @@ impl Log {
         let log = self.territory;
         let second = Duration::from_secs(1);
         let retry = Retry { first: second / 2, longest: second / 2, deadline: Some(second) };
-        let ask = |node: stormproof_client::Client| async move {
+        let ask = |node: client::Client| async move {
             match node.ask(Request { log, action: Action::Status }, retry).await {
                 Ok(Reply::Status(status)) => Ok(status),
                 Ok(reply) => Err(Error::of(reply).to_string()),
@@ -255,7 +255,7 @@ impl Log {
         action: Action,
         timeout: Duration,
         deadline: Option<Duration>,
-    ) -> Result<stormproof_client::Asking<Request>, AskError> {
+    ) -> Result<client::Asking<Request>, AskError> {
         let retry = Retry { first: Duration::from_millis(50), longest: Duration::from_millis(400), deadline };
         Ok(self.asks.open(Request { log: self.territory, action }, retry).await?.patient(timeout))
     }

@@ -6,7 +6,7 @@ use contract::Duration;
 use contract::calls::Retry;
 use rls::admin::{Lists, Shortfall, Step, Survey};
 use std::collections::BTreeMap;
-use stormproof_client::Client;
+use client::Client;
 
 /// Finds the records of all logs that have fewer than `wanted` copies (see [`Survey::wanted`]). Changes nothing.
 ///

@@ -1,7 +1,7 @@
 //! Errors, grouped by the caller's next step.
 
 use crate::consensus::real as routing;
-use stormproof_client::AskError;
+use client::AskError;
 
 /// Why a request did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

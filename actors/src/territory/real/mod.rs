@@ -36,7 +36,7 @@ pub mod table;
 pub use error::Error;
 pub use loading::Loaded;
 pub use naming::{NamedEdges, Names};
-pub use stormproof_client::{Cluster, ClusterError, Node};
+pub use client::{Cluster, ClusterError, Node};
 pub use territory::directory::NAME_BYTES_MAX;
 pub use territory::event::{EDITS_MAX, Edit, Weight};
 pub use territory::graph::{Draw, Edge};
@@ -56,7 +56,7 @@ use contract::calls::Retry;
 use route::Route;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use stormproof_client::AskError;
+use client::AskError;
 use territory::detour::Relayable;
 use territory::directory::End;
 use territory::event::{Change, by_subgraph};
@@ -81,16 +81,16 @@ const AGAIN: Retry = Retry { first: Duration::from_millis(100), longest: Duratio
 /// A vertex number from 2³¹ on is the handle of a name, as [`Graph::find`] returns it, so keep your own numbers below that.
 #[derive(Clone, Debug)]
 pub struct Graph {
-    hosts: Vec<(Node, stormproof_client::Client)>,
+    hosts: Vec<(Node, client::Client)>,
     /// One for each host.
     routes: Vec<Route>,
-    each_proxy: Vec<(Node, stormproof_client::Client)>,
-    observer: Option<stormproof_client::Client>,
+    each_proxy: Vec<(Node, client::Client)>,
+    observer: Option<client::Client>,
     /// The shadows, if there are any.
-    shadows: Vec<(Node, stormproof_client::Client)>,
-    managers: stormproof_client::Client,
+    shadows: Vec<(Node, client::Client)>,
+    managers: client::Client,
     /// A client for any of the proxies, if there are any.
-    proxies: Option<stormproof_client::Client>,
+    proxies: Option<client::Client>,
     /// The versions of subgraphs that proxies have told.
     seen: Arc<Mutex<BTreeMap<u32, u64>>>,
     service: routing::Client,
@@ -113,18 +113,18 @@ impl Graph {
     pub fn new(cluster: &Cluster) -> Result<Graph, ClusterError> {
         let hosts = cluster.role(ROLE)?;
         let alone = |role: &Cluster| {
-            let one = |node: &Node| (node.clone(), stormproof_client::Client::new(&role.alone(node)));
+            let one = |node: &Node| (node.clone(), client::Client::new(&role.alone(node)));
             role.nodes().iter().map(one).collect::<Vec<_>>()
         };
-        let (hosts, managers) = (alone(&hosts), stormproof_client::Client::new(&cluster.role("manager")?));
+        let (hosts, managers) = (alone(&hosts), client::Client::new(&cluster.role("manager")?));
         Ok(Graph {
             routes: Route::to_each(&hosts, &managers),
             hosts,
             each_proxy: cluster.role("proxy").as_ref().map_or_else(|_| Vec::new(), alone),
-            observer: cluster.role("observer").ok().map(|observer| stormproof_client::Client::new(&observer)),
+            observer: cluster.role("observer").ok().map(|observer| client::Client::new(&observer)),
             shadows: cluster.role("shadow").as_ref().map_or_else(|_| Vec::new(), alone),
             managers,
-            proxies: cluster.role("proxy").ok().map(|proxies| stormproof_client::Client::new(&proxies)),
+            proxies: cluster.role("proxy").ok().map(|proxies| client::Client::new(&proxies)),
             seen: Arc::default(),
             service: routing::Client::unguarded(cluster)?,
             view: Arc::default(),
@@ -436,7 +436,7 @@ impl Graph {
 
 /// Each node's reply to a request, or the reason why it gave none.
 async fn ask_each<Q: Question>(
-    nodes: &[(Node, stormproof_client::Client)],
+    nodes: &[(Node, client::Client)],
     request: Q,
 ) -> Vec<(Node, Result<Q::Answer, String>)> {
     let mut replies = Vec::new();

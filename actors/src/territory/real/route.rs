@@ -4,7 +4,7 @@ use contract::calls::Retry;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use stormproof_client::{AskError, Client, Node};
+use client::{AskError, Client, Node};
 use territory::detour::{Relayable, Relayed};
 
 /// The way to one host. Clones share what they learn about it.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
-use stormproof_client::rig::{Rig, in_system};
+use client::rig::{Rig, in_system};
 use stormproof_systems::consensus::real::{Change, Client, Cluster, Error, Keys, Row, Step, Transaction, blocking};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -91,7 +91,7 @@ fn only_the_leader_describes_leases() {
         let leader = leader(&client).await;
         let ask = async |node: usize, ask: Ask| {
             let retry = contract::calls::Retry { first: ttl, longest: ttl, deadline: None };
-            stormproof_client::Client::new(&cluster.alone(&cluster.nodes()[node % 3])).ask(ask, retry).await.unwrap()
+            client::Client::new(&cluster.alone(&cluster.nodes()[node % 3])).ask(ask, retry).await.unwrap()
         };
         assert!(matches!(ask(leader + 1, Ask::Leases).await, Answer::NotLeader { .. }));
         assert_eq!(ask(leader, Ask::Leases).await, Answer::Leases(vec![lease.number()]));
@@ -110,7 +110,7 @@ fn a_refused_change_has_a_typed_reason() {
         let cluster = rig.cluster();
         let client = Client::new(&cluster).unwrap();
         client.put("key", "value").await.unwrap();
-        let leader = stormproof_client::Client::new(&cluster.alone(&cluster.nodes()[leader(&client).await]));
+        let leader = client::Client::new(&cluster.alone(&cluster.nodes()[leader(&client).await]));
         let stranger = consensus::raft::MemberId { slot: 9, disk: 9 };
         let wait = Duration::from_secs(60);
         let retry = contract::calls::Retry { first: wait, longest: wait, deadline: None };

@@ -4,7 +4,7 @@ use contract::Duration;
 use contract::calls::Retry;
 use rls::message::{Action, Claim, Reply, Request};
 use std::sync::Arc;
-use stormproof_client::rig::{Rig, in_system};
+use client::rig::{Rig, in_system};
 use stormproof_systems::rls::real::{Entry, Error, Holder, Log, Owner, blocking};
 
 /// How a request is repeated that goes past the library.
@@ -136,7 +136,7 @@ fn one_program_owns_a_log_and_readers_leave_it_alone() {
         second.append("second").await.unwrap();
         // The first owner's request to open the log, which waited in a queue all the time.
         let late = Request { log: 0, action: Action::Open(Claim::New { owner: 1, after: 0 }) };
-        let reply = stormproof_client::Client::new(&rig.cluster().role("rls").unwrap()).ask(late, RETRY).await.unwrap();
+        let reply = client::Client::new(&rig.cluster().role("rls").unwrap()).ask(late, RETRY).await.unwrap();
         assert!(matches!(reply, Reply::Replaced { .. }), "{reply:?}");
         second.append("still second").await.unwrap();
         assert_eq!(all(&log).await, ["first", "still first", "second", "still second"]);

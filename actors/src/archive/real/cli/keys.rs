@@ -12,7 +12,7 @@ use std::fmt::Display;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stormproof_client::cli::{Failure, USAGE, finish};
+use client::cli::{Failure, USAGE, finish};
 
 /// The size of a new table, which doubles as needed.
 const FIRST_ACCOUNTS: usize = 1_000;

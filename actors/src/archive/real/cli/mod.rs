@@ -11,7 +11,7 @@ use std::ffi::OsString;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stormproof_client::cli::{Failure, USAGE, finish, parse};
+use client::cli::{Failure, USAGE, finish, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "archive";

@@ -11,7 +11,7 @@ use std::io::{IsTerminal, Write, stderr};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use stormproof_client::cli::{Failure, USAGE, finish};
+use client::cli::{Failure, USAGE, finish};
 use tokio::sync::mpsc::channel;
 
 /// Messages that wait to be verified. Beyond that, servers wait.

@@ -14,8 +14,8 @@ use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, USAGE, parse};
-use stormproof_client::{AskError, Client, Cluster};
+use client::cli::{Common, Failure, USAGE, parse};
+use client::{AskError, Client, Cluster};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "atproto";

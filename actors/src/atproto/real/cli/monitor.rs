@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::Instant;
-use stormproof_client::cli::{Common, Failure, redraw};
-use stormproof_client::{AskError, Client, Cluster};
+use client::cli::{Common, Failure, redraw};
+use client::{AskError, Client, Cluster};
 
 /// Servers in the table.
 const ROWS: usize = 20;

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
-use stormproof_client::Client;
-use stormproof_client::cli::{Common, Failure, USAGE};
+use client::Client;
+use client::cli::{Common, Failure, USAGE};
 
 /// Missing posts that the page lists for each reason.
 const LISTED: usize = 200;

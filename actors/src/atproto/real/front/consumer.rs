@@ -9,7 +9,7 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use std::sync::Arc;
 use std::time::Duration;
-use stormproof_client::Client;
+use client::Client;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_websockets::{CloseCode, Message, WebSocketStream};

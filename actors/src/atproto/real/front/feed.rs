@@ -4,7 +4,7 @@ use atproto::front::Feed;
 use contract::calls::Retry;
 use std::sync::Arc;
 use std::time::Duration;
-use stormproof_client::Client;
+use client::Client;
 use tokio::sync::watch;
 
 /// By how much a live consumer may fall behind before it reads from the relay again.

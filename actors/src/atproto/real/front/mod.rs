@@ -28,7 +28,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use stormproof_client::Client;
+use client::Client;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xrpc::{Refusal, answer};
@@ -157,7 +157,7 @@ mod tests {
     async fn a_consumer_counts_as_a_connection() {
         let silent_relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let relay =
-            Client::new(&stormproof_client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
+            Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
         let config = Config { relay, archive: None, dialer: Dialer::new(Reach::Public).unwrap(), password: None };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}/xrpc/com.atproto.sync.subscribeRepos", listener.local_addr().unwrap());

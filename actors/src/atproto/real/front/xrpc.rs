@@ -14,7 +14,7 @@ use hyper::{Method, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use stormproof_client::{AskError, Client};
+use client::{AskError, Client};
 
 /// For requests to processes of the cluster.
 pub(crate) const RETRY: Retry = Retry {

@@ -7,8 +7,8 @@ use consensus::rcs::schema::keys;
 use contract::{Blob, Duration};
 use std::io;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure};
-use stormproof_client::job::{self, Job, Watchdog};
+use client::cli::{Common, Failure};
+use client::job::{self, Job, Watchdog};
 
 /// The wait before a failed check of the lock's key is repeated.
 const RETRY: Duration = Duration::from_millis(200);
@@ -71,7 +71,7 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     if lock.is_held()
         && let Err(error) = lock.release().await
     {
-        stormproof_client::cli::warn(
+        client::cli::warn(
             format!("the lock stays taken until its lease expires: {error}"),
             args.common.is_json(),
         );

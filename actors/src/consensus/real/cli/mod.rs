@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, parse};
+use client::cli::{Common, Failure, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "rcs";

@@ -3,7 +3,7 @@
 use super::failure;
 use crate::consensus::real::owners::{Owners, below};
 use crate::consensus::real::{Client, Cluster, Keys};
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 /// Refuses to write or delete keys if one of them belongs to a component, or is a lock that is held.
 pub(super) async fn check_change(cluster: &Cluster, client: &Client, keys: Keys) -> Result<(), Failure> {

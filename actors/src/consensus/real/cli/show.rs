@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, bytes};
+use client::cli::{Common, Failure, bytes};
 
 #[derive(Args)]
 pub(super) struct WatchArgs {

@@ -141,7 +141,7 @@ impl Gateway {
         }
     }
 
-    fn member(&self, slot: u32) -> Result<&stormproof_client::Client> {
+    fn member(&self, slot: u32) -> Result<&client::Client> {
         self.members.get(slot as usize).ok_or_else(mismatch)
     }
 }

@@ -42,7 +42,7 @@ struct Gateway {
     config: Config,
     rcs: Client,
     /// A client for each member alone, by slot.
-    members: Vec<stormproof_client::Client>,
+    members: Vec<client::Client>,
     /// The slot of the member on this node.
     slot: u32,
     /// That member's term when it was last asked.
@@ -70,7 +70,7 @@ impl Gateway {
         owners.is_complete = true;
         Ok(Gateway {
             slot: slot as u32,
-            members: cluster.nodes().iter().map(|node| stormproof_client::Client::new(&cluster.alone(node))).collect(),
+            members: cluster.nodes().iter().map(|node| client::Client::new(&cluster.alone(node))).collect(),
             term: AtomicU64::new(0),
             leaderless: AtomicU32::new(0),
             feed: feed::Feed::new(rcs.clone()),

@@ -5,7 +5,7 @@ use crate::dss::real::{Snapshot, date};
 use component::date::parse;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 pub(super) async fn list(args: &Which) -> Result<ExitCode, Failure> {
     let all = connect(&args.common)?.list(args.territory.as_deref()).await?;

@@ -10,7 +10,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 /// Shows on a terminal how far a transfer has come, once a second.
 struct Meter {

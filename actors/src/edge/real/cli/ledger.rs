@@ -9,8 +9,8 @@ use edge::message::{Record, Rows, Scan};
 use edge::trim::{Trim, Trimmed};
 use serde_json::json;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
-use stormproof_client::{AskError, Client};
+use client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
+use client::{AskError, Client};
 
 const REFUSED: u8 = 5;
 const REPLACED: &str = "the ledger was replaced or restored meanwhile";

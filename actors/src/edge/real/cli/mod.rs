@@ -7,7 +7,7 @@ mod show;
 use clap::{Args, Subcommand};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, parse};
+use client::cli::{Common, Failure, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "edge";
@@ -75,10 +75,10 @@ struct TrimArgs {
 #[derive(Args)]
 struct PutArgs {
     #[command(flatten)]
-    records: stormproof_client::cli::Records,
+    records: client::cli::Records,
     /// Goes on after a failure that printed this token. Records that had arrived are not delivered again.
     #[arg(long, value_name = "TOKEN")]
-    retry: Option<stormproof_client::cli::RetryToken>,
+    retry: Option<client::cli::RetryToken>,
     #[command(flatten)]
     common: Common,
 }

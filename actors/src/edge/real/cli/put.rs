@@ -5,7 +5,7 @@ use crate::edge::real::{Client, Error};
 use serde_json::json;
 use std::collections::VecDeque;
 use std::process::ExitCode;
-use stormproof_client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
+use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use tokio::task::JoinHandle;
 
 /// Records that are handed in at the same time.

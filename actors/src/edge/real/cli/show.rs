@@ -5,7 +5,7 @@ use crate::edge::real::status::Holder;
 use crate::edge::real::{Cluster, Place, Status};
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 
 /// Places and their headings, in the order of a record's way.
 const PLACES: [(Place, &str); 5] = [

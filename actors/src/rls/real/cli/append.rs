@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::io::{IsTerminal, Write, stderr};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use stormproof_client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
+use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 
 /// Records that are on their way at the same time.
 const WINDOW: usize = 1_024;

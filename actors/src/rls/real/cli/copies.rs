@@ -4,7 +4,7 @@ use super::CopiesArgs;
 use rls::admin::{Shortfall, Survey};
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use stormproof_client::cli::Failure;
+use client::cli::Failure;
 use tokio::time::{Instant, sleep};
 
 pub(super) async fn run(args: &CopiesArgs) -> Result<ExitCode, Failure> {

@@ -12,8 +12,8 @@ use rls::message::Reply;
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use stormproof_client::AskError;
-use stormproof_client::cli::{Common, Failure, RetryToken, UNKNOWN, parse};
+use client::AskError;
+use client::cli::{Common, Failure, RetryToken, UNKNOWN, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "log";
@@ -84,7 +84,7 @@ struct Which {
 #[derive(Args)]
 struct AppendArgs {
     #[command(flatten)]
-    records: stormproof_client::cli::Records,
+    records: client::cli::Records,
     /// Goes on after a failure that printed this token, and skips the records that are in the log already.
     #[arg(long, value_name = "TOKEN")]
     retry: Option<RetryToken>,

@@ -5,7 +5,7 @@ use crate::rls::real::{Entry, Error, Log, Node, Status};
 use rls::history::is_restored;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, bytes};
+use client::cli::{Common, Failure, bytes};
 
 /// Records that are asked for at a time.
 const PAGE: u64 = 1_000;

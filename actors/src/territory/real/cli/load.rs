@@ -10,7 +10,7 @@ use serde_json::json;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
-use stormproof_client::cli::{Failure, USAGE};
+use client::cli::{Failure, USAGE};
 
 pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let Some(file) = &args.file else { return import_random(args).await };

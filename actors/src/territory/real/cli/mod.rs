@@ -11,7 +11,7 @@ use serde_json::json;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, RetryToken, parse, report};
+use client::cli::{Common, Failure, RetryToken, parse, report};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "territory";

@@ -8,7 +8,7 @@ use consensus::rcs::schema::Migration;
 use consensus::rcs::schema::migration::State;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, USAGE};
+use client::cli::{Common, Failure, USAGE};
 
 /// How many of the vertices with the most edges are shown.
 const HUBS: usize = 5;

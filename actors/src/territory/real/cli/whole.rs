@@ -8,7 +8,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
-use stormproof_client::cli::{Common, Failure, redraw};
+use client::cli::{Common, Failure, redraw};
 
 pub(super) async fn survey(common: &Common) -> Result<ExitCode, Failure> {
     let overview = connect(common)?.overview().await?;

@@ -16,8 +16,8 @@ use std::fmt::Display;
 use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
-use stormproof_client::cli::stop::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
-use stormproof_client::cli::{USAGE, warn};
+use client::cli::stop::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
+use client::cli::{USAGE, warn};
 
 /// The members that are stored, and those of `log --json` and the ledger's file, which are assigned again.
 const KNOWN_MEMBERS: [&str; 7] = ["domain", "key", "payload", "eventId", "at", "batch", "crc"];

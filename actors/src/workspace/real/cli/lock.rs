@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use stormproof_client::job::{self, Job, Watchdog};
+use client::job::{self, Job, Watchdog};
 
 #[derive(Args)]
 pub struct LockArgs {

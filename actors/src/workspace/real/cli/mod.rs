@@ -348,7 +348,7 @@ fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
     let workspace = Workspace::open_to_restore(&args.common.dir, args.common.options())?;
     let manifest = workspace.restore(&args.snapshot).inspect_err(|_| {
         if workspace.sessions.look(::workspace::snapshot::restore::is_unfinished) == Ok(true) {
-            stormproof_client::cli::warn(
+            client::cli::warn(
                 "a restore has begun, and the next command will finish it",
                 args.common.how.json,
             );
