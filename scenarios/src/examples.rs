@@ -2,6 +2,7 @@
 //!
 //! This module belongs to the program, not the library, so nothing else links these files.
 
+use textio::output;
 use clap::Parser;
 use runner::{Extra, Registry};
 use std::ffi::OsString;

@@ -43,8 +43,8 @@ pub fn registry() -> Registry {
         file_protocols: vec![
             Arc::new(archive::testing::crash_points::segments::SegmentFiles::default()),
             Arc::new(archive::testing::crash_points::tombstones::TombstoneFiles),
-            Arc::new(journal::crash_points::LogFiles::Log),
-            Arc::new(journal::crash_points::LogFiles::Guarded),
+            Arc::new(::log::crash_points::LogFiles::Log),
+            Arc::new(::log::crash_points::LogFiles::Guarded),
             Arc::new(consensus::testing::crash_points::WalFiles),
             Arc::new(edge::testing::crash_points::BufferFiles),
             Arc::new(edge::testing::crash_points::BacklogFiles::default()),

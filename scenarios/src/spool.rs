@@ -5,7 +5,7 @@
 
 use component::{Client, Ctx, Driver, Request, Service, To};
 use contract::{Halt, Value, mark};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use oracles::{bounded_growth, durability, prefix};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -31,13 +31,13 @@
 //! | `queue` | sweeps over many machines |
 
 #[doc(inline)]
-pub use guest;
+pub use kit::guest;
 #[cfg(feature = "hosted")]
 #[doc(inline)]
 pub use hosted;
 #[cfg(feature = "files")]
 #[doc(inline)]
-pub use shared;
+pub use component::shared;
 #[cfg(feature = "real")]
 #[doc(inline)]
 pub use stormproof_node::node;

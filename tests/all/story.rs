@@ -7,7 +7,7 @@ use component::oracle::Violation;
 use component::{Request, Call, Client, Ctx, Driver, Oracle, Service, To, oracle};
 use contract::{Duration, Halt, Observed};
 use explain::{Report, Story};
-use journal::Log;
+use log::Log;
 use oracles::convergence::Convergence;
 use runner::{Registry, Scenario};
 use scenario::run::Keep;

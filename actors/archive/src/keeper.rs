@@ -16,7 +16,7 @@ use atproto::wire::Frame;
 use component::{Ctx, Facts, Reply, Service, To, once};
 use contract::mark::Meaning;
 use contract::{Blob, Duration, Halt, Time, mark};
-use journal::Failure;
+use log::Failure;
 use std::sync::Arc;
 
 component::config! {

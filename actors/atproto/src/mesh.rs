@@ -15,7 +15,7 @@ use crate::stream::watchdog::Watchdog;
 use crate::wire::Frame;
 use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, limit, mark};
-use journal::Log;
+use log::Log;
 use serde::{Deserialize, Serialize};
 use sightings::{Reader, Sightings};
 use std::collections::VecDeque;

@@ -28,7 +28,7 @@ use crate::wire::{Blocks, Cid, Frame, without_carried_records};
 use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, limit, mark};
 use entry::{Event, Unwritten};
-use journal::Log;
+use log::Log;
 use std::sync::Arc;
 use window::{Recovered, Window};
 

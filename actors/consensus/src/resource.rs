@@ -7,7 +7,7 @@
 use crate::planted::{Defect, Planted};
 use component::{Ctx, Request, Service};
 use contract::{Halt, limit, mark};
-use journal::Log;
+use log::Log;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

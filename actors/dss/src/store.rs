@@ -1,6 +1,6 @@
 //! An object store on one disk, for clusters without an S3.
 //!
-//! Each object is a file of its own, which appears whole and durable or not at all ([`journal::Segment`]). It begins with
+//! Each object is a file of its own, which appears whole and durable or not at all ([`log::Segment`]). It begins with
 //! a record that has only the key, a sector apart from the one that has the contents too. So damage to one sector leaves
 //! the store certain of which object it has lost. Absence is only reported if every file could be read.
 //!
@@ -13,7 +13,7 @@ use crate::objects::{Answer, Ask};
 use component::{Call, Ctx, Service};
 use contract::mark::Meaning;
 use contract::{Blob, DiskError, Duration, Halt, limit, mark};
-use journal::{Failure, Name, Names, Reserve, Segment};
+use log::{Failure, Name, Names, Reserve, Segment};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;

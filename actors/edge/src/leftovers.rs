@@ -3,7 +3,7 @@
 //! A boot would remove them, after it has read their records as duplicates. But until then they could fill a small disk for good.
 
 use contract::{Disk, DiskError};
-use journal::Name;
+use log::Name;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Leftovers(Vec<Name>);

@@ -3,7 +3,7 @@
 use crate::leftovers::Leftovers;
 use crate::message::Record;
 use contract::{Disk, DiskError, Open};
-use journal::{Failure, Name, Names, Segment};
+use log::{Failure, Name, Names, Segment};
 use std::collections::BTreeSet;
 
 /// Where a process keeps its files.

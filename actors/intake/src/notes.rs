@@ -3,7 +3,7 @@
 use crate::facts::Fact;
 use contract::{Actor, Context, Disk, DiskError, Halt, Open, limit, mark};
 use edge::cursor::Cursor;
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use territory::graph::Edge;
 

@@ -53,7 +53,7 @@ impl Rig {
     fn sending() -> Rig {
         let mut host = FakeHost::default();
         let disk = &mut Disk::new(&mut host.disk);
-        let mut log = journal::Log::recover(("intake.log", 1 << 20), 1, disk, |_, _: [u64; 8]| {}).unwrap();
+        let mut log = log::Log::recover(("intake.log", 1 << 20), 1, disk, |_, _: [u64; 8]| {}).unwrap();
         for (lsn, record) in [(1, 7), (2, 8)] {
             log.append_all(&[[lsn, record, 0, mix(record), lsn - 1, 1, 0, 1]], disk).unwrap();
         }
@@ -118,7 +118,7 @@ fn any_sequence_of_headers_and_entries_resumes_with_the_last_note() {
     for seed in 0..300 {
         let mut host = FakeHost::default();
         let disk = &mut Disk::new(&mut host.disk);
-        let mut log = journal::Log::recover(("intake.log", 1 << 20), seed, disk, |_, _: [u64; 8]| {}).unwrap();
+        let mut log = log::Log::recover(("intake.log", 1 << 20), seed, disk, |_, _: [u64; 8]| {}).unwrap();
         let (mut header, mut expected) = (None, None);
         for nth in 0..seed % 7 {
             let random = mix(8 * seed + nth);

@@ -15,7 +15,7 @@ use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Call, Ctx, Request, Service};
 use contract::mark::Meaning;
 use contract::{Duration, Halt, mark};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use queue::Queue;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};

@@ -9,7 +9,7 @@ use crate::producers::{PRODUCERS_MAX, Producers};
 use component::{Call, Ctx, Service};
 use contract::codec::BODY_MAX;
 use contract::{Duration, Halt, Time, limit, mark};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

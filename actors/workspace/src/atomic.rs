@@ -17,6 +17,7 @@
 //!
 //! The file is one [sealed] line: `{"version":3,"data":...,"crc":"89abcdef"}`.
 
+use component::shared;
 use crate::lock::{self, Locker};
 use crate::paths::Paths;
 use crate::planted::{self, Defect};
@@ -25,10 +26,10 @@ use contract::mark::Meaning;
 use contract::{Open, mark};
 use serde::Deserialize;
 use serde_json::Value;
-use shared::Tried;
+use component::shared::Tried;
 use std::sync::Arc;
 
-pub use shared::Durability;
+pub use component::shared::Durability;
 
 /// The longest file name in bytes; the names of its lock and guards contain it.
 pub const NAME_MAX: usize = 64;

@@ -4,7 +4,7 @@ use crate::format::Status;
 use crate::ledger::Unfit;
 use crate::ledger::line::LINE_BYTES_MAX;
 use crate::lock::token::Token;
-use shared::{Failed, Failure};
+use component::shared::{Failed, Failure};
 
 /// Begins the text of an error about a damaged ledger. Marks carry only that text.
 pub(crate) const LEDGER_DAMAGED: &str = "LEDGER_DAMAGED";

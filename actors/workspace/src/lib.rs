@@ -33,7 +33,7 @@ pub use roles::roles;
 pub use testing::oracles::oracles;
 
 /// The turn of an operation, with this component's planted defects.
-pub type Turn<'t> = shared::Turn<'t, planted::Planted>;
+pub type Turn<'t> = component::shared::Turn<'t, planted::Planted>;
 
 /// The result of a workspace operation.
-pub type Step<T> = shared::Step<T, Error>;
+pub type Step<T> = component::shared::Step<T, Error>;

@@ -4,7 +4,7 @@ use crate::lock::token::Token;
 use crate::{Step, Turn};
 use component::config::{Given, Place, Source};
 use contract::plan::PlanError;
-use shared::Tried;
+use component::shared::Tried;
 
 /// The paths of one workspace.
 #[derive(Clone, Debug, PartialEq, Eq)]

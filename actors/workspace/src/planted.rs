@@ -1,5 +1,6 @@
 //! Planted defects, one switch each, to prove that the simulator finds them.
 
+use component::shared;
 use crate::Turn;
 
 component::defects! {

@@ -18,7 +18,7 @@ use crate::work::{self, Memory, Outcome, Request, Work};
 use crate::{Error, Turn};
 use component::{Ctx, Service, To};
 use contract::{Duration, Halt, mark};
-use shared::{Journal, Over, Pace, Stop};
+use component::shared::{Journal, Over, Pace, Stop};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

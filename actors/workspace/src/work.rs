@@ -11,7 +11,7 @@ use crate::{Step, Turn};
 use contract::Open;
 use ledger::wanted;
 use serde_json::Value;
-use shared::Tried;
+use component::shared::Tried;
 
 pub use ledger::Memory;
 

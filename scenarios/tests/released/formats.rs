@@ -1,5 +1,6 @@
 //! Reads the formats that are new in 1ecfe18, where a transcript cannot.
 
+use runner::cover;
 use super::libraries::{RETRY, client_of};
 use super::sandbox::Sandbox;
 use super::{FIXTURES, THIRD, TIMEOUT, files, transcript};

@@ -1,5 +1,6 @@
 //! Reads stored data that no command prints, through the libraries.
 
+use runner::cover;
 use super::sandbox::Sandbox;
 use super::{FIRST, SECOND, TIMEOUT, transcript};
 use archive::identities::{Identity, Name, Server, Status};
@@ -9,7 +10,7 @@ use atproto::stream::store::keys::Keys;
 use contract::calls::Retry;
 use contract::{Blob, Disk, Duration, Wall, codec};
 use host::storage::DirStorage;
-use journal::Log;
+use log::Log;
 use search::sweep::reach;
 use search::sweep::reach::Share;
 use serde::de::DeserializeOwned;

@@ -10,6 +10,7 @@
 //! edge-0 = "localhost:7110"
 //! ```
 
+use textio::input;
 use net::tls::Credentials;
 use net::{Address, Trace};
 use serde::Deserialize;

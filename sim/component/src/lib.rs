@@ -13,6 +13,7 @@
 //! | check these facts | [`Oracle`], and [`history`] for the operations of clients |
 //! | show operators numbers about a running node | [`metrics`] |
 //! | notice a restore from a backup | [`operator`] |
+//! | work on files that other processes share | `shared`, with the feature of that name |
 //! | test an oracle | [`trial`] |
 //! | plant defects | [`defects!`] |
 //! | test every crash of a service that stores files | [`alone`] |
@@ -39,6 +40,8 @@ pub mod operator;
 pub mod oracle;
 pub mod roles;
 pub mod service;
+#[cfg(feature = "shared")]
+pub mod shared;
 pub mod trial;
 
 pub use requests::{Reply, ReplyMessage, Request, RequestMessage, Call, Question, To, once};

@@ -29,6 +29,7 @@ pub mod sites;
 pub mod story;
 pub mod summary;
 mod touched;
+pub mod tracer;
 mod wire;
 
 pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};

@@ -1,5 +1,6 @@
 //! Renders the report as one self-contained HTML page with inline style, script and data.
 
+use textio::output;
 use crate::causes::{Because, Slice};
 use crate::difference::{Difference, phrase};
 use crate::locate::{self, Spot};

@@ -3,7 +3,7 @@
 //! ```
 //! # use contract::{Actor, Context, Halt};
 //! # fn boot<A: Actor>(ctx: &mut Context<'_, A>) -> Result<(), Halt> {
-//! use journal::Log;
+//! use log::Log;
 //!
 //! let mut balance = 0;
 //! let mut log = Log::open("bank.log", ctx, |amount: i64| balance += amount)?;

@@ -4,6 +4,7 @@
 //! `client.rcs.demo` may ask the nodes of that role from outside. Only TLS 1.3 is spoken, and no session is resumed, so every
 //! connection shows its certificate and none can be replayed.
 
+use textio::input;
 use crate::stats::End;
 use crate::wire::{self, ReadHalf, WriteHalf};
 use contract::ProcessId;

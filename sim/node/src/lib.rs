@@ -43,7 +43,7 @@ pub mod storage {
     #[doc(inline)]
     pub use contract::disk::{Disk, DiskError, File, Open, Space, Stat, Storage};
     #[doc(inline)]
-    pub use journal::{Failure, Log};
+    pub use log::{Failure, Log};
 }
 
 /// Oracles: implement [`Oracle`](oracle::Oracle), register it with [`oracle`](oracle::oracle), and test it with

@@ -4,7 +4,7 @@
 use component::Oracle;
 use component::oracle::Violation;
 use contract::Observed;
-use journal::Failure;
+use log::Failure;
 
 component::facts! {
     /// The facts that hosts report.

@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "it writes the user's files")]
 
+use textio::output;
 use crate::Exit;
 use std::io;
 use std::path::Path;

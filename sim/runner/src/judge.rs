@@ -1,5 +1,6 @@
 //! `stormproof judge` for a history in a file. The whole program also judges real clusters under this name.
 
+use textio::{output, input};
 use crate::{Exit, Registry};
 use clap::Parser;
 use oracles::{check_spelling, outstanding, read_edn, read_facts, OracleKind, Panel, Violation};
@@ -54,7 +55,7 @@ pub fn is_history(file: &Path) -> bool {
     matches!(file.extension().and_then(OsStr::to_str), Some("edn" | "jsonl" | "ndjson" | "json"))
 }
 
-/// Judges a complete history, and prints the verdict. The caller must end with [`output::finish`].
+/// Judges a complete history, and prints the verdict. The caller must end with [`textio::output::finish`].
 pub fn judge_history(registry: &Registry, file: &Path, oracles: &[String], json: bool) -> Exit {
     match Judgement::of(registry, file, oracles) {
         Ok(judgement) => {

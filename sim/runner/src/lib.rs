@@ -8,6 +8,8 @@
 
 pub mod cli;
 mod console;
+#[cfg(feature = "cover")]
+pub mod cover;
 mod examples;
 mod judge;
 pub mod outputs;

@@ -5,6 +5,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
+use textio::input;
 use explain::story::{Divergence, Transcript};
 use scenario::Scenario;
 use scenario::file::Strategy;

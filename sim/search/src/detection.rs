@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
+use explain::tracer;
 use crate::shrink;
 use crate::sweep::{Options, error::Error, recipe::Recipe};
 use scenario::draw::{Draws, below};
@@ -197,7 +198,7 @@ struct Searched {
 
 fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<Searched, Error> {
     let begun = Instant::now();
-    let worked = trail::processor_time();
+    let worked = tracer::processor_time();
     let mut panics = 0;
     for seeds in 1..=budget {
         let verdict = recipe.run_seed(start + seeds - 1)?;
@@ -205,7 +206,7 @@ fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<Searche
             panics += 1;
         } else if verdict.failed() {
             // Where the system does not tell a thread's time, the clock stands in.
-            let processor_time = Some(trail::processor_time() - worked).filter(|it| !it.is_zero());
+            let processor_time = Some(tracer::processor_time() - worked).filter(|it| !it.is_zero());
             let processor_time = processor_time.unwrap_or_else(|| begun.elapsed());
             return Ok(Searched { hit: Some(Hit { verdict, seeds, processor_time }), panics });
         }

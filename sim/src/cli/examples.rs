@@ -1,5 +1,6 @@
 //! `stormproof examples` in the simulator alone, which has only the examples of executables.
 
+use textio::output;
 use clap::Parser;
 use runner::Extra;
 use std::ffi::OsString;

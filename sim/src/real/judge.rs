@@ -3,6 +3,7 @@
 //! Oracles need a whole history in order. So every start of every process must have been recorded, and marks are judged only
 //! when they are old enough for all earlier ones to have arrived. A violation is checked again from the start before it is told.
 
+use textio::output;
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
 use contract::{Duration, Observed, ProcessId, Time};

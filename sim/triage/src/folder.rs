@@ -1,5 +1,6 @@
 //! Issues as Markdown files, `1.md`, `2.md` and so on. The first line is `# [open] TITLE`; people may edit both.
 
+use textio::input;
 use crate::{Issue, State, Tracker, describe};
 use anyhow::{Context, anyhow};
 use std::fs;

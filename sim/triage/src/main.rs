@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "it reads and writes a CI job's files")]
 
+use textio::{output, input};
 use anyhow::{Context, Error, Result};
 use clap::{Args, Parser};
 use serde_json::{Value, json};

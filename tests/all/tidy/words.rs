@@ -35,13 +35,13 @@ const DETECTION: (&str, &str) = ("actors/outbound/benches/", "scans source files
 const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from outside");
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
-const INPUT: (&str, &str) = ("sim/input/", "reads the files and streams of commands");
-const OUTPUT: (&str, &str) = ("sim/output/", "writes the files and streams of commands");
+const INPUT: (&str, &str) = ("sim/textio/src/input/", "reads the files and streams of commands");
+const OUTPUT: (&str, &str) = ("sim/textio/src/output/", "writes the files and streams of commands");
 const EDGE_LIST: (&str, &str) = ("actors/src/territory/real/edge_list/", "orders names by their first appearance");
 const SOURCES: (&str, &str) = ("sim/sources/", "reads the sources of a build");
-const COVER: (&str, &str) = ("sim/cover/", "copies and builds a project, and times its program");
+const COVER: (&str, &str) = ("sim/runner/src/cover/", "copies and builds a project, and times its program");
 const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumented builds only");
-const TRAIL: (&str, &str) = ("sim/trail/", "follows a process of this machine");
+const TRAIL: (&str, &str) = ("sim/explain/src/tracer/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
 const EXAMPLE_NODE: (&str, &str) = ("book/bank/examples/", "runs that example on real machines");
@@ -169,7 +169,7 @@ const BANS: [Ban; 7] = [
             PRODUCTION_TEST,
             TESTS,
             PROBE,
-            ("sim/trail/src/linux/child.rs", "has a timer of the system for the thread that is traced"),
+            ("sim/explain/src/tracer/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
             ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
             ("sim/oracles/src/registry.rs", "makes the constant list of optional oracles once"),

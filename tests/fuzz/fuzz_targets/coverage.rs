@@ -1,7 +1,7 @@
 //! Stored coverage: decoding never panics, and neither does a report on what was decoded.
 #![no_main]
 
-use cover::coverage::Coverage;
+use runner::cover::coverage::Coverage;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

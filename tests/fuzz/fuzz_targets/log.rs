@@ -3,7 +3,7 @@
 
 use contract::Disk;
 use kit::FakeDisk;
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use libfuzzer_sys::fuzz_target;
 
 type Entry = Vec<u8>;

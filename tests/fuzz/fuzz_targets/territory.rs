@@ -13,7 +13,7 @@ use territory::state::State;
 fn boot_intake(entries: &[[u64; 8]]) {
     let mut storage = kit::FakeDisk::default();
     let disk = &mut Disk::new(&mut storage);
-    let mut log = journal::Log::recover(("intake.log", 1 << 20), 1, disk, |_, _: [u64; 8]| {}).expect("a new disk");
+    let mut log = log::Log::recover(("intake.log", 1 << 20), 1, disk, |_, _: [u64; 8]| {}).expect("a new disk");
     for entry in entries {
         log.append_all(&[*entry], disk).expect("a sound disk");
     }

@@ -1,9 +1,10 @@
 //! Runs the cases of `sim/conformance` on the network code. The processes are real actors; their clocks and machines are
 //! madsim's, and their disks are fake.
 
-use crate::disk::FakeDisk;
+use kit::conformance;
+use kit::disk::FakeDisk;
 use crate::story::{Log, limits};
-use conformance::{Case, Next, PATIENCE, Run, Strike};
+use kit::conformance::{Case, Next, PATIENCE, Run, Strike};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};

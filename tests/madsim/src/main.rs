@@ -8,9 +8,6 @@
 
 mod cluster;
 mod conform;
-#[path = "../../../sim/kit/src/disk.rs"]
-#[allow(dead_code, reason = "tests of actors use the rest")]
-mod disk;
 mod history;
 mod message;
 mod story;

@@ -6,7 +6,7 @@ use super::{Config, Limits, MESSAGES_LOG, Store, StoreError, TOMBSTONES_LOG, cre
 use crate::planted::Planted;
 use crate::segment::SegmentError;
 use contract::Disk;
-use journal::Failure;
+use log::Failure;
 use std::sync::Arc;
 
 /// Exists until a directory without tombstones has passed the check. Opening the store may start a new log, which would

@@ -6,7 +6,7 @@ use super::catalog::Loss;
 use super::marks::{Backfill, Mark, Survey};
 use contract::codec::BODY_MAX;
 use contract::{Blob, Disk};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

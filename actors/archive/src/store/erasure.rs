@@ -13,7 +13,7 @@ use super::{MESSAGES_LOG, News, SPOOL, Store, StoreError};
 use crate::budget::Budget;
 use crate::segment::{SegmentId, folder};
 use contract::{Disk, Duration};
-use journal::{Failure, Names};
+use log::{Failure, Names};
 
 /// An erasure in progress.
 #[derive(Clone, Debug)]

@@ -31,7 +31,7 @@ pub use bits::{EPOCH_WORDS, Epochs, PlainEpochs};
 use crate::planted::Planted;
 use bits::{Mask, WORD_RECORDS, hidden_in, set};
 use contract::Disk;
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use std::collections::BTreeSet;
 use std::ops::Range;
 

@@ -6,7 +6,7 @@ use super::state::{Change, Row, State};
 use crate::fact::Fact;
 use component::{Ctx, Service};
 use contract::{Disk, DiskError, Halt, limit, mark};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 

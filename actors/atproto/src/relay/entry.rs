@@ -3,7 +3,7 @@
 use crate::stream::intake::{Progress, Recalled, StatusChange, What};
 use contract::codec::{self, BODY_MAX};
 use contract::{Blob, Disk};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 

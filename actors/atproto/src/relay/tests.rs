@@ -257,7 +257,7 @@ fn a_commit_that_does_not_follow_removes_earlier_records() {
 fn a_status_whose_event_was_cut_off_does_not_join_the_next_event() {
     let mut rig = Rig::new();
     let disk = &mut Disk::new(&mut rig.host.disk);
-    let mut log = journal::Log::recover(("relay.log", u64::MAX), 7, disk, |_, _: Entry| {}).unwrap();
+    let mut log = log::Log::recover(("relay.log", u64::MAX), 7, disk, |_, _: Entry| {}).unwrap();
     log.append_all(&[Entry::Status(StatusChange::default())], disk).unwrap();
     rig.cell = boot(&mut rig.host);
     rig.set_status(None);

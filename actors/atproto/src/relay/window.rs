@@ -13,7 +13,7 @@ use crate::wire::without_carried_records;
 use component::operator::restored_at;
 use component::{Ctx, Request, Service};
 use contract::{Duration, Halt, Time, mark};
-use journal::Log;
+use log::Log;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ use crate::wire::Cid;
 use component::{Call, Ctx, Request, Service};
 use contract::time::nanos;
 use contract::{Blob, Duration, Halt, ProcessId, Time, mark};
-use journal::Log;
+use log::Log;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ use crate::rcs::store::Applied;
 use component::Ctx;
 use contract::plan::Directory;
 use contract::{Duration, Halt, Time, mark, message};
-use journal::Reserve;
+use log::Reserve;
 use serde::{Deserialize, Serialize};
 
 /// Time between two checks of the disk.

@@ -6,7 +6,7 @@ use super::kept::Snapshot;
 use super::message::Write;
 use super::segment::SNAPSHOT;
 use contract::{Blob, Disk};
-use journal::{Failure, Names, Segment};
+use log::{Failure, Names, Segment};
 
 /// The snapshot that is being written, if there is one.
 #[derive(Clone, Debug, Default)]

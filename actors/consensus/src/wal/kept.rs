@@ -4,7 +4,7 @@ use super::message::{Founding, Held, Write};
 use super::record::{Head, SnapshotFile};
 use crate::raft::{Entry, Hard, Position, SnapshotMeta, Tail};
 use contract::Blob;
-use journal::Name;
+use log::Name;
 
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -40,7 +40,7 @@ use component::operator::restored_at;
 use component::{Call, Ctx, Service};
 use contract::mark::Meaning;
 use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, Time, limit, mark};
-use journal::{Failure, Names, Reserve, Segment};
+use log::{Failure, Names, Reserve, Segment};
 use kept::{Kept, Snapshot};
 use message::{AHEAD, Answer, Ask, Founding, Request, Task, Write};
 use record::{Says, Step};

@@ -23,7 +23,7 @@ use super::kept::{Kept, Snapshot};
 use super::record::{Head, Says, SnapshotFile, Step};
 use crate::raft::{Position, Tail};
 use contract::{Disk, DiskError};
-use journal::{Contents, Name, Segment};
+use log::{Contents, Name, Segment};
 
 /// The condition of a disk at boot.
 #[derive(Clone, Debug, PartialEq, Eq)]

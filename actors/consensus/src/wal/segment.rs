@@ -4,7 +4,7 @@ use super::kept::Kept;
 use super::record::{Says, Step};
 use crate::raft::{Position, fitting};
 use contract::{Blob, Disk};
-use journal::{Failure, Name, Segment};
+use log::{Failure, Name, Segment};
 use std::borrow::Cow;
 
 /// Log files; the newest one is current.

@@ -8,7 +8,7 @@ use super::record::Step;
 use super::segment;
 use crate::raft::Entry;
 use contract::{Disk, DiskError, Open};
-use journal::{Failure, Name, Names, Reserve, Segment};
+use log::{Failure, Name, Names, Reserve, Segment};
 
 /// The name says that it holds no data.
 const SPARE: &str = "cache.spare";

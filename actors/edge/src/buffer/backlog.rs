@@ -20,7 +20,7 @@ use crate::storage::{DIRECTORY, Store, create_sealed, split};
 use component::Ctx;
 use contract::mark::Meaning;
 use contract::{Disk, DiskError, limit, mark};
-use journal::{Contents, Failure, Name, Names, Segment};
+use log::{Contents, Failure, Name, Names, Segment};
 use std::collections::{BTreeSet, VecDeque};
 
 /// The base name of the files, with the version of their format. `cluster restore` knows it too.

@@ -9,7 +9,7 @@ use crate::planted::Defect;
 use crate::storage::{DIRECTORY, Store, fitting};
 use component::{Call, Ctx};
 use contract::{DiskError, Halt, mark};
-use journal::Failure;
+use log::Failure;
 use std::collections::BTreeSet;
 
 /// A pass yields at most this many stranded records, so that its ids fit into one message.

@@ -24,7 +24,7 @@ use crate::storage::{Store, weight};
 use backlog::Backlog;
 use component::{Call, Ctx, Service};
 use contract::{Addr, Duration, Halt, mark};
-use journal::{Names, Reserve};
+use log::{Names, Reserve};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use crate::message::{Ended, Record};
 use crate::storage::DIRECTORY;
 use component::Ctx;
 use contract::{Duration, mark};
-use journal::Failure;
+use log::Failure;
 
 /// A timeout that no run reaches.
 pub(super) const FOR_EVER: Duration = Duration::from_secs(1 << 32);

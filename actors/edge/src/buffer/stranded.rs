@@ -8,7 +8,7 @@ use crate::message::{Place, Record};
 use crate::storage::DIRECTORY;
 use component::Ctx;
 use contract::mark;
-use journal::{Failure, Name};
+use log::{Failure, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of these files in marks.

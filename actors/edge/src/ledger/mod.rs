@@ -31,7 +31,7 @@ use crate::trim::Trim;
 use component::{Call, Ctx, Request, Service};
 use contract::{Duration, Halt, Time, limit, mark};
 use index::Index;
-use journal::{Failure, Log, Reserve};
+use log::{Failure, Log, Reserve};
 use sealed::Sealed;
 use std::sync::Arc;
 use timelines::Timelines;

@@ -11,7 +11,7 @@ use crate::storage::weight;
 use component::Ctx;
 use contract::mark::Meaning;
 use contract::{DiskError, mark};
-use journal::Failure;
+use log::Failure;
 
 impl Ledger {
     /// The log sequence number of a record, even if it is trimmed.

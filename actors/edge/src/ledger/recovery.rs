@@ -13,7 +13,7 @@ use crate::storage::{DIRECTORY, sync_seal};
 use component::Ctx;
 use contract::mark::Meaning;
 use contract::{DiskError, Halt, Time, mark};
-use journal::{Failure, Log, Reserve};
+use log::{Failure, Log, Reserve};
 use std::sync::Arc;
 
 /// Gives up the unreadable records if the first of them has the number `skip_damage_at`.
@@ -24,7 +24,7 @@ pub(super) fn recover(config: &Arc<Config>, ctx: &mut Ctx<'_, Ledger>) -> Result
     let mut sealed = Sealed::open(listing.as_deref().unwrap_or_default(), config.planted, &mut ctx.disk())?;
     let mut opened = open_log(config, &sealed, random, ctx);
     if matches!(opened, Err(Failure::Damaged { entry, .. }) if entry == config.skip_damage_at) {
-        journal::patch(LOG, &filler(), &mut ctx.disk())?;
+        log::patch(LOG, &filler(), &mut ctx.disk())?;
         opened = open_log(config, &sealed, ctx.random(), ctx);
     }
     if let Err(Failure::Damaged { file, entry: lsn }) = opened {

@@ -9,7 +9,7 @@ use crate::trim::{Trim, Trimmed};
 use component::Question;
 use component::alone::Alone;
 use contract::{Disk, DiskError, Open, ProcessId, Wall};
-use journal::Log;
+use log::Log;
 use kit::FakeDisk;
 use std::ops::RangeInclusive;
 
@@ -233,9 +233,9 @@ fn no_manifest_with_a_valid_checksum_causes_a_panic() {
             .map(|nth| [0, 1, 1, 2, 4, 4, 9, u64::MAX][(record(seed).id >> (61 - 3 * nth)) as usize % 8]);
         let manifest =
             (first, Cursor::new(last, 0, None), 0_u64, vec![(from, to)], 0_u64, vec![(0_u64, 3_u8, entries)]);
-        let mut name = journal::Names::new(0).next("ledger1.manifest");
+        let mut name = log::Names::new(0).next("ledger1.manifest");
         name.number = 99;
-        journal::Segment::create(name, &mut Disk::new(&mut rig.disk), |draft| draft.add(&[manifest])).unwrap();
+        log::Segment::create(name, &mut Disk::new(&mut rig.disk), |draft| draft.add(&[manifest])).unwrap();
         if let Ok(mut rig) = rig.restart(0) {
             rig.rows();
             rig.trim(6);

@@ -6,7 +6,7 @@ use crate::storage::{DIRECTORY, weight};
 use component::Ctx;
 use contract::mark::Meaning;
 use contract::{DiskError, Duration, Halt, limit, mark};
-use journal::{Failure, Reserve};
+use log::{Failure, Reserve};
 
 /// The log is sealed at this many records or bytes. They bound the work of a start and the size of a sealed file.
 pub(super) const SEAL_RECORDS: usize = 8_192;

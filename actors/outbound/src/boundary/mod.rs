@@ -16,15 +16,14 @@ mod planted;
 use super::cost::Amount;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
-use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit};
-use super::message::{Carry, Declare, Delayed, Receipt, ReserveInTurn, SettleJobs, Settlement, readdress};
+use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit, Carry, Declare, Delayed, Receipt, ReserveInTurn, SettleJobs, Settlement, readdress};
 use super::{QUEUE_HEARTBEAT, WRITE_RETRY_DELAY, batch_max, short};
 use component::{Call, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, mark};
 use edge_protocol::message::{Ingest, Ingested, Record};
 use edge_protocol::planted::{Defect, Planted};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 

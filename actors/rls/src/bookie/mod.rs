@@ -22,7 +22,7 @@ use component::{Call, Ctx, Reply, Request, Service};
 use consensus::rcs::message as rcs;
 use contract::mark::Meaning;
 use contract::{DiskError, Duration, Halt, Time, mark};
-use journal::{Failure, Reserve};
+use log::{Failure, Reserve};
 use refill::{Members, Refill};
 use std::collections::BTreeMap;
 use std::sync::Arc;

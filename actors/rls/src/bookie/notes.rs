@@ -7,7 +7,7 @@
 
 use super::store::Item;
 use contract::{Disk, DiskError, Open, codec};
-use journal::Failure;
+use log::Failure;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 

@@ -1,5 +1,6 @@
 //! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
 
+use textio::output;
 use super::summary::{self, money, removed};
 use super::{PolicyFile, UNNAMED, failure, now, read, show, vault};
 use outbound::placeholder::Naming;

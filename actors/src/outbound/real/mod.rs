@@ -23,6 +23,7 @@ mod summary;
 mod vault;
 mod write_timeout;
 
+use textio::{output, input};
 use clap::Subcommand;
 use component::Question;
 use contract::calls::Retry;

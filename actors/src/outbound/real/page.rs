@@ -5,7 +5,7 @@ use super::summary::{Sum, Transmission, money, size};
 use component::date::iso;
 use contract::Wall;
 use outbound::message::Outcome;
-use output::escape_html as escape;
+use textio::output::escape_html as escape;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

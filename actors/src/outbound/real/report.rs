@@ -1,5 +1,6 @@
 //! `stormproof outbound report`: the evidence as a table, as CSV, as JSON or as a page.
 
+use textio::output;
 use super::page::Page;
 use super::sorter::Sorter;
 use super::summary::{Sum, Transmission, currency, money, size};

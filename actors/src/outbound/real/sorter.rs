@@ -2,6 +2,7 @@
 //!
 //! Its temporary files have no names, so they vanish however the command ends.
 
+use textio::output;
 use super::failure;
 use contract::codec;
 use serde::{Serialize, de::DeserializeOwned};

@@ -15,7 +15,7 @@ use ::workspace::snapshot::{self, restore};
 use ::workspace::{Error, Step, Turn, atomic, date};
 use contract::disk::Storage;
 use serde::Serialize;
-use shared::Tried;
+use component::shared::Tried;
 use std::path::Path;
 
 /// How many bytes of the ledger to read at once when reading all of it.

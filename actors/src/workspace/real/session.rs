@@ -8,7 +8,7 @@ use ::workspace::lock::{self, Limits, Locker};
 use ::workspace::paths::Paths;
 use ::workspace::{Error, Step, Turn};
 use contract::DiskError;
-use shared::{Failed, Tried};
+use component::shared::{Failed, Tried};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -7,7 +7,7 @@ use consensus::rcs::schema::Snapshot;
 use contract::DiskError;
 use contract::codec::{self, BODY_MAX, RECORD_HEADER, RecordAt};
 use contract::disk::{Disk, File, Open};
-use journal::Reserve;
+use log::Reserve;
 
 const PREFIX: &str = "cache.spare1-";
 /// The spare that is being written.

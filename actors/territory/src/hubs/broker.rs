@@ -6,7 +6,7 @@ use crate::hubs::message::{Batch, Consume, Publish};
 use crate::limits::Limits;
 use component::{Call, Ctx, Request, Service};
 use contract::{Blob, Halt, limit, mark};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -15,7 +15,7 @@ use crate::{Error, Step, Turn};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use shared::Opened;
+use component::shared::Opened;
 
 /// How many bytes of the ledger are read at once; any line fits.
 const PIECE: usize = LINE_BYTES_MAX;

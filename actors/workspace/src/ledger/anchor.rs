@@ -6,7 +6,7 @@ use super::line::{self, LINE_BYTES_MAX};
 use super::watermark::Watermark;
 use crate::sealed::{self, SEAL};
 use crate::{Step, Turn};
-use shared::Opened;
+use component::shared::Opened;
 
 /// Most lines fit into a read of this many bytes.
 const USUAL_LINE: usize = 2_048;

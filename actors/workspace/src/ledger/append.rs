@@ -8,7 +8,7 @@ use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
 use contract::mark;
-use shared::{Over, Tried};
+use component::shared::{Over, Tried};
 use std::borrow::Borrow;
 use std::sync::Arc;
 

@@ -44,7 +44,7 @@ pub use settle::{Tail, catch_up, forget, is_unsettled};
 use crate::{Error, Turn};
 use contract::mark;
 use contract::mark::Meaning;
-use shared::Over;
+use component::shared::Over;
 
 /// The domain of the lock that protects changes to the ledger.
 pub const DOMAIN: &str = "events";

@@ -12,7 +12,7 @@ use crate::paths::Paths;
 use crate::{Error, Step, Turn};
 use contract::disk::Stat;
 use contract::mark;
-use shared::{Opened, Tried};
+use component::shared::{Opened, Tried};
 use std::sync::Arc;
 
 /// Where a reader continues.

@@ -7,7 +7,7 @@ use super::{Tail, anchor, batch};
 use crate::paths::Paths;
 use crate::{Step, Turn};
 use contract::mark;
-use shared::Tried;
+use component::shared::Tried;
 
 /// More than the first line can have.
 const HEADER_BYTES_MAX: usize = 64;

@@ -10,7 +10,7 @@ use crate::paths::Paths;
 use crate::{Error, Step, Turn, snapshot, telemetry};
 use contract::{Open, mark};
 use serde_json::json;
-use shared::{Opened, Tried};
+use component::shared::{Opened, Tried};
 use std::ops::RangeInclusive;
 
 /// The domain of the placeholders for lost events.

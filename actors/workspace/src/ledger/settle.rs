@@ -10,7 +10,7 @@ use crate::planted::Defect;
 use crate::{Error, Step, Turn, telemetry};
 use contract::{Open, mark};
 use serde_json::json;
-use shared::{Opened, Over, Tried};
+use component::shared::{Opened, Over, Tried};
 
 /// The ledger's open files, and its settled end as this process knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]

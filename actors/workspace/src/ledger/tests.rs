@@ -7,7 +7,7 @@ use crate::lock::Held;
 use crate::paths::Paths;
 use contract::{Disk, DiskError};
 use kit::FakeDisk;
-use shared::Process;
+use component::shared::Process;
 
 const LEDGER: &str = "w/events.jsonl";
 const MARKS: &str = "w/events.watermark";

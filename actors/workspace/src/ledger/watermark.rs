@@ -13,7 +13,7 @@ use super::line::number;
 use crate::{Turn, sealed};
 use contract::disk::Stat;
 use serde::de::{Deserialize, Deserializer, Error};
-use shared::{Opened, Step};
+use component::shared::{Opened, Step};
 use std::io::Write;
 
 /// The size of a slot in bytes.

@@ -8,7 +8,7 @@ use super::token::Token;
 use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Step, Turn};
-use shared::Over;
+use component::shared::Over;
 
 /// The owner of a lock file or a ticket, as far as the file shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use super::token::Token;
 use super::{Locker, persist, publish};
 use crate::{Error, Step, Turn};
 use contract::DiskError;
-use shared::Tried;
+use component::shared::Tried;
 
 /// For a moment the lock exists without naming its holder.
 pub(super) fn create_then_write(turn: &mut Turn<'_>, locker: &Locker, path: &str) -> Step<Option<u64>> {

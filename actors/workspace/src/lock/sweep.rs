@@ -6,7 +6,7 @@ use super::token::Token;
 use super::{Holder, Locker, obtain, planted, release};
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
-use shared::{Over, Tried};
+use component::shared::{Over, Tried};
 
 /// Removes files that no running operation can own: those of dead processes, and those of this locker, which has no
 /// other operation under way. Returns how many are left because the disk refused. The oracles do not rely on that

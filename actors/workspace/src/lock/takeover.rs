@@ -16,7 +16,7 @@ use crate::telemetry::tell;
 use crate::{Error, Step, Turn};
 use contract::{Time, mark};
 use serde_json::json;
-use shared::{Over, Tried};
+use component::shared::{Over, Tried};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A guard's name with this many tokens fits into 255 bytes.

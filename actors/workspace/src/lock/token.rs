@@ -6,7 +6,7 @@ use crate::Turn;
 use crate::planted::Defect;
 use contract::Pid;
 use contract::host::{Identity, Liveness};
-use shared::Over;
+use component::shared::Over;
 use std::fmt;
 
 /// Identifies one locker; 64 random bits make it unique.

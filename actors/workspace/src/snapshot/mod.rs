@@ -23,7 +23,7 @@ use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic, date};
 use contract::{DiskError, Open, mark};
 use manifest::{Entry, MANIFEST_BYTES_MAX, Manifest};
-use shared::{Failed, Tried};
+use component::shared::{Failed, Tried};
 
 /// The longest snapshot name, in bytes.
 pub const ID_BYTES_MAX: usize = 64;

@@ -10,7 +10,7 @@ use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic};
 use contract::DiskError;
 use serde_json::{Value, json};
-use shared::Tried;
+use component::shared::Tried;
 
 /// The longest valid intent, in bytes.
 const INTENT_BYTES_MAX: u64 = 4_096;

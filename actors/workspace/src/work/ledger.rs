@@ -7,7 +7,7 @@ use crate::message::{Answer, Ask};
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
 use contract::mark;
-use shared::Tried;
+use component::shared::Tried;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;

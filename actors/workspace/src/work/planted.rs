@@ -5,7 +5,7 @@ use super::{Outcome, Request};
 use crate::lock::Locker;
 use crate::message::Answer;
 use crate::{Step, Turn, ledger};
-use shared::Tried;
+use component::shared::Tried;
 
 /// Repairs the end of the ledger while another process may be appending.
 pub(super) fn open_unlocked(turn: &mut Turn<'_>, locker: &Locker) -> Step<Outcome> {

@@ -5,6 +5,7 @@ mod resume;
 mod retry;
 pub mod stop;
 
+use textio::{output, input};
 use crate::{Cluster, ClusterError};
 use clap::{Args, Subcommand};
 use contract::Duration;

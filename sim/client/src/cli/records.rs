@@ -1,7 +1,8 @@
 //! The records that a command takes from its arguments or from standard input.
 
+use textio::input;
 use clap::{Args, ValueEnum};
-use input::{Error, Line, Text};
+use textio::input::{Error, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io::{self, BufRead, Read};

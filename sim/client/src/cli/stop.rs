@@ -1,5 +1,6 @@
 //! Lets a command end in good order at SIGINT or SIGTERM.
 
+use textio::input;
 use super::USAGE;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};

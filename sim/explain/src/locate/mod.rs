@@ -24,7 +24,7 @@ use std::io;
 use std::path::Path;
 use switching::{Edits, Similar, Suspect, suspect};
 use tracee::Tracee;
-use trail::{Line, Program};
+use crate::tracer::{Line, Program};
 
 /// Whether `STORMPROOF_GUESS=1` asks every report for places in the code.
 #[allow(clippy::disallowed_methods, reason = "it changes what a report shows, and no event of a run")]

@@ -10,7 +10,7 @@ use super::tracee::Changes;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use trail::Line;
+use crate::tracer::Line;
 
 /// One range of changed lines.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

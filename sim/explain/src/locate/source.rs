@@ -4,7 +4,7 @@ use scenario::places::{Signature, plain};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use trail::Line;
+use crate::tracer::Line;
 
 /// Two places at most this many lines apart are reported as one.
 pub const NEAR: u32 = 5;

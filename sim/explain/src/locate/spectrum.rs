@@ -12,7 +12,7 @@ use super::{Case, Inconclusive};
 use crate::significance::Share;
 use contract::Duration;
 use std::collections::BTreeSet;
-use trail::{Line, Statement};
+use crate::tracer::{Line, Statement};
 
 /// The most passing runs of each kind, and the most failing ones.
 const RUNS_MAX: usize = 16;

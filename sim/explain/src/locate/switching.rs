@@ -23,7 +23,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use trail::{Condition, Edit, Line, Program};
+use crate::tracer::{Condition, Edit, Line, Program};
 
 /// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);

@@ -2,19 +2,19 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
+use crate::tracer;
 use crate::course::Course;
 use contract::mark::Name;
 use contract::time::Duration;
 use scenario::draw::{Draws, below};
-use scenario::{Drawn, Scenario, run, run::Keep};
-use scenario::{Exit, Registry, places, program};
+use scenario::{Drawn, Scenario, run, run::Keep, Exit, Registry, places, program};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use trail::{Condition, Edit, Line, Program, Statement, Traced};
+use crate::tracer::{Condition, Edit, Line, Program, Statement, Traced};
 
 /// The moment after which the oracles run.
 const ORACLES: &str = "oracles";
@@ -240,14 +240,14 @@ pub fn act_in_test(
     written: Option<Scenario>,
 ) -> io::Result<Exit> {
     let origin = scenario.expect.origin.as_ref().and_then(|path| Scenario::load(path, registry).ok().or(written));
-    program::ON_COPY.get_or_init(|| trail::copied);
-    trail::serve(&mut |order| match serde_json::from_str(order) {
+    program::ON_COPY.get_or_init(|| tracer::copied);
+    tracer::serve(&mut |order| match serde_json::from_str(order) {
         Ok(Order::Steps { effects }) => {
             steps(scenario, registry, drawn, effects);
             String::new()
         }
         Ok(Order::Try { variant, events_max, slice_max }) => {
-            trail::limit(slice_max);
+            tracer::limit(slice_max);
             let run = match variant {
                 Variant::Own => Some((scenario.clone(), drawn.seed)),
                 Variant::Near(nth) => Some((near(scenario, nth), drawn.seed.wrapping_add(nth))),
@@ -265,22 +265,22 @@ fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool)
     let mut drawn = drawn.clone();
     drawn.settings.narrate = effects;
     drawn.settings.finder = kernel::Finder(|| {
-        trail::moment("effect");
+        tracer::moment("effect");
         kernel::Origin::default()
     });
     let course = Course::abridged(scenario, registry, &drawn);
     let mut engine = scenario.checked_engine(registry, &drawn);
     if !effects {
-        engine.around_steps = |event| trail::moment(&event.map_or(ORACLES.to_owned(), |event| event.to_string()));
+        engine.around_steps = |event| tracer::moment(&event.map_or(ORACLES.to_owned(), |event| event.to_string()));
     }
     while course.continues(&engine) {
         let next = engine.world().events() + 1;
         if effects {
-            trail::moment(&next.to_string());
+            tracer::moment(&next.to_string());
         }
         course.step(&mut engine);
     }
-    trail::moment("0");
+    tracer::moment("0");
 }
 
 /// The scenario of [`Variant::Near`].
@@ -303,7 +303,7 @@ fn trial(
     events_max: u64,
     slice_max: Duration,
 ) -> Option<Trial> {
-    let begun = trail::processor_time();
+    let begun = tracer::processor_time();
     scenario.limits.liveness = scenario.limits.liveness.max(LIVENESS_MIN);
     let mut drawn = scenario.draw(seed, Keep::LITTLE.trace, false).ok()?;
     drawn.settings.events_max = drawn.settings.events_max.min(events_max);
@@ -312,11 +312,11 @@ fn trial(
     // A forced condition can make every slice slow, and a stall has hundreds of them.
     let time_max = Duration::from_millis(250) + 8 * slice_max;
     engine.alarm = Some(Arc::new(move || {
-        trail::limit(slice_max);
-        !slice_max.is_zero() && trail::processor_time().saturating_sub(begun) > time_max
+        tracer::limit(slice_max);
+        !slice_max.is_zero() && tracer::processor_time().saturating_sub(begun) > time_max
     }));
     let verdict = scenario.finish(seed, engine.run()).verdict;
-    let took = trail::processor_time().saturating_sub(begun);
+    let took = tracer::processor_time().saturating_sub(begun);
     let is_stalled = verdict.exit == Exit::NotConverged;
     let mut marks = verdict.coverage.clone();
     // It tells when the faults came, not what the code did.

@@ -3,8 +3,9 @@
 //! This test binary is also the program that is spawned: with [`CHILD`] set, the test [`ENTRY`] reads its
 //! assignment and becomes one process of the plan. What libtest itself prints then are foreign lines.
 
+use kit::conformance;
 use crate::common::{Client, ClientPlan, Ledger, LedgerRules, eventually, in_system, of_kind};
-use conformance::{Case, Next, PATIENCE as TIMEOUT};
+use kit::conformance::{Case, Next, PATIENCE as TIMEOUT};
 use contract::cell::{Blueprint, blueprint};
 use contract::host::Liveness;
 use contract::{Duration, NodeId, Observed, Pid, ProcessId};
@@ -23,7 +24,7 @@ use tempfile::TempDir;
 const CHILD: &str = "STORMPROOF_HOST_TEST_CHILD";
 /// The test through which a spawned copy enters.
 const ENTRY: &str = "cluster::a_quiet_cluster_does_its_work_and_stops_when_asked";
-/// Begins the names of the roles that run a case of [`conformance::cases`], whose number follows.
+/// Begins the names of the roles that run a case of [`kit::conformance::cases`], whose number follows.
 const CASE: &str = "case ";
 const LEDGER: ProcessId = ProcessId(0);
 const CLIENT: ProcessId = ProcessId(1);

@@ -1,7 +1,8 @@
 //! The simulator keeps what every host promises.
 
+use local_kit::conformance;
 use crate::strength::with_chance;
-use conformance::{Case, Next, PATIENCE, Run, Strike};
+use local_kit::conformance::{Case, Next, PATIENCE, Run, Strike};
 use contract::plan::{NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, NodeId, Time};
 use kernel::fault::{FaultKind, FaultSpec};

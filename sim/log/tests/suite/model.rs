@@ -1,7 +1,7 @@
 //! Compares the log with a plain vector over arbitrary sequences of operations, errors and crashes.
 
 use contract::{Disk, DiskError};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use local_kit::FakeDisk;
 use proptest::prelude::*;
 

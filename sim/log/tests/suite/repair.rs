@@ -1,7 +1,7 @@
 //! Recovery on a full disk, the copies of torn tails, and patches of damaged files.
 
 use contract::Disk;
-use journal::{Failure, Log, Reserve};
+use log::{Failure, Log, Reserve};
 use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";
@@ -72,7 +72,7 @@ fn a_flipped_bit_is_never_dropped_silently_and_a_patch_costs_only_its_entry() {
             let mut expected = [1, 2, 3, 4, 5];
             if let Err(Failure::Damaged { entry, .. }) = reopen(&mut disk) {
                 let damaged = disk.bytes(file).to_vec();
-                journal::patch(LOG, &0_u64, &mut Disk::new(&mut disk)).unwrap();
+                log::patch(LOG, &0_u64, &mut Disk::new(&mut disk)).unwrap();
                 disk.power_loss();
                 assert_eq!(disk.bytes(&format!("{file}-damaged")), damaged);
                 expected[entry as usize - 1] = 0;

@@ -1,7 +1,7 @@
 //! Tests of a single file: its layout, its health, and the effect of a seal.
 
 use contract::{Disk, DiskError};
-use journal::{Failure, Names, Segment};
+use log::{Failure, Names, Segment};
 use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";

@@ -1,7 +1,7 @@
 //! Tests each row of the recovery table in the crate documentation, in order.
 
 use contract::{Disk, DiskError};
-use journal::{Failure, Log, Names, Segment};
+use log::{Failure, Log, Names, Segment};
 use local_kit::FakeDisk;
 
 const LOG: &str = "bank.log";

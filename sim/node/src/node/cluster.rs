@@ -17,6 +17,7 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
+use textio::input;
 use super::{Catalog, Frontend, StartError, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};

@@ -1,9 +1,10 @@
 //! `stormproof debug`: steps through a run, on a terminal or by a script.
 
+use textio::input;
 use super::{ChosenRun, Error, Outcome, Session};
 use clap::Args;
 use explain::debug::Debugger;
-use input::{Line, Text};
+use textio::input::{Line, Text};
 use std::path::PathBuf;
 
 #[derive(Args)]

@@ -1,5 +1,6 @@
 //! `stormproof defects`: measures how soon each planted defect is found, in several disjoint ranges of seeds.
 
+use textio::input;
 use super::{Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use clap::Args;

@@ -1,5 +1,6 @@
 //! Where commands write: files are checked before the work starts, and errors of standard output are remembered.
 
+use textio::output;
 use super::{Error, Session};
 use clap::ArgMatches;
 use explain::locate::tracee;

@@ -1,5 +1,6 @@
 //! `stormproof explain`: explains one run, as an HTML page, a Perfetto trace or text.
 
+use textio::input;
 use super::{ChosenRun, Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use crate::show;

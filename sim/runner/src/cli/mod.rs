@@ -40,6 +40,7 @@ pub use version::set_version;
 
 pub use commands::EXIT_CODES;
 
+use textio::{output, input};
 use crate::console::Console;
 use crate::real::RealWorld;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches};
@@ -47,7 +48,7 @@ use commands::{Cli, Command};
 use destinations::{Checked, check_folder, write_file};
 use error::Error;
 use omitted::Omitted;
-use output::Escaped;
+use textio::output::Escaped;
 use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::file::LoadError;

@@ -1,5 +1,6 @@
 //! `stormproof new` in an existing project: writes a scenario from its Procfile, or from the given commands.
 
+use textio::input;
 use super::{Error, Outcome, Session, write_file};
 use clap::Args;
 use scenario::exit::Exit;

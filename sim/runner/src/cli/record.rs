@@ -1,5 +1,6 @@
 //! `--record` of `run`, `sweep` and `shrink`: writes a recording of a failure.
 
+use textio::input;
 use super::{Error, Session, write_file};
 use explain::recording::{self, Recording};
 use scenario::file::Strategy;

@@ -1,5 +1,6 @@
 //! `stormproof replay`: repeats a run, says whether it still fails the same way, and compares it with a recording.
 
+use textio::input;
 use super::{Error, Outcome, Session, run, stored_run};
 use crate::console::Tone;
 use crate::real::Inputs;

@@ -1,5 +1,6 @@
 //! `stormproof shrink`: reduces a failing run to the smallest scenario file that fails the same way.
 
+use textio::input;
 use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, write_file};
 use crate::console::{Console, Tone};
 use clap::Args;

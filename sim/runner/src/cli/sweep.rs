@@ -2,6 +2,7 @@
 
 mod summary;
 
+use textio::output;
 use super::progress::Progress;
 use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, trial, write_file};
 use crate::console::Console;

@@ -16,7 +16,7 @@ use std::sync::{LazyLock, OnceLock};
 const FRAMEWORK: [&str; 15] = [
     "/sim/component/src/",
     "/sim/contract/src/",
-    "/sim/cover/src/",
+    "/sim/runner/src/cover/",
     "/sim/explain/src/",
     "/sim/host/src/",
     "/sim/hosted/src/",
@@ -27,8 +27,8 @@ const FRAMEWORK: [&str; 15] = [
     "/sim/runner/src/",
     "/sim/scenario/src/",
     "/sim/search/src/",
-    "/sim/shared/src/",
-    "/sim/trail/src/",
+    "/sim/component/src/shared/",
+    "/sim/explain/src/tracer/",
 ];
 const KERNEL: &str = "/sim/kernel/src/";
 /// The C library starts programs and threads from these folders. Its lines are known if its debug package is installed.

@@ -3,6 +3,7 @@
 //! If the defect is found there, the sound scenario is able to find it. A scenario written for the defect cannot prove
 //! that.
 
+use textio::input;
 use crate::file::diagnostic::{FileErrors, Sink, listed};
 use crate::file::keys::{self, BESIDE_LIKE};
 use crate::file::reader::{Place, Section};

@@ -1,5 +1,6 @@
 //! Loads a scenario file, and checks that its plan can be built.
 
+use textio::input;
 use super::{Diagnostic, FileErrors, LoadError, parse};
 use crate::file::Scenario;
 use crate::registry::Registry;

@@ -1,5 +1,6 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
+use textio::input;
 use crate::file::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};

@@ -1,5 +1,6 @@
 //! Reads and writes the tables `[program.ROLE]`.
 
+use textio::input;
 use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
 use super::settings::ProgramOptions;

@@ -4,6 +4,7 @@
 
 mod helpers;
 
+use textio::input;
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background};
 use crate::{BaseRun, CrashTarget};

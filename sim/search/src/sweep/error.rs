@@ -1,5 +1,6 @@
 //! The reasons for which a sweep cannot go on. A run that fails is not among them: it has a verdict.
 
+use textio::input;
 use contract::plan::PlanError;
 use std::io;
 use std::path::PathBuf;

@@ -10,6 +10,7 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
+use textio::output;
 use super::Options;
 use super::error::Error;
 use contract::time::nanos;

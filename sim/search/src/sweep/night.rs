@@ -1,6 +1,7 @@
 //! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
+use textio::input;
 use super::digest::{Detail, Digest};
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;

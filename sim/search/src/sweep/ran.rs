@@ -17,6 +17,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
+use textio::{output, input};
 use super::error::Error;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

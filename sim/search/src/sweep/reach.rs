@@ -8,6 +8,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
+use textio::input;
 use super::amounts::rates::Band;
 use super::amounts::{Baseline, LUCK};
 use super::error::Error;

@@ -1,5 +1,6 @@
 //! Reports of a sweep for other programs: JSON, JUnit XML, and GitHub's formats.
 
+use textio::output;
 use crate::sweep::digest::{Detail, Digest};
 use crate::sweep::tally::{Counts, Exploration, Tally};
 use contract::Time;

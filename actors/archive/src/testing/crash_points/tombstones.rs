@@ -3,7 +3,7 @@
 use crate::tombstones::{Config, PlainEpochs, Tombstones};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use journal::Failure;
+use log::Failure;
 use std::collections::BTreeSet;
 use std::ops::Range;
 

@@ -4,7 +4,7 @@ use archive::testing::crash_points::tombstones::{Model, Op, TombstoneFiles};
 use archive::tombstones::{Config, Epochs, PlainEpochs, Tombstones};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, FileProtocol};
-use journal::Failure;
+use log::Failure;
 use kit::disk::FakeDisk;
 use proptest::prelude::{any, proptest};
 use std::collections::BTreeSet;

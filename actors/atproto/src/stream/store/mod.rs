@@ -20,7 +20,7 @@ pub(crate) use run::Row;
 pub use run::rows;
 
 use contract::{Disk, Halt};
-use journal::{Failure, Log};
+use log::{Failure, Log};
 use run::{Extent, REMEDY, Run, Scan, Writer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -30,7 +30,7 @@ use account::{Account, Change, Secret, Status};
 use component::{Backoff, Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::{Blob, Halt, codec};
-use journal::Log;
+use log::Log;
 use repository::{Envelope, Writes};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use super::run::Run;
 use crate::cursor::Cursor;
 use contract::Disk;
-use journal::{Failure, Name, Names, Segment};
+use log::{Failure, Name, Names, Segment};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 

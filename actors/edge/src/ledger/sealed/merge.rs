@@ -9,7 +9,7 @@ use crate::ledger::Ledger;
 use crate::planted::Defect;
 use component::Ctx;
 use contract::{Disk, limit, mark};
-use journal::{Failure, Reserve};
+use log::{Failure, Reserve};
 use std::collections::VecDeque;
 
 /// A step merges this many entries. That is 32 times the largest append, so merges keep up with any load.

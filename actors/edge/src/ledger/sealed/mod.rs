@@ -22,7 +22,7 @@ use crate::planted::{Defect, Planted};
 use crate::storage::DIRECTORY;
 use component::Ctx;
 use contract::{Disk, DiskError, limit};
-use journal::{Failure, Name, Names};
+use log::{Failure, Name, Names};
 use manifest::Manifest;
 use merge::Merge;
 use records::RecordFiles;

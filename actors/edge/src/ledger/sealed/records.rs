@@ -3,7 +3,7 @@
 use crate::message::Record;
 use crate::storage::{SEALED_BATCH_BYTES, weight};
 use contract::{Disk, DiskError};
-use journal::{Failure, Name, Names, Segment};
+use log::{Failure, Name, Names, Segment};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;

@@ -6,7 +6,7 @@ use super::{Sealed, find, write_entries, write_run};
 use crate::ledger::Ledger;
 use component::Ctx;
 use contract::{Disk, limit};
-use journal::Failure;
+use log::Failure;
 use std::cmp::Reverse;
 
 /// A repair writes a run once it holds this many entries in memory.

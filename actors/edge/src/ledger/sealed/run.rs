@@ -6,7 +6,7 @@
 
 use contract::codec::{self, RECORD_HEADER, RecordAt};
 use contract::{Disk, DiskError, File, Open};
-use journal::Failure;
+use log::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::num::NonZeroU8;

@@ -4,7 +4,7 @@ use super::{BATCH_BYTES, Limits, RecordSlot, Store, leaves_room_to_start};
 use crate::limits::OVERHEAD;
 use crate::message::LedgerId;
 use contract::Disk;
-use journal::{Failure, Reserve};
+use log::{Failure, Reserve};
 use std::collections::BTreeMap;
 
 /// Less garbage than this is never worth a new file.

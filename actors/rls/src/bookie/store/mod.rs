@@ -23,7 +23,7 @@ use crate::message::{LedgerId, Record, Sealed};
 use crate::producers::{Last, PRODUCERS_MAX, Producers};
 use compaction::STEP_ENTRIES;
 use contract::{Actor, Context, Disk, DiskError, limit};
-use journal::{Failure, Log, Names, Segment};
+use log::{Failure, Log, Names, Segment};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -448,7 +448,7 @@ fn salvage(failure: &Failure, fresh: u64, disk: &mut Disk<'_>) -> Result<(), Fai
     }
     items.push(Item::Disk(fresh));
     let fill =
-        |draft: &mut journal::Draft<'_, '_>| items.iter().try_for_each(|item| draft.add(std::slice::from_ref(item)));
+        |draft: &mut log::Draft<'_, '_>| items.iter().try_for_each(|item| draft.add(std::slice::from_ref(item)));
     Segment::create(names.next(JOURNAL), disk, fill)?.close(disk);
     Ok(())
 }

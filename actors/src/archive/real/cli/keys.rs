@@ -1,5 +1,6 @@
 //! `import-keys`: fills the key cache of a stopped relay or mesh from the directory's export.
 
+use textio::{output, input};
 use crate::archive::real::folder::Error;
 use crate::archive::real::{IdentityFiles, opening};
 use archive::identities::{Identity, Key, Name, Server, Status};

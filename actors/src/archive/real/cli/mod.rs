@@ -3,6 +3,7 @@
 mod keys;
 mod show;
 
+use textio::output;
 use super::folder::{Error, Folder};
 use archive::message::Proven;
 use clap::{Args, Subcommand};

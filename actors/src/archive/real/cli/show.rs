@@ -1,5 +1,6 @@
 //! The read-only commands.
 
+use textio::output;
 use super::{Common, Get, Outcome, Scan};
 use crate::archive::real::folder::{Error, Folder};
 use archive::rules;

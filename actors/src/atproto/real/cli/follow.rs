@@ -1,5 +1,6 @@
 //! `stormproof atproto follow`.
 
+use textio::{output, input};
 use super::failure;
 use crate::atproto::real::dial::{Dialer, Reach};
 use crate::atproto::real::directory::Directory;

@@ -1,5 +1,6 @@
 //! `stormproof atproto monitor`: a picture of the relay, the mesh and the audit.
 
+use textio::output;
 use super::{RETRY, role, unreachable};
 use atproto::message::{Findings, Found, Host, Hosts};
 use serde_json::{Value, json};

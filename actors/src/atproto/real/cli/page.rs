@@ -1,10 +1,11 @@
 //! `stormproof atproto audit`: a page for people who know nothing of relays.
 
+use textio::output;
 use super::{RETRY, failure, role, unreachable};
 use atproto::audit::{AccountFinding, AccountFindings};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
-use output::escape_html as escape;
+use textio::output::escape_html as escape;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -4,6 +4,7 @@ mod lock;
 mod owners;
 mod show;
 
+use textio::input;
 use super::{Client, Error, Keys};
 use clap::{Args, Subcommand};
 use serde_json::json;

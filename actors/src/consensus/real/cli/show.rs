@@ -1,5 +1,6 @@
 //! The commands that read: `get`, `watch` and `status`.
 
+use textio::output;
 use super::{GetArgs, Which, connect, failure};
 use crate::consensus::real::status::{Member, State};
 use crate::consensus::real::{Change, Cluster, Row};

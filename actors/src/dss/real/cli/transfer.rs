@@ -1,5 +1,6 @@
 //! The commands that read or store the contents of snapshots.
 
+use textio::output;
 use super::show::object;
 use super::{PutArgs, RestoreArgs, Which, connect};
 use crate::dss::real::{Error, Progress, Snapshot, State};

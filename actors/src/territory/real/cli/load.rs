@@ -5,7 +5,7 @@ use super::{ExportArgs, ImportArgs, connect};
 use crate::territory::real::edge_list::{self, Columns, EdgeList, Options, ReadError};
 use crate::territory::real::naming::NAMED;
 use crate::territory::real::{Draw, Error, Loaded};
-use output::Replacement;
+use textio::output::Replacement;
 use serde_json::json;
 use std::path::Path;
 use std::process::ExitCode;

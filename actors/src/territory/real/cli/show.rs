@@ -1,5 +1,6 @@
 //! The commands that read: `query` and `status`.
 
+use textio::output;
 use super::load::hints;
 use super::{QueryArgs, connect};
 use crate::territory::real::algorithms::{strongest_path, summary};

@@ -16,6 +16,7 @@ mod weight;
 pub use header::Columns;
 pub use options::{Decimal, Options, Separator};
 
+use textio::input;
 use super::NamedEdges;
 use collect::Collector;
 use header::Header;

@@ -1,6 +1,7 @@
 //! Splits text into rows. The `csv` crate does not bound a record, accepts an unclosed quote and counts only LF as a line
 //! end, so it is fed one line at a time by a reader that keeps track.
 
+use textio::input;
 use super::{ReadError, Separator};
 use std::io::{self, BufRead, BufReader, Chain, Read};
 

@@ -1,12 +1,13 @@
 //! The command `append`.
 
+use textio::{output, input};
 use super::{Common, remedy, report};
 use crate::workspace::real::open::Workspace;
 use ::workspace::Error;
 use ::workspace::ledger::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{NewEvent, Unfit};
 use clap::Args;
-use input::{FILE_BYTES_MAX, Line, Text};
+use textio::input::{FILE_BYTES_MAX, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;

@@ -8,6 +8,7 @@ mod lock;
 mod remedy;
 mod show;
 
+use textio::output;
 use super::admin::Checked;
 use super::open::{Options, Workspace};
 use super::session::{is_denied, is_unwritable};

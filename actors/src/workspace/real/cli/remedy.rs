@@ -159,6 +159,7 @@ fn quoted(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use component::shared;
     use super::*;
 
     #[test]

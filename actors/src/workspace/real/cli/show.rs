@@ -1,5 +1,6 @@
 //! The commands `status` and `log`.
 
+use textio::output;
 use super::{Common, Outcome};
 use crate::workspace::real::admin::Overview;
 use crate::workspace::real::open::Workspace;

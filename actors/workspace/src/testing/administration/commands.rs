@@ -9,7 +9,7 @@ use crate::paths::Paths;
 use crate::snapshot::{self, restore};
 use crate::{Error, Step, Turn, atomic};
 use contract::mark;
-use shared::Tried;
+use component::shared::Tried;
 use std::sync::Arc;
 
 /// The number that stands for the placeholder of a lost event.

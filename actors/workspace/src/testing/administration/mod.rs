@@ -13,7 +13,7 @@ use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
 use serde::{Deserialize, Serialize};
-use shared::{Journal, Over, Pace, Stop};
+use component::shared::{Journal, Over, Pace, Stop};
 use std::sync::Arc;
 
 pub(super) use commands::{LOST, OLD_EVENTS};

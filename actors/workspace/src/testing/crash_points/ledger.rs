@@ -6,7 +6,7 @@ use crate::ledger::{self, Cursor, NewEvent, Tail, Wanted};
 use crate::lock::Held;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use shared::Process;
+use component::shared::Process;
 
 /// A ledger, with one batch per append.
 #[derive(Clone, Copy, Debug, Default)]

@@ -4,7 +4,7 @@ use super::{paths, run, start, write_back};
 use crate::lock::{self, Held, Limits, Locker, sweep};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use shared::Process;
+use component::shared::Process;
 
 /// One lock, used by one process after another.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,7 +7,7 @@ use crate::format::{self, Status, migrate::migrate};
 use crate::ledger::{self, Cursor, NewEvent, Wanted};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use shared::Process;
+use component::shared::Process;
 
 /// A workspace of format 1 with two events and a torn third one, which was never acknowledged.
 #[derive(Clone, Copy, Debug, Default)]

@@ -53,7 +53,7 @@ use crate::lock::token::Token;
 use crate::paths::Paths;
 use crate::{Step, Turn};
 use contract::{Disk, Open};
-use shared::Process;
+use component::shared::Process;
 use std::fmt::Debug;
 
 /// Payload sizes in bytes: one fits into a sector, one does not.

@@ -6,7 +6,7 @@ use crate::snapshot::{self, restore};
 use crate::{atomic, sealed};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use shared::Process;
+use component::shared::Process;
 use std::collections::BTreeMap;
 
 /// A workspace whose ledger and only saved file are always written together.

@@ -6,7 +6,7 @@ use crate::{Error, atomic};
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
 use serde_json::Value;
-use shared::Process;
+use component::shared::Process;
 
 /// One file, saved repeatedly.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,5 +1,6 @@
 //! Passwords and tokens. Only their source is kept, so nothing that is printed or stored can contain them.
 
+use textio::input;
 use anyhow::bail;
 use std::path::PathBuf;
 

@@ -1,5 +1,6 @@
 //! TLS towards an outside service.
 
+use textio::input;
 use anyhow::{Context, anyhow, ensure};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

@@ -1,5 +1,6 @@
 //! One server and the connection to it. Each new connection reads the certificates and the password again, and logs in.
 
+use textio::input;
 use super::failure::Failure;
 use crate::gateway::access::{Access, Tls};
 use etcd_client::{Client, ConnectOptions, Identity, TlsOptions};

@@ -1,5 +1,6 @@
 //! `stormproof cluster backup` and `restore`.
 
+use textio::output;
 use crate::node::backup::{self, Undelivered};
 use crate::node::cluster::{Cluster, Node};
 use crate::node::edges::is_edge;

@@ -1,5 +1,6 @@
 //! `stormproof certs`: makes certificates for a cluster file.
 
+use textio::output;
 use super::{USAGE, failed, parse};
 use crate::node::{Catalog, Cluster, certs};
 use anyhow::{Context, Result};

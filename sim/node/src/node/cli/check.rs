@@ -1,5 +1,6 @@
 //! `stormproof cluster check`: whether a node can be taken away now.
 
+use textio::output;
 use super::cordon::{self, Uncordon};
 use super::machine::{self, State};
 use crate::node::cluster::{Cluster, Node};

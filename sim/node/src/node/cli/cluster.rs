@@ -1,5 +1,6 @@
 //! `stormproof cluster`: starts, shows and stops the nodes of a cluster file on this machine.
 
+use textio::output;
 use super::backup::{self, RestoreArgs};
 use super::check::{self, CheckArgs, Guard, Intent, RemovalCheck};
 use super::cordon::{self, Uncordon};

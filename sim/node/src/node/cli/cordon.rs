@@ -1,5 +1,6 @@
 //! Returns nodes to service that `cluster check` has cordoned.
 
+use textio::output;
 use crate::node::backup::files;
 use crate::node::cluster::{Cluster, Node};
 use crate::node::folder;

@@ -19,6 +19,7 @@ pub use cordon::{Lift, Uncordon};
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
 
+use textio::output;
 use super::Catalog;
 use clap::Parser;
 use std::ffi::OsString;

@@ -1,5 +1,6 @@
 //! `stormproof cluster replace`: gives nodes new disks on purpose.
 
+use textio::output;
 use super::check::{Guard, Removal};
 use crate::node::backup::undelivered_bytes;
 use crate::node::cluster::Node;

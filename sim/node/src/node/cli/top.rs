@@ -1,5 +1,6 @@
 //! `stormproof top`: a screen of a running cluster, made of the metrics that its nodes serve. Works from any machine.
 
+use textio::output;
 use super::{USAGE, failed, parse};
 use crate::node::cluster::Node;
 use crate::node::{Address, Catalog, Cluster};

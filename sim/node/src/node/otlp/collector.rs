@@ -1,5 +1,6 @@
 //! Where metrics go, as the variables of OpenTelemetry's exporter specification say.
 
+use textio::input;
 use super::variable;
 use anyhow::{Context, Result, anyhow, bail};
 use host::tls::provider;

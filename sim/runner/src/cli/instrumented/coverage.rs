@@ -1,11 +1,12 @@
 //! `stormproof cover`: sweeps with counters, and reports what no run reached.
 
+use crate::cover;
 use super::super::progress::Progress;
 use super::{BuildArgs, Outcome, Session, learn};
 use crate::cli::{Error, check_folder, listen_for_interrupt, write_file};
 use crate::console::Tone;
 use clap::Args;
-use cover::coverage::{Coverage, Gap, Totals};
+use crate::cover::coverage::{Coverage, Gap, Totals};
 use scenario::units::counted;
 use scenario::{Exit, Scenario, units};
 use search::checkout::{self, Changes};

@@ -5,10 +5,11 @@ mod learn;
 mod mutants;
 mod score;
 
+use crate::cover;
 use super::{Error, Outcome, Pace, Session, listen_for_interrupt, write_file};
 use clap::{Args, Subcommand};
-use cover::coverage::Coverage;
-use cover::project::{Project, Scope};
+use crate::cover::coverage::Coverage;
+use crate::cover::project::{Project, Scope};
 use scenario::{Exit, program};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;

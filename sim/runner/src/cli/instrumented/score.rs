@@ -1,8 +1,8 @@
 //! Prints the result of `mutants`.
 
 use crate::console::{Console, Tone};
-use cover::mutants::trial::NEAR;
-use cover::mutants::{Finds, Judgement, Kind, Readings, Score};
+use crate::cover::mutants::trial::NEAR;
+use crate::cover::mutants::{Finds, Judgement, Kind, Readings, Score};
 use scenario::units::counted;
 use serde::Serialize;
 use serde_json::json;
