@@ -10,7 +10,7 @@
     reason = "the tests start and kill processes of this machine; a helper that fails fails its test"
 )]
 
-#[path = "../../sim/host/tests/common/etcd_servers.rs"]
+#[path = "../../sim/real/host/tests/common/etcd_servers.rs"]
 mod etcd_servers;
 
 use etcd_servers::Servers;

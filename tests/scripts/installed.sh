@@ -69,7 +69,7 @@ use_the_simulator() (
     expect 2 "$whole" stormproof sweep "$top/scenarios/fast"
     expect 2 "$whole" stormproof cluster up
     expect 0 'cargo test' stormproof new counter
-    expect 0 counter/stormproof/sim/kernel cargo tree --manifest-path counter/Cargo.toml
+    expect 0 counter/stormproof/sim/simulator/kernel cargo tree --manifest-path counter/Cargo.toml
 )
 
 use_the_whole_program() (

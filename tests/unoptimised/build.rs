@@ -1,1 +1,1 @@
-../../sim/kernel/build.rs
+../../sim/simulator/kernel/build.rs

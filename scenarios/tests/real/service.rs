@@ -188,7 +188,7 @@ fn sources(folder: &Path, into: &mut String) {
 fn every_metric_reads_marks_that_some_actor_emits() {
     let mut text = String::new();
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../actors"), &mut text);
-    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/log/src"), &mut text);
+    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/actor/log/src"), &mut text);
     // A long mark is wrapped after its parenthesis.
     text.retain(|letter| !letter.is_whitespace());
     let catalog = scenarios::services();

@@ -2,7 +2,7 @@
 
 #![cfg(feature = "planted")]
 
-#[path = "../../../sim/runner/src/cli/new/lib.rs"]
+#[path = "../../../sim/tools/runner/src/cli/new/lib.rs"]
 mod project;
 
 use crate::program::{command, printed, scratch};
@@ -13,7 +13,7 @@ use stormproof::oracle::{Observed, Oracle, Violation, oracle};
 use stormproof::testing::Test;
 
 fn scenario(name: &str) -> String {
-    format!("{}/../sim/runner/src/cli/new/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../sim/tools/runner/src/cli/new/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn an_async_project_has_its_name_and_a_service_without_the_simulator() {
     let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
     assert!(read("src/main.rs").contains("my_shop_sim::registry()"));
     assert!(read("service/src/main.rs").contains("my_shop::serve("));
-    assert!(read("stormproof/sim/hosted/Cargo.toml").contains("stormproof-hosted"));
+    assert!(read("stormproof/sim/simulator/hosted/Cargo.toml").contains("stormproof-hosted"));
     for folder in ["scenarios", "service/src", "src", "tests"] {
         for entry in std::fs::read_dir(scenario(&format!("async/{folder}"))).unwrap() {
             let file = format!("{folder}/{}", entry.unwrap().file_name().display());

@@ -1,4 +1,4 @@
-//! Keeps `sim/hosted` as decision 0079 describes it: one simulated Linux, and two back ends side by side.
+//! Keeps `sim/simulator/hosted` as decision 0079 describes it: one simulated Linux, and two back ends side by side.
 
 use super::demand;
 use super::file_cycles::paths;
@@ -18,7 +18,7 @@ fn forbidden_names(file: &str) -> &'static [&'static str] {
 fn forbidden_imports(files: &[TextFile]) -> Vec<String> {
     let mut complaints = Vec::new();
     for file in files {
-        let Some(inside) = file.path.strip_prefix("sim/hosted/src/") else { continue };
+        let Some(inside) = file.path.strip_prefix("sim/simulator/hosted/src/") else { continue };
         let is_forbidden = |path: &String| forbidden_names(inside).iter().any(|it| format!("::{path}::").contains(it));
         complaints.extend(paths(file).into_iter().filter(is_forbidden).map(|path| format!("{}: {path}", file.path)));
     }
@@ -43,7 +43,7 @@ fn a_forbidden_import_is_seen() {
         ("backend/spin.rs", "use super::function;", 1),
         ("backend/function/gate.rs", "use crate::{backend::spin, linux::Os};", 0),
     ] {
-        let found = forbidden_imports(&[TextFile::made_up(&format!("sim/hosted/src/{file}"), text)]);
+        let found = forbidden_imports(&[TextFile::made_up(&format!("sim/simulator/hosted/src/{file}"), text)]);
         assert_eq!(found.len(), count, "{file}: {text}");
     }
 }

@@ -192,5 +192,5 @@ fn the_network_code_in_madsim_has_its_dependencies() {
         let manifest = Manifest::parse(&tree::file(path));
         manifest.dependencies("dependencies").iter().map(|(name, _)| (*name).to_owned()).collect::<Vec<String>>()
     };
-    assert_eq!(names("tests/madsim/net/Cargo.toml"), names("sim/net/Cargo.toml"));
+    assert_eq!(names("tests/madsim/net/Cargo.toml"), names("sim/real/net/Cargo.toml"));
 }

@@ -6,7 +6,7 @@ use super::tree::{self, TextFile};
 /// The crate of a file that belongs to an oracle or its tests: the general oracles, or a component.
 fn crate_of(file: &TextFile) -> Option<&str> {
     let component = || file.path.split_once("/src/testing/").map(|(folder, _)| folder);
-    if file.under("sim/oracles/") { Some("sim/oracles") } else { component() }
+    if file.under("sim/simulator/oracles/") { Some("sim/simulator/oracles") } else { component() }
 }
 
 /// The oracles implemented in a file.
@@ -60,8 +60,8 @@ fn an_untried_oracle_is_seen() {
     let good = test("actors/x/src/testing/oracles/tests/a.rs", "check(oracle::<A>(), \"edge a   <- E1\")");
     assert!(untried(&[oracle(own), good.clone()]).is_empty());
     assert_eq!(untried(&[oracle("actors/y/src/testing/oracles/a.rs"), good]).len(), 1, "another crate's test");
-    let general = test("sim/oracles/tests/oracle/a.rs", "check(kind(\"a\"), \"edge a   <- E1\")");
-    assert!(untried(&[oracle("sim/oracles/src/a.rs"), general]).is_empty());
-    let two = TextFile::made_up("sim/oracles/src/b.rs", "impl Oracle for A {\nimpl Oracle for B {\n");
-    assert_eq!(untried(&[two])[0], "sim/oracles/src/b.rs: 2 oracles in one file");
+    let general = test("sim/simulator/oracles/tests/oracle/a.rs", "check(kind(\"a\"), \"edge a   <- E1\")");
+    assert!(untried(&[oracle("sim/simulator/oracles/src/a.rs"), general]).is_empty());
+    let two = TextFile::made_up("sim/simulator/oracles/src/b.rs", "impl Oracle for A {\nimpl Oracle for B {\n");
+    assert_eq!(untried(&[two])[0], "sim/simulator/oracles/src/b.rs: 2 oracles in one file");
 }

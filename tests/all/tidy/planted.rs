@@ -14,7 +14,7 @@ const FOR_A_TRIAL: &str = "book/src/systems/install.md";
 /// Lines of components that name a defect by its id, such as `Defect::P01`.
 fn numbered(sources: &[TextFile]) -> Vec<String> {
     let is_id = |rest: &str| rest.chars().nth(1).is_some_and(|second| second.is_ascii_digit());
-    let is_component = |file: &&TextFile| file.under("actors/") || file.under("sim/component/");
+    let is_component = |file: &&TextFile| file.under("actors/") || file.under("sim/actor/component/");
     let mut complaints = Vec::new();
     for file in sources.iter().filter(is_component).filter(|file| file.path.contains("/src/")) {
         let source = Source::read(&file.text);

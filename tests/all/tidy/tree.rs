@@ -103,7 +103,7 @@ fn is_text(name: &str) -> bool {
 
 #[test]
 fn a_file_is_under_its_folder_and_not_under_a_longer_name() {
-    let file = TextFile::made_up("sim/host/src/net.rs", "");
-    assert!(file.under("sim/host/") && file.under("sim/host/src/net.rs"));
-    assert!(!file.under("sim/ho") && !file.under("sim/host/src/net"));
+    let file = TextFile::made_up("sim/real/host/src/net.rs", "");
+    assert!(file.under("sim/real/host/") && file.under("sim/real/host/src/net.rs"));
+    assert!(!file.under("sim/ho") && !file.under("sim/real/host/src/net"));
 }

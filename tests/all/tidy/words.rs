@@ -15,19 +15,19 @@ struct Ban {
     allowed: Allowed,
 }
 
-const HOST: (&str, &str) = ("sim/host/", "is the real world");
-const HOSTED: (&str, &str) = ("sim/hosted/", "simulates the operating system that these words reach");
-const NET: (&str, &str) = ("sim/net/", "is the real network");
+const HOST: (&str, &str) = ("sim/real/host/", "is the real world");
+const HOSTED: (&str, &str) = ("sim/simulator/hosted/", "simulates the operating system that these words reach");
+const NET: (&str, &str) = ("sim/real/net/", "is the real network");
 const CLIENT: (&str, &str) = ("sim/client/", "is for programs of the real world");
 const REAL_SIDE: (&str, &str) = ("actors/src/", "has the systems for programs of the real world");
 const REAL_TESTS: (&str, &str) = ("actors/tests/", "run those systems on this machine");
 const REAL_EXAMPLES: (&str, &str) = ("actors/examples/", "use or measure those systems");
 const NODE: (&str, &str) = ("sim/node/", "runs nodes on real machines");
-const RUNNER: (&str, &str) = ("sim/runner/", "is the command line: it reads files and shows progress");
-const SEARCH: (&str, &str) = ("sim/search/", "keeps results in files, and limits searches by the machine's time");
-const EXPLAIN: (&str, &str) = ("sim/explain/", "reads source files, and repeats a run in another process");
+const RUNNER: (&str, &str) = ("sim/tools/runner/", "is the command line: it reads files and shows progress");
+const SEARCH: (&str, &str) = ("sim/tools/search/", "keeps results in files, and limits searches by the machine's time");
+const EXPLAIN: (&str, &str) = ("sim/tools/explain/", "reads source files, and repeats a run in another process");
 const SCENARIO: (&str, &str) =
-    ("sim/scenario/", "spreads runs over threads, catches their panics and ends in exit codes");
+    ("sim/simulator/scenario/", "spreads runs over threads, catches their panics and ends in exit codes");
 const FACADE: (&str, &str) = ("sim/src/", "is the command line of applications, and runs scenarios on real processes");
 const ROOT: (&str, &str) = ("scenarios/", "is the composition root: it starts processes of the real world");
 const BENCHES: (&str, &str) = ("scenarios/benches/", "measures running clusters from outside");
@@ -35,13 +35,13 @@ const DETECTION: (&str, &str) = ("actors/outbound/benches/", "scans source files
 const OUTSIDE: (&str, &str) = ("scenarios/tests/", "drives running clusters from outside");
 const EXAMPLES: (&str, &str) = ("actors/*/examples/", "measure how fast something is");
 const MODELS: (&str, &str) = ("actors/archive/tests/loom.rs", "runs the threads of a model checker, in every order");
-const INPUT: (&str, &str) = ("sim/textio/src/input/", "reads the files and streams of commands");
-const OUTPUT: (&str, &str) = ("sim/textio/src/output/", "writes the files and streams of commands");
+const INPUT: (&str, &str) = ("sim/tools/textio/src/input/", "reads the files and streams of commands");
+const OUTPUT: (&str, &str) = ("sim/tools/textio/src/output/", "writes the files and streams of commands");
 const EDGE_LIST: (&str, &str) = ("actors/src/territory/real/edge_list/", "orders names by their first appearance");
-const SOURCES: (&str, &str) = ("sim/sources/", "reads the sources of a build");
-const COVER: (&str, &str) = ("sim/runner/src/cover/", "copies and builds a project, and times its program");
-const PROBE: (&str, &str) = ("sim/probe/", "counts beside the runs, in instrumented builds only");
-const TRAIL: (&str, &str) = ("sim/explain/src/tracer/", "follows a process of this machine");
+const SOURCES: (&str, &str) = ("sim/tools/sources/", "reads the sources of a build");
+const COVER: (&str, &str) = ("sim/tools/runner/src/cover/", "copies and builds a project, and times its program");
+const PROBE: (&str, &str) = ("sim/tools/probe/", "counts beside the runs, in instrumented builds only");
+const TRAIL: (&str, &str) = ("sim/tools/explain/src/tracer/", "follows a process of this machine");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
 const EXAMPLE_NODE: (&str, &str) = ("book/bank/examples/", "runs that example on real machines");
@@ -169,10 +169,10 @@ const BANS: [Ban; 7] = [
             PRODUCTION_TEST,
             TESTS,
             PROBE,
-            ("sim/explain/src/tracer/linux/child.rs", "has a timer of the system for the thread that is traced"),
-            ("sim/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
-            ("sim/component/src/roles.rs", "makes each role's table of knobs once, for good"),
-            ("sim/oracles/src/registry.rs", "makes the constant list of optional oracles once"),
+            ("sim/tools/explain/src/tracer/linux/child.rs", "has a timer of the system for the thread that is traced"),
+            ("sim/actor/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
+            ("sim/actor/component/src/roles.rs", "makes each role's table of knobs once, for good"),
+            ("sim/simulator/oracles/src/registry.rs", "makes the constant list of optional oracles once"),
             ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),
             ("actors/outbound/src/placeholder.rs", "builds two constant searchers once"),
         ],
@@ -267,7 +267,7 @@ fn every_ban_is_seen_where_it_holds_and_only_there() {
             let text = format!("//! Doc.\nfn f() {{\n    x({word});\n}}\n");
             let found = banned(&[TextFile::made_up("actors/a/src/lib.rs", &text)], &BANS);
             assert!(found.len() == 1 && found[0].starts_with("actors/a/src/lib.rs:3: "), "{word}: {found:?}");
-            let host = TextFile::made_up("sim/host/src/lib.rs", &text);
+            let host = TextFile::made_up("sim/real/host/src/lib.rs", &text);
             assert!(banned(&[host], &BANS).is_empty(), "{word} is the host's business");
         }
     }

@@ -5,9 +5,9 @@ extern crate self as service;
 mod antithesis;
 mod guide;
 
-#[path = "../../../sim/runner/src/cli/new/async/service/src/lib.rs"]
+#[path = "../../../sim/tools/runner/src/cli/new/async/service/src/lib.rs"]
 pub mod shop;
-#[path = "../../../sim/runner/src/cli/new/async/src/lib.rs"]
+#[path = "../../../sim/tools/runner/src/cli/new/async/src/lib.rs"]
 pub mod simulation;
 
 pub use shop::*;

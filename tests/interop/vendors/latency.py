@@ -51,7 +51,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=300)
     args = parser.parse_args()
     prose = "".join(path.read_text() for path in sorted(ROOT.glob("book/src/**/*.md")))
-    code = "".join(path.read_text() for path in sorted(ROOT.glob("sim/kernel/src/**/*.rs")))
+    code = "".join(path.read_text() for path in sorted(ROOT.glob("sim/simulator/kernel/src/**/*.rs")))
     bodies = {
         "2 kB of prose": request(prose[:2000]),
         "100 kB of prose": request(prose[:100_000]),

@@ -1,4 +1,4 @@
-//! Runs the cases of `sim/conformance` on the network code. The processes are real actors; their clocks and machines are
+//! Runs the cases of `sim/simulator/kit/src/conformance` on the network code. The processes are real actors; their clocks and machines are
 //! madsim's, and their disks are fake.
 
 use kit::conformance;

@@ -1,4 +1,4 @@
-//! Runs the network code of `sim/net` in madsim, once for each seed, and stops at the first seed that breaks a promise.
+//! Runs the network code of `sim/real/net` in madsim, once for each seed, and stops at the first seed that breaks a promise.
 //!
 //! ```text
 //! stormproof-madsim sweep 0..10000      sweeps seeds

@@ -46,7 +46,7 @@ if ! command -v actionlint >/dev/null && command -v micromamba >/dev/null; then
 fi
 if command -v actionlint >/dev/null; then
     actionlint -config-file .github/actionlint.yaml -shellcheck "$linters/bin/shellcheck" \
-        .github/workflows/*.yml sim/runner/src/cli/new/test.yml
+        .github/workflows/*.yml sim/tools/runner/src/cli/new/test.yml
 else
     echo 'The workflows were not checked: install actionlint or micromamba.' >&2
 fi

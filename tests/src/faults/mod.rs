@@ -11,12 +11,12 @@ mod links;
 pub mod neighbour;
 mod network;
 pub mod parent;
-#[path = "../../../sim/kernel/tests/all/probe/mod.rs"]
+#[path = "../../../sim/simulator/kernel/tests/all/probe/mod.rs"]
 mod probe;
 mod process;
 mod programs;
 mod run;
-#[path = "../../../sim/hosted/tests/all/scripted.rs"]
+#[path = "../../../sim/simulator/hosted/tests/all/scripted.rs"]
 mod scripted;
 mod storage;
 

@@ -3,7 +3,7 @@
 //!
 //! Without the program `etcd` each test is skipped with a message.
 
-#[path = "../../../../../../sim/host/tests/common/etcd_servers.rs"]
+#[path = "../../../../../../sim/real/host/tests/common/etcd_servers.rs"]
 mod etcd_servers;
 
 use super::feed::Feed;

@@ -12,25 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{LazyLock, OnceLock};
 
-/// Folders of the framework's sources, in this repository and in a copy downloaded by cargo.
-const FRAMEWORK: [&str; 15] = [
-    "/sim/component/src/",
-    "/sim/contract/src/",
-    "/sim/runner/src/cover/",
-    "/sim/explain/src/",
-    "/sim/host/src/",
-    "/sim/hosted/src/",
-    KERNEL,
-    "/sim/log/src/",
-    "/sim/oracles/src/",
-    "/sim/probe/src/",
-    "/sim/runner/src/",
-    "/sim/scenario/src/",
-    "/sim/search/src/",
-    "/sim/component/src/shared/",
-    "/sim/explain/src/tracer/",
+/// The folders in `sim` that hold crates of the framework.
+const GROUPS: [&str; 4] = ["actor", "real", "simulator", "tools"];
+/// The framework's crates whose code runs beside a component's.
+const FRAMEWORK: [&str; 12] = [
+    "component", "contract", "explain", "host", "hosted", "kernel", "log", "oracles", "probe", "runner", "scenario", "search",
 ];
-const KERNEL: &str = "/sim/kernel/src/";
 /// The C library starts programs and threads from these folders. Its lines are known if its debug package is installed.
 const C_RUNTIME: [&str; 4] = ["/csu/", "/nptl/", "/sysdeps/", "/glibc-"];
 /// The name shown for an anonymous function.
@@ -213,13 +200,14 @@ impl<'s> Signature<'s> {
 }
 
 fn owner(file: &Path) -> Owner {
-    let file = as_in_repository(file);
+    let file = with_leading_slash(file);
+    let name = our_crate(&file);
     // The template of a new project lies in the framework's folder, and our tests run it there.
-    let is_framework = FRAMEWORK.iter().any(|own| file.contains(own)) && !file.ends_with("/cli/new/lib.rs");
-    let is_library = file.contains("/registry/src/") && !is_suspected(&file, &SUSPECTS);
+    let is_framework = name.is_some_and(|name| FRAMEWORK.contains(&name)) && !file.ends_with("/cli/new/lib.rs");
+    let is_library = name.is_none() && file.contains("/registry/src/") && !is_suspected(&file, &SUSPECTS);
     let is_c_runtime = !file.ends_with(".rs") && C_RUNTIME.iter().any(|folder| file.contains(folder));
     match file.contains("/rustc/") || is_c_runtime || is_library || is_framework {
-        true if file.contains(KERNEL) => Owner::Kernel,
+        true if name == Some("kernel") => Owner::Kernel,
         true => Owner::Other,
         false => Owner::Component,
     }
@@ -312,18 +300,25 @@ pub fn equipment(file: &Path, tool: Tool, is_requested: impl Fn(&Path) -> bool) 
 
 /// Whether a file is of the framework's code for children. It decides what becomes of them, so it can be the cause.
 pub fn is_supervision(file: &Path) -> bool {
-    as_in_repository(file).contains("/sim/component/src/family/")
+    let file = with_leading_slash(file);
+    our_crate(&file) == Some("component") && file.contains("/src/family/")
 }
 
-/// The path with a leading slash. A file of our package `stormproof-NAME-VERSION` counts as one of `sim/NAME`, wherever
-/// it was unpacked. The shipped systems are then in no folder of [`FRAMEWORK`], and so count as components.
-fn as_in_repository(file: &Path) -> String {
-    let file = format!("/{}", file.display());
-    let unpacked = file.split_once(concat!("-", env!("CARGO_PKG_VERSION"), "/src/")).and_then(|(package, rest)| {
-        let name = package.rsplit('/').next()?.strip_prefix("stormproof-")?;
-        Some(format!("/sim/{name}/src/{rest}"))
-    });
-    unpacked.unwrap_or(file)
+fn with_leading_slash(file: &Path) -> String {
+    format!("/{}", file.display())
+}
+
+/// The crate of ours whose sources a file is among: in `sim/GROUP/NAME`, or in the package `stormproof-NAME-VERSION`,
+/// wherever that was unpacked.
+fn our_crate(file: &str) -> Option<&str> {
+    file.match_indices("/src/").find_map(|(end, _)| {
+        let mut folders = file[..end].rsplit('/');
+        let last = folders.next()?;
+        match last.strip_suffix(concat!("-", env!("CARGO_PKG_VERSION"))) {
+            Some(package) => package.strip_prefix("stormproof-"),
+            None => (GROUPS.contains(&folders.next()?) && folders.next()? == "sim").then_some(last),
+        }
+    })
 }
 
 /// The path relative to the current folder if it is inside it, so that an editor started here can open it.
@@ -405,11 +400,11 @@ mod tests {
     #[test]
     fn a_file_has_the_same_owner_in_a_checkout_a_copy_and_a_package() {
         for (file, expected) in [
-            ("sim/kernel/src/lib.rs", Owner::Kernel),
-            ("/counter/stormproof/sim/contract/src/lib.rs", Owner::Other),
+            ("sim/simulator/kernel/src/lib.rs", Owner::Kernel),
+            ("/counter/stormproof/sim/actor/contract/src/lib.rs", Owner::Other),
             ("/counter/src/lib.rs", Owner::Component),
-            ("sim/hosted/src/guest/start.rs", Owner::Other),
-            ("sim/hosted/tests/explain.rs", Owner::Component),
+            ("sim/simulator/hosted/src/guest/start.rs", Owner::Other),
+            ("sim/simulator/hosted/tests/explain.rs", Owner::Component),
             ("/unpacked/stormproof-contract-VERSION/src/lib.rs", Owner::Other),
             ("/registry/src/index/stormproof-kernel-VERSION/src/lib.rs", Owner::Kernel),
             ("/registry/src/index/stormproof-edge-VERSION/src/lib.rs", Owner::Component),

@@ -36,7 +36,7 @@ fn a_copy_inherits_nothing_and_has_no_tests() {
     let folder = Folder::new();
     let root = r#"workspace.package.version = "1.2.3"
         [workspace.dependencies]
-        journal = { package = "stormproof-log", path = "sim/log" }
+        log = { package = "stormproof-log", path = "sim/actor/log" }
         serde = { version = "1", features = ["derive"] }
         nix = "2""#;
     let facade = r#"package.version.workspace = true
@@ -44,20 +44,20 @@ fn a_copy_inherits_nothing_and_has_no_tests() {
         dev-dependencies.kit.workspace = true
         test = [{ name = "all" }]
         [target.unix.dependencies]
-        journal.workspace = true
+        log.workspace = true
         nix.workspace = true"#;
     folder.write("Cargo.toml", root);
     folder.write("sim/Cargo.toml", facade);
-    for file in ["log/Cargo.toml", "log/src/a/b.rs", "log/src/.b.rs.swp", "log/tests/all.rs", "kit/Cargo.toml"] {
+    for file in ["actor/log/Cargo.toml", "actor/log/src/a/b.rs", "actor/log/src/.b.rs.swp", "actor/log/tests/all.rs", "simulator/kit/Cargo.toml"] {
         folder.write(&format!("sim/{file}"), "");
     }
     let framework = folder.find("scenarios");
-    assert_eq!(Vec::from_iter(framework.files.keys()), ["sim/Cargo.toml", "sim/log/Cargo.toml", "sim/log/src/a/b.rs"]);
+    assert_eq!(Vec::from_iter(framework.files.keys()), ["sim/Cargo.toml", "sim/actor/log/Cargo.toml", "sim/actor/log/src/a/b.rs"]);
     let expected = r#"package.version = "1.2.3"
         lints.rust.warnings = "allow"
         dependencies.serde = { version = "1", features = ["derive", "rc"], optional = true }
         [target.unix.dependencies]
-        journal = { package = "stormproof-log", path = "../sim/log" }
+        log = { package = "stormproof-log", path = "../sim/actor/log" }
         nix.version = "2""#;
     assert_eq!(manifest(&framework, "sim"), expected.parse().unwrap());
 }
@@ -71,14 +71,14 @@ fn packages_are_linked_by_path_and_a_missing_one_is_named() {
     let error = Framework::find(&folder.0.path().join("program")).unwrap_err();
     assert!(error.to_string().contains("stormproof-contract-"), "{error}");
     folder.write(&format!("stormproof-contract-{VERSION}/Cargo.toml"), "");
-    let kernel = manifest(&folder.find("program"), "sim/kernel");
-    assert_eq!(kernel["dependencies"]["contract"]["path"].as_str(), Some("../../sim/contract"));
+    let kernel = manifest(&folder.find("program"), "sim/simulator/kernel");
+    assert_eq!(kernel["dependencies"]["contract"]["path"].as_str(), Some("../../../sim/actor/contract"));
 }
 
 #[test]
 fn the_real_framework_survives_packing_and_a_second_copy() {
     let found = Framework::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
-    for file in ["sim/LICENSE-MIT", "sim/kernel/build.rs", "sim/contract/src/lib.rs", "sim/hosted/src/lib.rs"] {
+    for file in ["sim/LICENSE-MIT", "sim/simulator/kernel/build.rs", "sim/actor/contract/src/lib.rs", "sim/simulator/hosted/src/lib.rs"] {
         assert!(found.files.contains_key(file), "{file} is missing");
     }
     assert!(Framework::unpack(&found.pack()).unwrap().files == found.files);
@@ -87,7 +87,7 @@ fn the_real_framework_survives_packing_and_a_second_copy() {
     for (path, text) in &found.files {
         folder.write(path, text);
     }
-    assert!(folder.find("sim/runner").files == found.files);
+    assert!(folder.find("sim/tools/runner").files == found.files);
 }
 
 #[test]

@@ -7,6 +7,14 @@ use std::path::{Path, PathBuf};
 /// The package that applications depend on. The others are named `stormproof-FOLDER`.
 pub const FACADE: &str = "stormproof";
 
+/// The inner crates by their folders. Unpacked packages do not say where they were. The public crates are in no group.
+const GROUPS: [(&str, &[&str]); 4] = [
+    ("actor", &["component", "contract", "log"]),
+    ("real", &["host", "net"]),
+    ("simulator", &["hosted", "kernel", "kit", "oracles", "scenario"]),
+    ("tools", &["explain", "probe", "runner", "search", "sources", "textio"]),
+];
+
 pub enum Layout {
     /// The repository, or a copy in a project.
     Tree { top: PathBuf },
@@ -18,7 +26,7 @@ impl Layout {
     pub fn around(near: &Path) -> io::Result<Layout> {
         let has_crate = |folder: PathBuf| folder.join("Cargo.toml").exists();
         let parent = near.parent().unwrap_or(near);
-        if let Some(top) = parent.ancestors().take(2).find(|top| has_crate(top.join(FACADE_FOLDER))) {
+        if let Some(top) = parent.ancestors().take(3).find(|top| has_crate(top.join(FACADE_FOLDER))) {
             return Ok(Layout::Tree { top: top.to_owned() });
         }
         [concat!("-", env!("CARGO_PKG_VERSION")), ""]
@@ -46,5 +54,9 @@ impl Layout {
 
 /// A package's folder in the repository and in a copy.
 pub fn folder(package: &str) -> String {
-    package.replacen(FACADE, FACADE_FOLDER, 1).replacen('-', "/", 1)
+    let Some(name) = package.strip_prefix("stormproof-") else { return FACADE_FOLDER.to_owned() };
+    match GROUPS.iter().find(|(_, crates)| crates.contains(&name)) {
+        Some((group, _)) => format!("{FACADE_FOLDER}/{group}/{name}"),
+        None => format!("{FACADE_FOLDER}/{name}"),
+    }
 }

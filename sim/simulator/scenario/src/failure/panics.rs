@@ -25,7 +25,7 @@ pub struct Caught {
     pub caller: Option<String>,
 }
 
-/// As in `no number lies below zero (sim/contract/src/context.rs:81, called from src/lib.rs:17)`.
+/// As in `no number lies below zero (sim/actor/contract/src/context.rs:81, called from src/lib.rs:17)`.
 impl Display for Caught {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         let Caught { message, place, caller } = self;
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(reason(&|| panic!("a bug")), program);
         let is_ours = |file: &str| places::has_kernel_assertions(file.as_ref());
         assert_eq!(
-            ["sim/kernel/src/queue.rs", "sim/kernel/src/misuse.rs", "src/lib.rs"].map(is_ours),
+            ["sim/simulator/kernel/src/queue.rs", "sim/simulator/kernel/src/misuse.rs", "src/lib.rs"].map(is_ours),
             [true, false, false]
         );
     }
