@@ -2,12 +2,12 @@
 //!
 //! This module belongs to the program, not the library, so nothing else links these files.
 
-use textio::output;
 use clap::Parser;
 use runner::{Extra, Registry};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use textio::output;
 
 /// Paths and texts.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/examples.rs"));

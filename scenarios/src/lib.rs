@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub fn registry() -> Registry {
     Registry {
         roles: [roles(), spool::roles(), workspace::testing::administration_roles()].concat(),
-        // If several oracles object to the same mark, the first in this list is reported. General ones come last.
+        // If several oracles object to the same fact, the first in this list is reported. General ones come last.
         oracles: [
             edge::oracles(),
             consensus::oracles(),

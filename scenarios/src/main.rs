@@ -5,7 +5,7 @@ mod examples;
 
 use std::process::ExitCode;
 
-/// A simulated run allocates for almost every message and mark, and spends a fifth of its time in the system's allocator.
+/// A simulated run allocates for almost every message and fact, and spends a fifth of its time in the system's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -30,14 +30,14 @@
 //! | `real` | `node`, and `run --real` |
 //! | `queue` | sweeps over many machines |
 
-#[doc(inline)]
-pub use kit::guest;
-#[cfg(feature = "hosted")]
-#[doc(inline)]
-pub use hosted;
 #[cfg(feature = "files")]
 #[doc(inline)]
 pub use component::shared;
+#[cfg(feature = "hosted")]
+#[doc(inline)]
+pub use hosted;
+#[doc(inline)]
+pub use kit::guest;
 #[cfg(feature = "real")]
 #[doc(inline)]
 pub use stormproof_node::node;

@@ -1,4 +1,4 @@
-//! Shrinking on the shipped systems. `make reproductions` covers every planted defect.
+//! Shrinking on the shipped systems. `make bench NAME=reproductions` covers every planted defect.
 
 // Scenario files are read from the project's folder. Builds without planted defects cannot read them.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]

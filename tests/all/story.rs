@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use component::oracle::Violation;
-use component::{Request, Call, Client, Ctx, Driver, Oracle, Service, To, oracle};
+use component::{Call, Client, Ctx, Driver, Oracle, Request, Service, To, oracle};
 use contract::{Duration, Halt, Observed};
 use explain::{Report, Story};
 use log::Log;

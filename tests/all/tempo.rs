@@ -3,7 +3,7 @@
 // A helper that panics fails its test, and a sweep needs a file.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-use component::{Request, Client, Ctx, Driver, Service, To, oracle};
+use component::{Client, Ctx, Driver, Request, Service, To, oracle};
 use contract::plan::Core;
 use contract::time::nanos;
 use contract::{Duration, Halt, limit, mark};

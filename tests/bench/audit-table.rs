@@ -1,4 +1,4 @@
-//! `make audit-table`: how well the audit of a relay finds what the relay hides, with and without faults.
+//! `make bench NAME=audit`: how well the audit of a relay finds what the relay hides, with and without faults.
 //!
 //! The arguments are the number of runs, and the first seed.
 //!

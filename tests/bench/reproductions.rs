@@ -1,4 +1,4 @@
-//! `make reproductions`: shrinks three failing seeds of each planted defect. Each file must fail with the defect, pass
+//! `make bench NAME=reproductions`: shrinks three failing seeds of each planted defect. Each file must fail with the defect, pass
 //! without it, and hold only faults that its scenario asks for.
 //!
 //! Arguments, all optional: the first seed (0), the seconds for each search (3), and the ids of some defects.

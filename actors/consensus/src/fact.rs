@@ -1,4 +1,4 @@
-//! The marks of a membership change, which members and operators emit for the oracle `membership`.
+//! The facts of a membership change, which members and operators emit for the oracle `membership`.
 
 component::facts! {
     /// Facts about operators and members.

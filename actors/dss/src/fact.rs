@@ -1,4 +1,4 @@
-//! The marks about snapshots, for the oracle of this component.
+//! The facts about snapshots, for the oracle of this component.
 
 use consensus::rcs::schema::snapshot::State;
 

@@ -1,6 +1,6 @@
-//! Custody marks: report which place holds which records, in the form that the oracles read.
+//! Custody facts: report which place holds which records, in the form that the oracles read.
 //!
-//! A mark only states what earlier disk calls have made true: `stored` follows the sync, `moved` follows the rename.
+//! A fact only states what earlier disk calls have made true: `stored` follows the sync, `moved` follows the rename.
 //! `removed` precedes the unlink, and the removal must already be safe by then.
 
 use crate::message::Record;

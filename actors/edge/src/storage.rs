@@ -47,7 +47,7 @@ pub fn weight(record: &Record) -> usize {
 /// A store for records: a file, which may not exist yet, and the ids in it.
 #[derive(Clone, Debug)]
 pub struct Store {
-    /// Its name in marks.
+    /// Its name in facts.
     pub place: &'static str,
     /// The base name of its files.
     pub log: &'static str,

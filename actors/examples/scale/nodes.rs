@@ -1,12 +1,12 @@
 //! The processes under test.
 
 use crate::usage::{SURPRISE, memory_kib, processor_seconds};
+use client::{Client, Cluster};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use client::{Client, Cluster};
 
 pub const RELAY: &str = "relay-0";
 pub const ARCHIVE: &str = "archive-0";

@@ -1,4 +1,4 @@
-//! The marks that follow a record from the ledger into the graph.
+//! The facts that follow a record from the ledger into the graph.
 
 component::facts! {
     /// Facts about records on their way into the graph.

@@ -79,7 +79,7 @@ impl Service for Intake {
         };
         ctx.emit(Fact::Began {});
         if let Some(note) = sending {
-            // The previous start may have ended between the note and its mark.
+            // The previous start may have ended between the note and its fact.
             ctx.emit(note.sent());
         }
         let mut feeder = Intake {

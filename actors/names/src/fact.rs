@@ -1,4 +1,4 @@
-//! The marks that registries and clients emit for the oracle.
+//! The facts that registries and clients emit for the oracle.
 
 component::facts! {
     /// Facts about named actors.

@@ -1,4 +1,4 @@
-//! The marks in which bookies and logs report their copies to the oracles.
+//! The facts in which bookies and logs report their copies to the oracles.
 
 use crate::chain::{Chain, Stretch};
 use crate::message::LedgerId;
@@ -6,7 +6,7 @@ use component::facts::Field;
 use contract::Value;
 
 component::facts! {
-    /// The marks about copies.
+    /// The facts about copies.
     pub enum Fact {
         /// A bookie starts on this disk, which has these records.
         Found { disk: u64, has: Vec<Stretch> } = "rls.found",

@@ -47,7 +47,7 @@ pub const METRICS: &[Role] = &[
     },
 ];
 
-/// Counts the logs that have had a mark of the kind `on`, and none of the kind `off` since.
+/// Counts the logs that have had a fact of the kind `on`, and none of the kind `off` since.
 fn logs_between(on: &'static str, off: &'static str) -> Level {
     let mut logs = BTreeSet::new();
     Box::new(move |mark| {

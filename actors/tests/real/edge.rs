@@ -1,8 +1,8 @@
 //! The client library against real edges and a real primary.
 
+use client::rig::{Rig, in_system};
 use contract::Duration;
 use std::collections::BTreeSet;
-use client::rig::{Rig, in_system};
 use stormproof_systems::edge::real::{Client, CordonControl, Cordoned, Error, Place, Status};
 
 /// Two edges whose uplink stays up, and the primary.

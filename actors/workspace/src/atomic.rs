@@ -17,16 +17,16 @@
 //!
 //! The file is one [sealed] line: `{"version":3,"data":...,"crc":"89abcdef"}`.
 
-use component::shared;
 use crate::lock::{self, Locker};
 use crate::paths::Paths;
 use crate::planted::{self, Defect};
 use crate::{Error, Step, Turn, sealed};
+use component::shared;
+use component::shared::Tried;
 use contract::mark::Meaning;
 use contract::{Open, mark};
 use serde::Deserialize;
 use serde_json::Value;
-use component::shared::Tried;
 use std::sync::Arc;
 
 pub use component::shared::Durability;

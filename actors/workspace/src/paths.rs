@@ -3,8 +3,8 @@
 use crate::lock::token::Token;
 use crate::{Step, Turn};
 use component::config::{Given, Place, Source};
-use contract::plan::PlanError;
 use component::shared::Tried;
+use contract::plan::PlanError;
 
 /// The paths of one workspace.
 #[derive(Clone, Debug, PartialEq, Eq)]

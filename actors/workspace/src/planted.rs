@@ -1,7 +1,7 @@
 //! Planted defects, one switch each, to prove that the simulator finds them.
 
-use component::shared;
 use crate::Turn;
+use component::shared;
 
 component::defects! {
     P05 BreaksLiveLock = "a lock is overridden after the wait without asking whether its holder lives",

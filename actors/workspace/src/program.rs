@@ -16,9 +16,9 @@ use crate::paths::Paths;
 use crate::planted::Planted;
 use crate::work::{self, Memory, Outcome, Request, Work};
 use crate::{Error, Turn};
+use component::shared::{Journal, Over, Pace, Stop};
 use component::{Ctx, Service, To};
 use contract::{Duration, Halt, mark};
-use component::shared::{Journal, Over, Pace, Stop};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

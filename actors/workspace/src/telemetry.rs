@@ -4,9 +4,9 @@
 
 use crate::Turn;
 use crate::paths::Paths;
+use component::shared::{Over, Tried};
 use contract::Open;
 use serde_json::{Value, json};
-use component::shared::{Over, Tried};
 
 /// Appends an event with its details, which must be an object; the date is added.
 pub fn tell(turn: &mut Turn<'_>, paths: &Paths, event: &str, facts: Value) -> Result<(), Over> {

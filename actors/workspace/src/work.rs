@@ -8,10 +8,10 @@ use crate::lock::{self, Locker};
 use crate::message::{Answer, Ask};
 use crate::program::Config;
 use crate::{Step, Turn};
+use component::shared::Tried;
 use contract::Open;
 use ledger::wanted;
 use serde_json::Value;
-use component::shared::Tried;
 
 pub use ledger::Memory;
 

@@ -2,10 +2,10 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used, reason = "it runs real processes")]
 
+use client::{Client, Cluster};
 use host::ReservedPort;
 use std::path::Path;
 use std::process::{Child, Command};
-use client::{Client, Cluster};
 use stormproof_node::actor::{Duration, Retry};
 use tickets::Buy;
 

@@ -185,21 +185,21 @@ fn sources(folder: &Path, into: &mut String) {
 }
 
 #[test]
-fn every_metric_reads_marks_that_some_actor_emits() {
+fn every_metric_reads_facts_that_some_actor_emits() {
     let mut text = String::new();
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../actors"), &mut text);
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/actor/log/src"), &mut text);
-    // A long mark is wrapped after its parenthesis.
+    // A long fact is wrapped after its parenthesis.
     text.retain(|letter| !letter.is_whitespace());
     let catalog = scenarios::services();
     for role in &catalog.metrics {
         assert!(catalog.roles.iter().any(|known| known.name == role.role), "no role {}", role.role);
         for metric in role.metrics {
             let unknown = metric.kinds().into_iter().find(|kind| {
-                // As a mark, or as a fact.
+                // Written with `mark!`, or declared with `facts!`.
                 !text.contains(&format!("mark!(\"{kind}\"")) && !text.contains(&format!("}}=\"{kind}\""))
             });
-            assert_eq!(unknown, None, "{} reads marks that nobody emits", metric.name);
+            assert_eq!(unknown, None, "{} reads facts that nobody emits", metric.name);
         }
     }
 }

@@ -8,7 +8,7 @@ use atproto::stream::status::StatusRequest;
 use atproto::stream::{intake, parts};
 use atproto::wire::Cid;
 use component::config::defaults;
-use component::{ReplyMessage, RequestMessage, Question, Service, Serving};
+use component::{Question, ReplyMessage, RequestMessage, Service, Serving};
 use contract::cell::{Cell, blueprint};
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, Open, ProcessId, codec};
@@ -89,7 +89,9 @@ impl Network {
                     let cursor = question.cursor.unwrap_or(0);
                     let events = (1..).zip(self.streams[&question.server].clone()).skip(cursor as usize);
                     relay.reply::<Subscribe>(*id, parts::page(cursor, events, 1 << 20));
-                } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Resolve>>() {
+                } else if let Some(RequestMessage { id, question, .. }) =
+                    request.downcast_ref::<RequestMessage<Resolve>>()
+                {
                     relay.reply::<Resolve>(*id, self.documents.get(&question.did).cloned());
                 } else if let Some(RequestMessage { id, .. }) = request.downcast_ref::<RequestMessage<Verify>>() {
                     relay.reply::<Verify>(*id, Verified::Valid(Cid::of_cbor(b"")));

@@ -1,12 +1,12 @@
 //! Reads the formats that are new in 1ecfe18, where a transcript cannot.
 
-use runner::cover;
 use super::libraries::{RETRY, client_of};
 use super::sandbox::Sandbox;
 use super::{FIXTURES, THIRD, TIMEOUT, files, transcript};
 use contract::codec;
 use edge::cursor::{Cursor, Follow, Followed};
 use host::disk_fill::SmallDisk;
+use runner::cover;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;

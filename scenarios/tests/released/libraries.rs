@@ -1,22 +1,22 @@
 //! Reads stored data that no command prints, through the libraries.
 
-use runner::cover;
 use super::sandbox::Sandbox;
 use super::{FIRST, SECOND, TIMEOUT, transcript};
 use archive::identities::{Identity, Name, Server, Status};
 use atproto::message::{Batch, Follow, Sighting, Subscribe};
 use atproto::stream::parts::Joiner;
 use atproto::stream::store::keys::Keys;
+use client::Cluster;
+use client::blocking::Client;
 use contract::calls::Retry;
 use contract::{Blob, Disk, Duration, Wall, codec};
 use host::storage::DirStorage;
 use log::Log;
+use runner::cover;
 use search::sweep::reach;
 use search::sweep::reach::Share;
 use serde::de::DeserializeOwned;
 use std::fs;
-use client::Cluster;
-use client::blocking::Client;
 
 pub const RETRY: Retry =
     Retry { first: Duration::from_secs(1), longest: Duration::from_secs(5), deadline: Some(TIMEOUT) };

@@ -2,12 +2,12 @@
 
 use super::services::{Fallible, SERVICES, SOURCES, Service, Write, Writer, read_all};
 use super::site::eventually;
+use client::Cluster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use client::Cluster;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 

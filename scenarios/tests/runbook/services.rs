@@ -2,13 +2,13 @@
 
 use archive::message::{Read, What};
 use atproto::message::Change;
+use client::{Client, Cluster};
 use contract::calls::Retry;
 use edge::message::Scan;
 use edge::outbound::cost::{Account, Amount};
 use edge::outbound::message::{Balances, Grant, Reserve};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use client::{Client, Cluster};
 use stormproof_systems::territory::real::{Edit, Graph, Weight};
 use stormproof_systems::{consensus, edge, rls};
 

@@ -9,8 +9,8 @@ use contract::file_protocol::Event;
 use contract::{Disk, DiskError, File, FileProtocol, Open};
 use dss::testing::crash_points::StoreFiles;
 use edge::testing::crash_points::{BacklogFiles, BufferFiles, LedgerFiles};
-use log::crash_points::LogFiles;
 use kernel::Profile;
+use log::crash_points::LogFiles;
 use scenario::exhaust::{Options, Report, explore};
 use workspace::testing::crash_points as shared;
 

@@ -2,8 +2,8 @@
 
 use component::trial::{observed, set};
 use contract::{Observed, Value};
-use oracles::{read_edn, OracleKind, Panel};
 use oracles::linearizability::Linearizability;
+use oracles::{OracleKind, Panel, read_edn};
 use std::process::Command;
 
 #[test]

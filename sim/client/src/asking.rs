@@ -12,7 +12,7 @@ use crate::error::{AskError, Tried};
 use crate::link::{self, Link, Stage};
 use crate::open::Heard;
 use crate::{SILENCE, Shared, reply_to};
-use component::{RequestMessage, Question};
+use component::{Question, RequestMessage};
 use contract::calls::Retry;
 use contract::{Duration, Message, codec};
 use std::collections::BTreeMap;

@@ -10,7 +10,6 @@
 //! edge-0 = "localhost:7110"
 //! ```
 
-use textio::input;
 use net::tls::Credentials;
 use net::{Address, Trace};
 use serde::Deserialize;
@@ -19,6 +18,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use textio::input;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A cluster's name and its nodes.

@@ -1,6 +1,6 @@
 //! The open requests of a client, and how replies find them.
 
-use component::{ReplyMessage, Question};
+use component::{Question, ReplyMessage};
 use contract::{Message, Protocol, codec};
 use std::any::Any;
 use std::collections::BTreeMap;

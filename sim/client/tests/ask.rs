@@ -7,7 +7,9 @@
     reason = "a test of the real world uses it, and fails by panicking"
 )]
 
-use component::{Request, Ctx, Service};
+use client::rig::{Rig, in_system};
+use client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
+use component::{Ctx, Request, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
 use serde::{Deserialize, Serialize};
@@ -15,8 +17,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
-use client::rig::{Rig, in_system};
-use client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 
 /// Asks an echo for this number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,7 +57,11 @@ impl Service for Echo {
         Ok(Echo { config: Arc::clone(config), heard: BTreeMap::new() })
     }
 
-    fn hear(&mut self, Request { call, question: Shout(number) }: Request<Shout>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn hear(
+        &mut self,
+        Request { call, question: Shout(number) }: Request<Shout>,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Result<(), Halt> {
         let heard = self.heard.entry(call.id).or_default();
         *heard += 1;
         if self.config.index >= self.config.deaf_nodes && *heard > self.config.deaf {

@@ -14,9 +14,9 @@ pub mod actor {
     #[doc(inline)]
     pub use crate::without_modules::{defects, facts, limit, message, roles};
     #[doc(inline)]
-    pub use component::requests::{Reply, Request, Call, Question, To, once};
-    #[doc(inline)]
     pub use component::memo::memoized;
+    #[doc(inline)]
+    pub use component::requests::{Call, Question, Reply, Request, To, once};
     #[doc(inline)]
     pub use component::{Backoff, Ctx, Facts, Service, Settings, config, hears, request};
     #[doc(inline)]

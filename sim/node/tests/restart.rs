@@ -4,7 +4,7 @@
 // The test asks the nodes' endpoints. A helper that fails should fail its test.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
-use component::{Reply, Request, Ctx, Restart, Service, Supervision, To, once};
+use component::{Ctx, Reply, Request, Restart, Service, Supervision, To, once};
 use contract::{DiskError, Duration, Halt, Open, mark};
 use host::ReservedPort;
 use serde::{Deserialize, Serialize};

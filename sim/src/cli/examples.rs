@@ -1,11 +1,11 @@
 //! `stormproof examples` in the simulator alone, which has only the examples of executables.
 
-use textio::output;
 use clap::Parser;
 use runner::Extra;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use textio::output;
 
 pub const COMMAND: Extra = Extra { name: "examples", about: ABOUT, main };
 

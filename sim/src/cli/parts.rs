@@ -2,7 +2,7 @@
 //!
 //! `scenarios/tests/simulated/simulator_alone.rs` compares these lists with the whole program.
 
-use runner::{JUDGE_ABOUT, Omitted, judge_command, Extra, Registry};
+use runner::{Extra, JUDGE_ABOUT, Omitted, Registry, judge_command};
 
 /// The command `judge` for files. Real clusters need the whole program.
 pub const JUDGE: Extra = Extra { name: "judge", about: JUDGE_ABOUT, main: |args| judge_command(&registry(), args) };

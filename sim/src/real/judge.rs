@@ -1,14 +1,13 @@
-//! `stormproof judge`: the simulator's oracles read the marks of a real cluster, while it runs or afterwards.
+//! `stormproof judge`: the simulator's oracles read the facts of a real cluster, while it runs or afterwards.
 //!
-//! Oracles need a whole history in order. So every start of every process must have been recorded, and marks are judged only
+//! Oracles need a whole history in order. So every start of every process must have been recorded, and facts are judged only
 //! when they are old enough for all earlier ones to have arrived. A violation is checked again from the start before it is told.
 
-use textio::output;
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
 use contract::{Duration, Observed, ProcessId, Time};
 use oracles::{OracleKind, Panel, Violation};
-use runner::{Tested, is_history, judge_history, oracles_named, Exit, Registry};
+use runner::{Exit, Registry, Tested, is_history, judge_history, oracles_named};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -17,6 +16,7 @@ use std::io::{self, BufRead, BufReader, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use stormproof_node::node::{Catalog, Cluster, recordings};
+use textio::output;
 
 /// The command's description in the help.
 pub const ABOUT: &str = "Checks a history in a file, or a real cluster whose nodes run with --record.";
@@ -25,12 +25,12 @@ const AFTER: &str = "Examples:
   stormproof judge history.edn --oracles snapshot_isolation
   stormproof judge --oracles leadership,agreement
   stormproof judge secure.toml --oracles custody --follow
-For a cluster, choose oracles that need no marks of clients; the book's chapter \"Test on real processes\" names them.
+For a cluster, choose oracles that need no facts of clients; the book's chapter \"Test on real processes\" names them.
 
 Exit codes:
-  0 no violation · 1 an invariant was broken · 2 usage, or marks are missing · 6 inconclusive";
+  0 no violation · 1 an invariant was broken · 2 usage, or facts are missing · 6 inconclusive";
 
-/// How old a mark is when it is judged, and the time between two looks.
+/// How old a fact is when it is judged, and the time between two looks.
 const LAG: Duration = Duration::from_secs(1);
 
 #[derive(Parser)]
@@ -42,10 +42,10 @@ struct Arguments {
     /// The oracles; `stormproof list` shows all.
     #[arg(long, required = true, value_delimiter = ',', value_name = "NAME,NAME")]
     oracles: Vec<String>,
-    /// Keeps checking new marks until an invariant is broken, or Ctrl-C.
+    /// Keeps checking new facts until an invariant is broken, or Ctrl-C.
     #[arg(long, short)]
     follow: bool,
-    /// Prints a JSON object whenever new marks were checked.
+    /// Prints a JSON object whenever new facts were checked.
     #[arg(long)]
     json: bool,
 }
@@ -78,7 +78,7 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
         std::thread::sleep(LAG);
         let mut violation = reading.advance(&cluster, horizon)?;
         if violation.is_some() {
-            // A late mark can cause a false alarm, so all marks are read again in order.
+            // A late fact can cause a false alarm, so all facts are read again in order.
             reading = Reading::new(&kinds);
             violation = reading.advance(&cluster, horizon)?;
         }
@@ -119,7 +119,7 @@ fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>,
             writeln!(out, "{}", json!({ "marks": marks, "judged": judged, "signature": signature, "facts": facts }))
         }
         Some(it) => writeln!(out, "VIOLATED  {}\n  {}", it.signature(), it.facts),
-        None => writeln!(out, "no violation in {marks} marks; facts judged: {}", counts.join(", ")),
+        None => writeln!(out, "no violation in {marks} facts; facts judged: {}", counts.join(", ")),
     }
 }
 
@@ -127,7 +127,7 @@ fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>,
 struct Reading {
     panel: Panel,
     files: BTreeMap<PathBuf, Position>,
-    /// The last mark of each process.
+    /// The last fact of each process.
     last: BTreeMap<u32, Observed>,
     marks: u64,
 }
@@ -144,7 +144,7 @@ impl Reading {
         Reading { panel: Panel::new(kinds), files: BTreeMap::new(), last: BTreeMap::new(), marks: 0 }
     }
 
-    /// Judges the marks until `horizon`.
+    /// Judges the facts until `horizon`.
     fn advance(&mut self, cluster: &Cluster, horizon: Time) -> Result<Option<Violation>> {
         let mut marks = Vec::new();
         for node in &cluster.nodes {
@@ -157,7 +157,7 @@ impl Reading {
                 let place = self.files.entry(file.clone()).or_default();
                 let read = read(file, process_of(cluster, &node.name, file), place, horizon, &mut marks);
                 read.map_err(|error| {
-                    anyhow!("{}:{}: cannot read a mark ({error}): restore the file", file.display(), place.lines + 1)
+                    anyhow!("{}:{}: cannot read a fact ({error}): restore the file", file.display(), place.lines + 1)
                 })?;
             }
         }
@@ -168,7 +168,7 @@ impl Reading {
             if seen.incarnation > expected || seen.mark.kind == recordings::ENDED {
                 let name = cluster.plan.processes.get(seen.process.0 as usize).map_or("a process", |it| &it.name);
                 bail!(
-                    "after {} marks without a violation, marks of {name} are missing: \
+                    "after {} facts without a violation, facts of {name} are missing: \
                      restore its recordings, or start a new cluster with --record",
                     self.marks
                 );

@@ -1,7 +1,7 @@
 //! `run --real`: runs a scenario's plan as OS processes.
 //!
 //! The parent spawns this program once for each process (`stormproof real-process`), injects the faults that the seed planned,
-//! and judges the marks. Faults that real machines cannot reproduce are reported as skipped.
+//! and judges the facts. Faults that real machines cannot reproduce are reported as skipped.
 
 #![allow(
     clippy::disallowed_types,
@@ -38,7 +38,7 @@ use tempfile::TempDir;
 
 /// The size of a disk that will be filled: large enough for a scenario's records, small enough to fill quickly.
 const SMALL_DISK: u64 = 64 << 20;
-/// How often the marks are judged to see whether the run is over.
+/// How often the facts are judged to see whether the run is over.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The time between two lines of progress.
 const SAY_EVERY: Duration = Duration::from_secs(60);
@@ -117,10 +117,10 @@ impl RealWorld for Host {
 struct Watch {
     fresh: Judge,
     marks: Vec<Observed>,
-    /// A judge that sees each mark once, and how many it has seen. A mark that arrives very late can mislead it, so it only
+    /// A judge that sees each fact once, and how many it has seen. A fact that arrives very late can mislead it, so it only
     /// says when a look at everything is worth its time.
     following: Option<(Judge, usize)>,
-    /// The time of the newest mark at the last look. Older ones have most likely arrived by now.
+    /// The time of the newest fact at the last look. Older ones have most likely arrived by now.
     horizon: Time,
     next_look: Instant,
 }
@@ -131,7 +131,7 @@ impl Watch {
         Watch { fresh: judge.clone(), marks: Vec::new(), following, horizon: Time::ZERO, next_look: Instant::now() }
     }
 
-    /// Runs the cluster until `until`, or until `done` accepts the marks so far. Returns whether it did.
+    /// Runs the cluster until `until`, or until `done` accepts the facts so far. Returns whether it did.
     fn drive(
         &mut self,
         cluster: &mut Cluster,
@@ -146,7 +146,7 @@ impl Watch {
         })
     }
 
-    /// Whether `done` accepts the marks so far. Takes at most a tenth of the time, however long the run is.
+    /// Whether `done` accepts the facts so far. Takes at most a tenth of the time, however long the run is.
     fn look(&mut self, done: impl Fn(&Judge) -> bool) -> bool {
         let began = Instant::now();
         if began < self.next_look {
@@ -173,7 +173,7 @@ impl Watch {
         Some(judge)
     }
 
-    /// Judges all marks from scratch, ordered by time, since marks of different processes arrive out of order.
+    /// Judges all facts from scratch, ordered by time, since facts of different processes arrive out of order.
     fn judge(&mut self) -> Judge {
         let mut judge = self.fresh.clone();
         self.marks.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
@@ -206,7 +206,7 @@ impl Host {
             if watch.drive(&mut cluster, &mut schedule.strikes, until, is_over)? || until == safety {
                 break;
             }
-            say(&format!("{} of {} s, {} marks, no violation", until.as_secs(), safety.as_secs(), watch.marks.len()));
+            say(&format!("{} of {} s, {} facts, no violation", until.as_secs(), safety.as_secs(), watch.marks.len()));
         }
         say("healing");
         run_liveness_phase(&mut cluster, job.scenario.limits.liveness, watch)?;
@@ -269,7 +269,7 @@ fn finish(cluster: Cluster, job: &RealJob<'_>, judge: &mut Judge) -> anyhow::Res
     let logs: Vec<PathBuf> = (0..processes.len()).map(|index| cluster.error_log(ProcessId(index as u32))).collect();
     let log = cluster.finish()?;
     let lost = log.marks_lost;
-    ensure!(lost == 0, "{lost} marks exceeded the limit, so the run cannot be checked: lower limits.requests");
+    ensure!(lost == 0, "{lost} facts exceeded the limit, so the run cannot be checked: lower limits.requests");
     let mut panics = Vec::new();
     for exit in &log.exits {
         let index = exit.process.0 as usize;

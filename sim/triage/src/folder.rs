@@ -1,11 +1,11 @@
 //! Issues as Markdown files, `1.md`, `2.md` and so on. The first line is `# [open] TITLE`; people may edit both.
 
-use textio::input;
 use crate::{Issue, State, Tracker, describe};
 use anyhow::{Context, anyhow};
 use std::fs;
 use std::io::{self, Write};
 use std::path::PathBuf;
+use textio::input;
 
 const STATES: [(State, &str); 3] =
     [(State::Open, "# [open] "), (State::Closed, "# [closed] "), (State::Muted, "# [muted] ")];

@@ -2,7 +2,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "it reads and writes a CI job's files")]
 
-use textio::{output, input};
 use anyhow::{Context, Error, Result};
 use clap::{Args, Parser};
 use serde_json::{Value, json};
@@ -10,6 +9,7 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use textio::{input, output};
 use triage::{Action, Change, Folder, GitHub, Night, State, Tracker};
 
 /// Turns the results of nightly sweeps into one issue per cause.

@@ -71,7 +71,7 @@ impl Run {
         self.marks.iter().filter(|it| it.process == ProcessId(0)).filter_map(|it| it.mark.number(fact)).collect()
     }
 
-    /// The last word and the process of each mark of these kinds, after the first second.
+    /// The last word and the process of each fact of these kinds, after the first second.
     fn order(&self, kinds: &[&str]) -> String {
         let marks = self.marks.iter().filter(|it| it.at.0 > 1_000_000_000 && kinds.contains(&&*it.mark.kind));
         let words = marks.map(|it| format!("{} {}", it.mark.kind.rsplit('.').next().unwrap(), it.process.0));
@@ -190,7 +190,7 @@ fn mistakes_are_named() {
         (r#"operator = [{ action = "foreign_volume", from = "pear" }]"#, "unknown source of a volume `pear`"),
         (r#"operator = [{ action = "missing_volume", target = "writer" }]"#, "only for system nodes"),
         (r#"operator = [{ action = "mixed_restore", target = "store-0" }]"#, "at least two nodes"),
-        (r#"fault = [{ kind = "pause", after = "operator:stop" }]"#, "not a kind of mark"),
+        (r#"fault = [{ kind = "pause", after = "operator:stop" }]"#, "not a kind of fact"),
         (r#"host = { message_bytes = "2MiB" }"#, "must lie in 1..=1048576"),
     ] {
         let errors = Scenario::parse("operator.toml", &format!("{BASE}{rest}"), &registry()).err().unwrap().errors;

@@ -1,8 +1,8 @@
 //! A model of a small edge cluster, which knows what its disks really hold and generates histories of any length.
 //!
 //! Two edges and a primary do what the protocol allows: ingest, requeue, drain in both ways, deliver, commit, abort,
-//! crash between any effect and its mark, lose power with a rename or an unlink undone, and crash again in recovery.
-//! All of their marks are true, so every history must be accepted. If a [`Plant`] is set, it breaks one rule at the
+//! crash between any effect and its fact, lose power with a rename or an unlink undone, and crash again in recovery.
+//! All of their facts are true, so every history must be accepted. If a [`Plant`] is set, it breaks one rule at the
 //! first opportunity where it matters.
 
 use super::planted::{Expected, Plant};
@@ -25,7 +25,7 @@ pub struct Step {
     pub power: bool,
 }
 
-/// One effect of an operation: a change on disk, or a mark.
+/// One effect of an operation: a change on disk, or a fact.
 pub enum Effect {
     /// Appends records and syncs them.
     Add(String, Vec<u64>),

@@ -5,7 +5,7 @@ use component::trial::observed;
 use contract::{Mark, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
-/// In the order of the registry, which decides who is reported when several oracles reject one mark.
+/// In the order of the registry, which decides who is reported when several oracles reject one fact.
 const NAMES: &[&str] = &[
     "custody",
     "exactly_once",
@@ -148,7 +148,7 @@ fn long_histories_cost_little_for_each_fact() {
     assert_eq!(panel.finish(), Ok(()));
 }
 
-/// The marks of one round in which a process holds the lock `f`: it saves and reads a file, then appends to the ledger
+/// The facts of one round in which a process holds the lock `f`: it saves and reads a file, then appends to the ledger
 /// and reads it.
 fn a_file_and_a_ledger(id: u64) -> Vec<Mark> {
     let file = |kind: &'static str| Mark::new(kind).with("file", "f").with("boot", 1u64).with("weak", false);
@@ -307,7 +307,7 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     assert_eq!(facts, 520_003);
     let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs administration renewals erasure replays accounts repositories limits bounded_growth alarms";
     let idle: Vec<&str> = panel.judged().iter().filter(|(_, judged)| *judged == 0).map(|(oracle, _)| *oracle).collect();
-    assert_eq!(idle.join(" "), expected, "add the marks of an idle oracle above, or its name to `expected`");
+    assert_eq!(idle.join(" "), expected, "add the facts of an idle oracle above, or its name to `expected`");
     assert_eq!((panel.pending(), panel.undecided()), (vec![], vec![]));
     assert_eq!(panel.finish(), Ok(()));
 }

@@ -6,7 +6,8 @@ use super::tree::{self, TextFile};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The source folders that the rule covers.
-const CRATES: [&str; 4] = ["sim/simulator/scenario/src/", "sim/tools/explain/src/", "sim/tools/search/src/", "sim/tools/runner/src/"];
+const CRATES: [&str; 4] =
+    ["sim/simulator/scenario/src/", "sim/tools/explain/src/", "sim/tools/search/src/", "sim/tools/runner/src/"];
 
 /// The other modules that each top-level module uses.
 type Imports = BTreeMap<String, BTreeSet<String>>;

@@ -1,6 +1,6 @@
 //! Workloads for what an event costs when one actor has many timers, or many open questions.
 
-use component::{Reply, Ctx, Service, Serving, hears, request};
+use component::{Ctx, Reply, Service, Serving, hears, request};
 use contract::calls::Retry;
 use contract::cell::blueprint;
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};

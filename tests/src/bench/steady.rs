@@ -56,7 +56,7 @@ pub struct Steady {
     recovered: bool,
     log: Option<File>,
     records: u64,
-    /// A checksum of all records read back, so that a wrong byte shows in the marks.
+    /// A checksum of all records read back, so that a wrong byte shows in the facts.
     read: u64,
     serial: u64,
     kept: u64,

@@ -1,4 +1,4 @@
-//! Experiments with faults that hit several nodes at once, and with faults that wait for a mark.
+//! Experiments with faults that hit several nodes at once, and with faults that wait for a fact.
 
 use super::clock::readings;
 use super::run::injected;
@@ -13,11 +13,11 @@ pub const ALL: &[Experiment] = &[
     Experiment { kind: FaultKind::ClockJump, how: "every node at once", show: one_step_everywhere },
     Experiment { kind: FaultKind::Partition, how: "a zone at once", show: zone_partition },
     Experiment { kind: FaultKind::ProcessCrash, how: "after a start", show: restart_loop },
-    Experiment { kind: FaultKind::Partition, how: "after a mark", show: cut_after_a_mark },
+    Experiment { kind: FaultKind::Partition, how: "after a fact", show: cut_after_a_mark },
 ];
 
 const MILLISECOND: u64 = 1_000_000;
-/// Faults that wait for a mark begin within this time after it: 2^24 ns.
+/// Faults that wait for a fact begin within this time after it: 2^24 ns.
 const SOON: u64 = 17 * MILLISECOND;
 
 /// Applies the fault to all four probes.
@@ -144,5 +144,5 @@ fn cut_after_a_mark() -> Shown {
     let near = waits.iter().filter(|wait| **wait < 10_000).count();
     assert!(near * 4 > waits.len(), "{near} of {} came within 10 us", waits.len());
     assert!(run.heard(1).windows(2).any(|pair| pair[1] > pair[0] + 8), "it cuts as ever");
-    run.shown(format!("{} cuts within 17 ms of a mark, {near} of them within 10 us", waits.len()))
+    run.shown(format!("{} cuts within 17 ms of a fact, {near} of them within 10 us", waits.len()))
 }

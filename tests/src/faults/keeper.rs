@@ -187,7 +187,7 @@ impl Keeper {
         Ok((log, blocks))
     }
 
-    /// Checks and marks what the previous process left on the disk.
+    /// Checks and facts what the previous process left on the disk.
     fn found(&mut self, ctx: &mut Context<'_, Self>) -> Result<(), DiskError> {
         let mut disk = ctx.disk();
         let (log, blocks) = Self::opened(&mut disk)?;

@@ -15,7 +15,7 @@ pub const SECOND: u64 = 1_000_000_000;
 pub struct Run {
     /// The world at the end of the run.
     pub world: World,
-    /// Every mark, in order.
+    /// Every fact, in order.
     pub marks: Vec<Observed>,
     /// How often the fault was requested and fired.
     pub count: FaultCount,
@@ -67,12 +67,12 @@ impl Run {
         Shown { count: self.count, effect: effect.into() }
     }
 
-    /// The marks of one kind from one probe.
+    /// The facts of one kind from one probe.
     pub fn marks<'a>(&'a self, process: u32, kind: &'a str) -> impl Iterator<Item = &'a Observed> {
         self.marks.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == kind)
     }
 
-    /// The values of `fact` in the marks of one kind from one probe.
+    /// The values of the field `fact` in the facts of one kind from one probe.
     pub fn numbers(&self, process: u32, kind: &str, fact: &str) -> Vec<u64> {
         self.marks(process, kind).filter_map(|seen| seen.mark.number(fact)).collect()
     }

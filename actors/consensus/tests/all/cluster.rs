@@ -177,7 +177,7 @@ impl<const IS_RESTORED: bool> Service for ChangedDisk<IS_RESTORED> {
     }
 }
 
-/// Restarts an idle cluster on changed disks, and returns the kinds of the marks after that.
+/// Restarts an idle cluster on changed disks, and returns the kinds of the facts after that.
 fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
     let mut rig = Rig { counts: vec![("rcs", members)], choices: Vec::new(), judges: Vec::new(), ..rig(members) };
     rig.roles[0].build = |site| {
@@ -238,7 +238,7 @@ fn faulty_clusters_pass_the_examination() {
     examined().storms(60, &["conformance.step"], &[]);
 }
 
-/// Marks of rare code paths.
+/// Facts of rare code paths.
 const RARE: [&str; 20] = [
     "member.began_anew",
     "member.busy",

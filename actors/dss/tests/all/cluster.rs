@@ -53,7 +53,7 @@ fn a_run_is_a_function_of_its_seed() {
     }
 }
 
-/// Marks of rare code paths.
+/// Facts of rare code paths.
 const RARE: [&str; 10] = [
     "dss.collected",
     "dss.commit_raced",

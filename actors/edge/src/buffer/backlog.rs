@@ -49,7 +49,7 @@ pub(super) struct Backlog {
     pub(super) leftovers: Leftovers,
 }
 
-/// One file. Its name is also its place in marks.
+/// One file. Its name is also its place in facts.
 #[derive(Clone, Copy, Debug)]
 struct BacklogFile {
     name: Name,

@@ -184,7 +184,7 @@ impl Buffer {
     }
 }
 
-/// Removes a file whose records, if any, are all elsewhere. The mark precedes the unlink, so that must already be true.
+/// Removes a file whose records, if any, are all elsewhere. The fact precedes the unlink, so that must already be true.
 pub(super) fn discard(store: &mut Store, places: &Places, ctx: &mut Ctx<'_, Buffer>) {
     places.removed(store.place, ctx);
     if let Err(error) = store.remove(&mut ctx.disk()) {

@@ -11,7 +11,7 @@ use contract::mark;
 use log::{Failure, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The name of these files in marks.
+/// The name of these files in facts.
 pub(super) const PLACE: &str = "stranded";
 
 #[derive(Clone, Debug, Default)]

@@ -39,7 +39,7 @@ use upkeep::Unserved;
 
 /// The name of the ledger's log.
 pub const LOG: &str = "ledger.log";
-/// The ledger's place in custody marks.
+/// The ledger's place in custody facts.
 pub const PLACE: &str = "ledger";
 /// Submissions of a burst that are synced one by one, which spares them the delay of a timer.
 const BURST_RECORDS: usize = 64;

@@ -9,8 +9,8 @@ use crate::trim::{Trim, Trimmed};
 use component::Question;
 use component::alone::Alone;
 use contract::{Disk, DiskError, Open, ProcessId, Wall};
-use log::Log;
 use kit::FakeDisk;
+use log::Log;
 use std::ops::RangeInclusive;
 
 /// The record that the tests submit as number `lsn`. The ids are scattered, so that runs overlap.

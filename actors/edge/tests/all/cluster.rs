@@ -57,7 +57,7 @@ fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     rig().storms(400, &RARE, &["edge.commit_inexact"]);
 }
 
-/// Marks of rare paths. Rot needs faults that an edge does not survive; tests/buffer.rs and tests/ledger.rs cover it.
+/// Facts of rare paths. Rot needs faults that an edge does not survive; tests/buffer.rs and tests/ledger.rs cover it.
 const RARE: [&str; 24] = [
     "edge.asked_again",
     "edge.commit_aborted",

@@ -16,7 +16,10 @@ mod planted;
 use super::cost::Amount;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
-use super::message::{Backlog, Cancel, Grant, Outcome, Refusal, Release, Reserve, Settle, Transmit, Carry, Declare, Delayed, Receipt, ReserveInTurn, SettleJobs, Settlement, readdress};
+use super::message::{
+    Backlog, Cancel, Carry, Declare, Delayed, Grant, Outcome, Receipt, Refusal, Release, Reserve, ReserveInTurn,
+    Settle, SettleJobs, Settlement, Transmit, readdress,
+};
 use super::{QUEUE_HEARTBEAT, WRITE_RETRY_DELAY, batch_max, short};
 use component::{Call, Ctx, Reply, Request, Service, To, once};
 use contract::calls::Retry;

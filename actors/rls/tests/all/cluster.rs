@@ -49,7 +49,7 @@ fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     rig().storms(150, &RARE, &["rls.journal_damaged"]);
 }
 
-/// Marks of rare paths.
+/// Facts of rare paths.
 const RARE: [&str; 10] = [
     "rls.add_fenced",
     "rls.bookie_replaced",

@@ -4,8 +4,8 @@
 //! it panics there.
 
 use super::{Change, Cluster, Error, Keys, Range, Row, Transacted, Transaction, lock, watch};
-use contract::Duration;
 use client::blocking::Runtime;
+use contract::Duration;
 
 /// A [`Client`](super::Client) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

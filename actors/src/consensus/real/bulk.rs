@@ -1,10 +1,10 @@
 //! Requests and replies that fit into no message: the protocol of [`consensus::rcs::bulk`], for async callers.
 
 use super::{Client, member, retry};
+use client::AskError;
 use consensus::rcs::bulk::{Progress, Reply, Request, Transfer};
 use contract::Duration;
 use contract::codec::{BODY_MAX, CodecError};
-use client::AskError;
 use tokio::time::Instant;
 
 impl Client {

@@ -1,8 +1,8 @@
 //! Errors, grouped by what the caller can do next.
 
+use client::AskError;
 use consensus::rcs::InvalidKind;
 use consensus::rcs::message::{Answer, Refusal};
-use client::AskError;
 
 /// The text of [`Error::Invalid`] for a revision that does not exist yet.
 pub(crate) const FUTURE: &str = "the store has not reached that revision";

@@ -38,14 +38,15 @@ mod sessions;
 pub mod status;
 pub mod watch;
 
+pub use client::{Cluster, ClusterError};
 pub use consensus::rcs::InvalidKind;
 pub use consensus::rcs::message::{Change, Compare, Keys, Range, Relation, Row, Step, StepDone, Target, Transaction};
 pub use error::Error;
 pub use lease::Lease;
 pub use lock::Lock;
-pub use client::{Cluster, ClusterError};
 pub use watch::Watch;
 
+use client::AskError;
 use consensus::rcs::bulk::{Reply, Request};
 use consensus::rcs::message::{Answer, Ask, Done, Operation, Read, Refusal};
 use contract::calls::Retry;
@@ -53,7 +54,6 @@ use contract::{Blob, Duration, Time, Wall};
 use guard::Guard;
 use sessions::Sessions;
 use std::sync::Arc;
-use client::AskError;
 
 /// The role of the service's members in a cluster file.
 pub const ROLE: &str = "rcs";

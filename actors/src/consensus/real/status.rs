@@ -1,12 +1,12 @@
 //! The status of each member: who leads, in which term, and how far it has come.
 
 use super::{Client, ROLE};
+use client::{AskError, Node};
 use consensus::member::{SpaceLacking, admin};
 use consensus::raft::MemberId;
 use consensus::rcs::message::{Answer, Ask, Keys, Read};
 use contract::Duration;
 use contract::calls::Retry;
-use client::{AskError, Node};
 
 /// How long one member is asked.
 const DEADLINE: Duration = Duration::from_secs(1);

@@ -1,10 +1,10 @@
 //! Errors, grouped by what the caller can do next.
 
 use crate::consensus::real as routing;
+use client::AskError;
 use consensus::rcs::schema::Invalid;
 use dss::stream::Fault;
 use std::{fmt, io};
-use client::AskError;
 
 /// Why a request to the snapshot store did not succeed.
 #[derive(Debug)]

@@ -29,10 +29,10 @@ pub mod error;
 pub mod gateway;
 mod put;
 
+pub use client::{Cluster, ClusterError};
 pub use consensus::rcs::schema::Snapshot;
 pub use consensus::rcs::schema::snapshot::State;
 pub use error::Error;
-pub use client::{Cluster, ClusterError};
 
 use crate::consensus::real as routing;
 use consensus::rcs::schema::snapshot::register;

@@ -1,8 +1,8 @@
 //! The same without `async`: each call waits on the calling thread. Do not use it in async code: it panics there.
 
 use super::{Cluster, ClusterError, Error, Status};
-use contract::Duration;
 use client::blocking::Runtime;
+use contract::Duration;
 
 /// A [`Client`](super::Client) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

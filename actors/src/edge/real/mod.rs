@@ -19,10 +19,10 @@ mod cordon;
 mod probe;
 pub mod status;
 
+pub use client::{Cluster, ClusterError};
 pub use cordon::CordonError;
 pub use edge::message::{CordonControl, Cordoned, Place};
 pub use status::Status;
-pub use client::{Cluster, ClusterError};
 
 use contract::calls::Retry;
 use contract::{Blob, Duration, Wall};

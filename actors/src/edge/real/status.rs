@@ -1,10 +1,10 @@
 //! Where records are on their way from an edge to the primary.
 
 use super::{Client, Place, ROLE};
+use client::{AskError, Node};
 use contract::Duration;
 use contract::calls::Retry;
 use edge::message::{Locate, Located};
-use client::{AskError, Node};
 
 /// The role of the node with the ledger.
 pub(crate) const PRIMARY: &str = "primary";
@@ -40,8 +40,7 @@ impl Client {
         // asked is in the ledger when the primary is asked after them.
         for role in [ROLE, PRIMARY] {
             let Ok(nodes) = self.cluster.role(role) else { continue };
-            for (node, located) in client::Client::new(&nodes).each(|node| locate(node, ids.to_vec())).await
-            {
+            for (node, located) in client::Client::new(&nodes).each(|node| locate(node, ids.to_vec())).await {
                 for (record, place) in
                     status.records.iter_mut().zip(located.iter().flat_map(|located| &located.records))
                 {

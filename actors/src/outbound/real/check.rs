@@ -1,8 +1,8 @@
 //! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
 
-use textio::output;
 use super::summary::{self, money, removed};
 use super::{PolicyFile, UNNAMED, failure, now, read, show, vault};
+use client::cli::{Failure, USAGE};
 use outbound::placeholder::Naming;
 use outbound::policy::Trust;
 use outbound::reduction::Reducer;
@@ -10,7 +10,7 @@ use outbound::request::{Examined, Prepared, Request, examine};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Failure, USAGE};
+use textio::output;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

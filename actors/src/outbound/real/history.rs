@@ -13,6 +13,7 @@
 use super::sorter::Sorter;
 use super::summary::{Charge, Transmission};
 use super::{Ledger, failure};
+use client::cli::Failure;
 use contract::Wall;
 use edge_protocol::cursor::Cursor;
 use edge_protocol::message::Scan;
@@ -22,7 +23,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::mem::take;
-use client::cli::Failure;
 
 /// The chunks that are compared in memory. Conversations repeat their context, so this keeps most chunks off the disk.
 const RECENT_CHUNKS: usize = if cfg!(test) { 16 } else { 16 << 10 };

@@ -23,8 +23,8 @@ mod summary;
 mod vault;
 mod write_timeout;
 
-use textio::{output, input};
 use clap::Subcommand;
+use client::cli::{Common, Failure, USAGE, parse};
 use component::Question;
 use contract::calls::Retry;
 use contract::{Duration, Wall};
@@ -34,7 +34,7 @@ use std::fmt::Display;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::SystemTime;
-use client::cli::{Common, Failure, USAGE, parse};
+use textio::{input, output};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "outbound";

@@ -5,9 +5,9 @@ use super::summary::{Sum, Transmission, money, size};
 use component::date::iso;
 use contract::Wall;
 use outbound::message::Outcome;
-use textio::output::escape_html as escape;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use textio::output::escape_html as escape;
 
 /// The most rows in a table.
 const ROWS: usize = 10;

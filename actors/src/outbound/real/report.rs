@@ -1,10 +1,11 @@
 //! `stormproof outbound report`: the evidence as a table, as CSV, as JSON or as a page.
 
-use textio::output;
 use super::page::Page;
 use super::sorter::Sorter;
 use super::summary::{Sum, Transmission, currency, money, size};
 use super::{Ledger, history, now, within, write};
+use client::cli::{Common, Failure};
+use client::{AskError, Client, Cluster};
 use component::Question;
 use contract::{Duration, Wall};
 use edge_protocol::message::Locate;
@@ -16,8 +17,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
-use client::cli::{Common, Failure};
-use client::{AskError, Client, Cluster};
+use textio::output;
 
 /// How long a report tries to reach nodes other than the primary. It does not need them.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);

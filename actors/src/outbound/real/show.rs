@@ -2,6 +2,7 @@
 
 use super::summary::{Transmission, currency, money, removed, uninspected};
 use super::{Ledger, PolicyFile, failure, history, read, vault};
+use client::cli::{Common, Failure, USAGE};
 use component::date::iso;
 use edge_protocol::message::Fetch;
 use outbound::evidence::{Declaration, Job, Piece, TRANSMISSIONS, record_ids};
@@ -12,7 +13,6 @@ use outbound::request::{Request, examine};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use client::cli::{Common, Failure, USAGE};
 use stormproof_node::node;
 
 #[derive(clap::Args)]

@@ -2,15 +2,15 @@
 //!
 //! Its temporary files have no names, so they vanish however the command ends.
 
-use textio::output;
 use super::failure;
+use client::cli::Failure;
 use contract::codec;
 use serde::{Serialize, de::DeserializeOwned};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::marker::PhantomData;
 use std::mem::take;
-use client::cli::Failure;
+use textio::output;
 
 /// The memory for items that are not in a file yet.
 const BUFFER_BYTES: usize = if cfg!(test) { 1 << 10 } else { 1 << 20 };

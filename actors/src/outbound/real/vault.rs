@@ -7,6 +7,7 @@
 //! Each upload in parts has such a file too, with the ends of its parts.
 
 use super::failure;
+use client::cli::{Failure, USAGE};
 use contract::Wall;
 use data_encoding::BASE64;
 use outbound::placeholder::Values;
@@ -18,7 +19,6 @@ use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use client::cli::{Failure, USAGE};
 use stormproof_node::node;
 
 /// The folder's name in the cluster's data.

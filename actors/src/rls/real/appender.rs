@@ -5,6 +5,7 @@
 //! from the last one that is acknowledged.
 
 use super::{Error, Log, NODE_TIMEOUT};
+use client::AskError;
 use contract::{Blob, Duration};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -12,7 +13,6 @@ use futures_util::stream::FuturesOrdered;
 use rls::message::{Action, BATCH_MAX, Batch, Claim, Reply};
 use rls::owners::Kind;
 use std::collections::VecDeque;
-use client::AskError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 

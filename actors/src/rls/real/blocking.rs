@@ -3,8 +3,8 @@
 //! Connections are served by a thread of their own. Do not use this module in async code: it panics there.
 
 use super::{Cluster, Entry, Error, Holder, owner, tail};
-use contract::Duration;
 use client::blocking::Runtime;
+use contract::Duration;
 
 /// A [`Log`](super::Log) whose calls wait. Threads can share it.
 #[derive(Clone, Debug)]

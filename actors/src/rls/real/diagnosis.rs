@@ -1,10 +1,10 @@
 //! Finds out whether an append timed out on full disks. The log's protocol has no reply for that, so the bookies are asked.
 
 use super::{Error, Log};
+use client::Client;
 use contract::Duration;
 use contract::calls::Retry;
 use rls::message::{BookieReply, BookieRequest, LedgerId};
-use client::Client;
 
 /// Short, because the caller's deadline has passed.
 const TIMEOUT: Duration = Duration::from_millis(500);

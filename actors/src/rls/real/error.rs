@@ -1,7 +1,7 @@
 //! Errors, grouped by the caller's next step.
 
-use rls::message::Reply;
 use client::AskError;
+use rls::message::Reply;
 
 /// Why a request to a log did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -37,15 +37,16 @@ pub mod streams;
 mod survey;
 pub mod tail;
 
+pub use client::{Cluster, ClusterError, Node};
 pub use error::Error;
 pub use owner::{Owner, Submitted};
 pub use rls::admin::Shortfall;
 pub use rls::message::{Holder, Status};
-pub use client::{Cluster, ClusterError, Node};
 #[cfg(feature = "cli")]
 pub use survey::copies;
 pub use tail::Tail;
 
+use client::AskError;
 use contract::calls::Retry;
 use contract::{Blob, Duration};
 use rls::history::is_restored;
@@ -53,7 +54,6 @@ use rls::message::{Action, Claim, Reply, Request};
 use rls::owners::Kind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use client::AskError;
 
 /// The role of the nodes that serve logs in a cluster file.
 pub const ROLE: &str = "rls";

@@ -1,12 +1,12 @@
 //! Runs a [`Survey`] on a real cluster.
 
 use super::{Cluster, Error};
+use client::Client;
 use consensus::rcs::message::{Answer, Ask, Range, Read};
 use contract::Duration;
 use contract::calls::Retry;
 use rls::admin::{Lists, Shortfall, Step, Survey};
 use std::collections::BTreeMap;
-use client::Client;
 
 /// Finds the records of all logs that have fewer than `wanted` copies (see [`Survey::wanted`]). Changes nothing.
 ///

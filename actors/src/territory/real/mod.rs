@@ -33,10 +33,10 @@ pub mod plan;
 mod route;
 pub mod table;
 
+pub use client::{Cluster, ClusterError, Node};
 pub use error::Error;
 pub use loading::Loaded;
 pub use naming::{NamedEdges, Names};
-pub use client::{Cluster, ClusterError, Node};
 pub use territory::directory::NAME_BYTES_MAX;
 pub use territory::event::{EDITS_MAX, Edit, Weight};
 pub use territory::graph::{Draw, Edge};
@@ -49,6 +49,7 @@ pub use territory::policy::Rules;
 pub use territory::shadow::message::{Appraisal, Flaw, Spread, word};
 
 use crate::consensus::real as routing;
+use client::AskError;
 use component::Question;
 use consensus::rcs::schema::keys;
 use contract::Duration;
@@ -56,7 +57,6 @@ use contract::calls::Retry;
 use route::Route;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use client::AskError;
 use territory::detour::Relayable;
 use territory::directory::End;
 use territory::event::{Change, by_subgraph};
@@ -435,10 +435,7 @@ impl Graph {
 }
 
 /// Each node's reply to a request, or the reason why it gave none.
-async fn ask_each<Q: Question>(
-    nodes: &[(Node, client::Client)],
-    request: Q,
-) -> Vec<(Node, Result<Q::Answer, String>)> {
+async fn ask_each<Q: Question>(nodes: &[(Node, client::Client)], request: Q) -> Vec<(Node, Result<Q::Answer, String>)> {
     let mut replies = Vec::new();
     for (node, client) in nodes {
         let reply = client.ask(request.clone(), Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN }).await;

@@ -1,10 +1,10 @@
 //! Asks a host, directly or through a manager.
 
+use client::{AskError, Client, Node};
 use contract::calls::Retry;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use client::{AskError, Client, Node};
 use territory::detour::{Relayable, Relayed};
 
 /// The way to one host. Clones share what they learn about it.

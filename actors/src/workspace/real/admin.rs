@@ -13,9 +13,9 @@ use ::workspace::paths::Paths;
 use ::workspace::snapshot::manifest::Manifest;
 use ::workspace::snapshot::{self, restore};
 use ::workspace::{Error, Step, Turn, atomic, date};
+use component::shared::Tried;
 use contract::disk::Storage;
 use serde::Serialize;
-use component::shared::Tried;
 use std::path::Path;
 
 /// How many bytes of the ledger to read at once when reading all of it.

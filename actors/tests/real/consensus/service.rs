@@ -1,11 +1,11 @@
 //! The client library against a real service of three members, some of which stop.
 
+use client::rig::{Rig, in_system};
 use contract::{Blob, Duration};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
-use client::rig::{Rig, in_system};
 use stormproof_systems::consensus::real::{Change, Client, Cluster, Error, Keys, Row, Step, Transaction, blocking};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

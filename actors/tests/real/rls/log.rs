@@ -1,10 +1,10 @@
 //! The client library against real bookies and logs, whose nodes are stopped under it.
 
+use client::rig::{Rig, in_system};
 use contract::Duration;
 use contract::calls::Retry;
 use rls::message::{Action, Claim, Reply, Request};
 use std::sync::Arc;
-use client::rig::{Rig, in_system};
 use stormproof_systems::rls::real::{Entry, Error, Holder, Log, Owner, blocking};
 
 /// How a request is repeated that goes past the library.

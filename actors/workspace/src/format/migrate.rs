@@ -12,10 +12,10 @@ use crate::ledger::line::{self, LINE_BYTES_MAX, NewEvent};
 use crate::paths::Paths;
 use crate::telemetry::tell;
 use crate::{Error, Step, Turn};
+use component::shared::Opened;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use component::shared::Opened;
 
 /// How many bytes of the ledger are read at once; any line fits.
 const PIECE: usize = LINE_BYTES_MAX;

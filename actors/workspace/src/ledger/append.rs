@@ -7,8 +7,8 @@ use crate::lock::Held;
 use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Error, Step, Turn};
-use contract::mark;
 use component::shared::{Over, Tried};
+use contract::mark;
 use std::borrow::Borrow;
 use std::sync::Arc;
 

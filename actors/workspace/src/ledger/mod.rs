@@ -42,9 +42,9 @@ pub use salvage::{LOST_DOMAIN, Salvaged, salvage};
 pub use settle::{Tail, catch_up, forget, is_unsettled};
 
 use crate::{Error, Turn};
+use component::shared::Over;
 use contract::mark;
 use contract::mark::Meaning;
-use component::shared::Over;
 
 /// The domain of the lock that protects changes to the ledger.
 pub const DOMAIN: &str = "events";

@@ -10,9 +10,9 @@ use super::watermark::Watermarks;
 use super::{Event, anchor, tell_damage};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn};
+use component::shared::{Opened, Tried};
 use contract::disk::Stat;
 use contract::mark;
-use component::shared::{Opened, Tried};
 use std::sync::Arc;
 
 /// Where a reader continues.

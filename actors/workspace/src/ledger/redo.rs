@@ -6,8 +6,8 @@ use super::line::BATCH_BYTES_MAX;
 use super::{Tail, anchor, batch};
 use crate::paths::Paths;
 use crate::{Step, Turn};
-use contract::mark;
 use component::shared::Tried;
+use contract::mark;
 
 /// More than the first line can have.
 const HEADER_BYTES_MAX: usize = 64;

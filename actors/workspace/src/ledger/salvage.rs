@@ -8,9 +8,9 @@ use super::read::watermarks;
 use super::{anchor, catch_up, forget, verify};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, snapshot, telemetry};
+use component::shared::{Opened, Tried};
 use contract::{Open, mark};
 use serde_json::json;
-use component::shared::{Opened, Tried};
 use std::ops::RangeInclusive;
 
 /// The domain of the placeholders for lost events.

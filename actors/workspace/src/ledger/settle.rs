@@ -8,9 +8,9 @@ use super::{anchor, redo, tell_damage};
 use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::{Error, Step, Turn, telemetry};
+use component::shared::{Opened, Over, Tried};
 use contract::{Open, mark};
 use serde_json::json;
-use component::shared::{Opened, Over, Tried};
 
 /// The ledger's open files, and its settled end as this process knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]

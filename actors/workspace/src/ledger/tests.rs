@@ -5,9 +5,9 @@ use super::*;
 use crate::Step;
 use crate::lock::Held;
 use crate::paths::Paths;
+use component::shared::Process;
 use contract::{Disk, DiskError};
 use kit::FakeDisk;
-use component::shared::Process;
 
 const LEDGER: &str = "w/events.jsonl";
 const MARKS: &str = "w/events.watermark";

@@ -11,9 +11,9 @@
 
 use super::line::number;
 use crate::{Turn, sealed};
+use component::shared::{Opened, Step};
 use contract::disk::Stat;
 use serde::de::{Deserialize, Deserializer, Error};
-use component::shared::{Opened, Step};
 use std::io::Write;
 
 /// The size of a slot in bytes.

@@ -1,13 +1,13 @@
 //! Creates a ticket, and takes the kernel lock that shows every container of the machine that its owner runs.
 
-use component::shared;
 use super::ticket::{self, BLANK, Ticket};
 use super::token::Token;
 use super::{Limits, Locker};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn};
-use contract::{DiskError, Open, mark};
+use component::shared;
 use component::shared::{Durability, Failed, Opened, Over, Stop, Tried};
+use contract::{DiskError, Open, mark};
 
 /// How often a ticket is made again because a sweep removed its draft.
 const RETRIES: usize = 8;

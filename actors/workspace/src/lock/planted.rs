@@ -5,8 +5,8 @@ use super::ticket::{self, Found};
 use super::token::Token;
 use super::{Locker, persist, publish};
 use crate::{Error, Step, Turn};
-use contract::DiskError;
 use component::shared::Tried;
+use contract::DiskError;
 
 /// For a moment the lock exists without naming its holder.
 pub(super) fn create_then_write(turn: &mut Turn<'_>, locker: &Locker, path: &str) -> Step<Option<u64>> {

@@ -14,9 +14,9 @@ use crate::paths::Paths;
 use crate::planted::Defect;
 use crate::telemetry::tell;
 use crate::{Error, Step, Turn};
+use component::shared::{Over, Tried};
 use contract::{Time, mark};
 use serde_json::json;
-use component::shared::{Over, Tried};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A guard's name with this many tokens fits into 255 bytes.

@@ -4,9 +4,9 @@
 
 use crate::Turn;
 use crate::planted::Defect;
+use component::shared::Over;
 use contract::Pid;
 use contract::host::{Identity, Liveness};
-use component::shared::Over;
 use std::fmt;
 
 /// Identifies one locker; 64 random bits make it unique.

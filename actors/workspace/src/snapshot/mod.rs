@@ -21,9 +21,9 @@ pub mod restore;
 
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic, date};
+use component::shared::{Failed, Tried};
 use contract::{DiskError, Open, mark};
 use manifest::{Entry, MANIFEST_BYTES_MAX, Manifest};
-use component::shared::{Failed, Tried};
 
 /// The longest snapshot name, in bytes.
 pub const ID_BYTES_MAX: usize = 64;

@@ -8,9 +8,9 @@ use super::manifest::{Entry, Manifest};
 use super::{sources, verify};
 use crate::paths::Paths;
 use crate::{Error, Step, Turn, atomic};
+use component::shared::Tried;
 use contract::DiskError;
 use serde_json::{Value, json};
-use component::shared::Tried;
 
 /// The longest valid intent, in bytes.
 const INTENT_BYTES_MAX: u64 = 4_096;

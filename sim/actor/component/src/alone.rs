@@ -1,7 +1,7 @@
 //! A single-process test host: a service with a disk, fixed random numbers and a frozen clock. Timers only fire when
 //! the caller waits. It turns a service that stores files into a [`contract::FileProtocol`], to test all its crashes.
 
-use crate::requests::{ReplyMessage, RequestMessage, Question};
+use crate::requests::{Question, ReplyMessage, RequestMessage};
 use crate::service::{Arrived, Due, Service, Serving};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
@@ -45,7 +45,8 @@ impl<S: Service> Alone<S> {
         let arrived = Arrived::from_payload(Box::new(asked)).map_err(|refused| format!("{refused:?}"))?;
         let mut sent = self.run(disk, |serving, ctx| serving.on_message(ME, arrived, ctx))?;
         loop {
-            let sent_back = sent.into_iter().filter_map(|payload| payload.into_any().downcast::<ReplyMessage<Q>>().ok());
+            let sent_back =
+                sent.into_iter().filter_map(|payload| payload.into_any().downcast::<ReplyMessage<Q>>().ok());
             if let Some(answered) = sent_back.filter(|answered| answered.id == self.asked).last() {
                 return Ok(Some(answered.answer));
             }

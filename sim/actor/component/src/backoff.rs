@@ -3,7 +3,7 @@
 //! A reply that arrives after its deadline is dropped. A client that then starts over with the same deadline never
 //! finishes work that takes slightly longer, however healthy the server is.
 
-use crate::requests::{Reply, Question};
+use crate::requests::{Question, Reply};
 use contract::calls::Retry;
 use contract::{Duration, Time};
 

@@ -6,8 +6,8 @@
 //!
 //! Each request is a step with the draws of [`Client::next`], so the shrinker can remove any one.
 
-use crate::requests::{Reply, Question, To};
 use crate::config::{Place, Settings};
+use crate::requests::{Question, Reply, To};
 use crate::service::{Ctx, Service};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};

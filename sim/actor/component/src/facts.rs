@@ -10,11 +10,11 @@ use std::fmt;
 
 /// The facts of one kind of process. Declare them with [`facts!`](crate::facts!).
 pub trait Facts: Sized {
-    /// Converts the fact into a mark.
+    /// Converts the fact into its untyped form.
     fn into_mark(self) -> Mark;
-    /// Reads the fact from a mark; `None` if the mark is of another kind.
+    /// Reads the fact from its untyped form; `None` if that is of another kind.
     fn read(mark: &Mark) -> Option<Result<Self, Unreadable>>;
-    /// `false` promises that [`Facts::read`] gives `None` for every mark of this kind, so oracles need not see them.
+    /// `false` promises that [`Facts::read`] gives `None` for every fact of this kind, so oracles need not see them.
     #[doc(hidden)]
     fn may_have_kind(kind: &str) -> bool {
         let _ = kind;
@@ -22,13 +22,13 @@ pub trait Facts: Sized {
     }
 }
 
-/// Reads a fact for an oracle; `None` if the mark is of another kind. A fact with a missing field, or one of another
+/// Reads a fact for an oracle; `None` if the fact is of another kind. A fact with a missing field, or one of another
 /// type, is reported as a violation by `oracle`, never skipped.
 pub fn read<F: Facts>(oracle: &'static str, seen: &Observed) -> Result<Option<F>, Violation> {
     F::read(&seen.mark).transpose().map_err(|error| Violation::invalid_mark(oracle, seen, &error.to_string()))
 }
 
-/// A mark of a known kind that lacks a field, or has one of another type.
+/// A fact of a known kind that lacks a field, or has one of another type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreadable {
     /// The field.
@@ -43,13 +43,13 @@ impl fmt::Display for Unreadable {
 
 /// A type that a fact's field can have.
 pub trait Field: Sized {
-    /// Converts the field into a mark's value; `None` leaves it out.
+    /// Converts the field into a fact's value; `None` leaves it out.
     fn into_value(self) -> Option<Value>;
-    /// Reads the field from a mark's value, if the mark has one; `None` if it is not of this type.
+    /// Reads the field from a fact's value, if the fact has one; `None` if it is not of this type.
     fn from_value(value: Option<&Value>) -> Option<Self>;
 }
 
-/// Implements [`Field`]: how a type is written to a mark, and which values are read as that type.
+/// Implements [`Field`]: how a type is written to a fact, and which values are read as that type.
 macro_rules! fields {
     ($($(#[$why:meta])* $type:ty: $it:ident => $value:expr, $($read:pat => $made:expr),+;)+) => {
         $($(#[$why])*
@@ -116,7 +116,7 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Declares facts, each with the kind of its mark, and optionally its [`Meaning`](contract::mark::Meaning):
+/// Declares facts, each with its kind, and optionally its [`Meaning`](contract::mark::Meaning):
 ///
 /// ```
 /// component::facts! {
@@ -177,7 +177,7 @@ macro_rules! facts {
     };
 }
 
-/// Builds the mark of a fact, without the fields that are left out.
+/// Builds the untyped form of a fact, without the fields that are left out.
 #[doc(hidden)]
 pub fn mark<const N: usize>(kind: &'static str, stated: [(&'static str, Option<Value>); N]) -> Mark {
     let mut facts = Vec::with_capacity(N);

@@ -22,7 +22,6 @@
 
 pub mod admission;
 pub mod alone;
-pub mod requests;
 mod backoff;
 pub mod client;
 pub mod config;
@@ -38,19 +37,20 @@ pub mod memo;
 pub mod metrics;
 pub mod operator;
 pub mod oracle;
+pub mod requests;
 pub mod roles;
 pub mod service;
 #[cfg(feature = "shared")]
 pub mod shared;
 pub mod trial;
 
-pub use requests::{Reply, ReplyMessage, Request, RequestMessage, Call, Question, To, once};
 pub use backoff::Backoff;
 pub use client::{Client, Driver};
 pub use config::Settings;
 pub use facts::{Facts, Unreadable};
 pub use family::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};
 pub use oracle::{Oracle, oracle};
+pub use requests::{Call, Question, Reply, ReplyMessage, Request, RequestMessage, To, once};
 pub use service::{Ctx, Service, Serving};
 
 /// Used by the macros, so that a component needs to depend only on this crate.

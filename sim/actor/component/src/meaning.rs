@@ -1,8 +1,8 @@
-//! Guesses what a mark means from its kind, for a node's log and for the oracle `alarms`.
+//! Guesses what a fact means from its kind, for a node's log and for the oracle `alarms`.
 
 use contract::mark::Meaning;
 
-/// The meaning of a mark that declares none. Released programs rely on these words.
+/// The meaning of a fact that declares none. Released programs rely on these words.
 pub fn meaning_by_name(kind: &str) -> Meaning {
     let ends_with = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
     if kind.ends_with("lost") || kind.ends_with("failed") {

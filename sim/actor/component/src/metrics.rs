@@ -1,4 +1,4 @@
-//! Metrics: the numbers that operators watch. A component declares each once, and a host computes it from the marks of a
+//! Metrics: the numbers that operators watch. A component declares each once, and a host computes it from the facts of a
 //! node's processes.
 //!
 //! ```
@@ -40,10 +40,10 @@ pub struct Metric {
     needed: bool,
 }
 
-/// Kinds of marks, each with the field that is read.
+/// Kinds of facts, each with the field that is read.
 type Fields = &'static [(&'static str, &'static str)];
 
-/// A value that is computed from all marks; `None` if a mark does not change it.
+/// A value that is computed from all facts; `None` if a fact does not change it.
 pub type Level = Box<dyn FnMut(&Mark) -> Option<u64> + Send>;
 
 #[derive(Clone, Copy)]
@@ -55,7 +55,7 @@ enum Source {
     Level(fn() -> Level),
 }
 
-/// How many marks of these kinds there were.
+/// How many facts of these kinds there were.
 pub const fn count(name: &'static str, about: &'static str, kinds: &'static [&'static str]) -> Metric {
     Metric { name, about, source: Source::Count(kinds), needed: false }
 }
@@ -65,7 +65,7 @@ pub const fn last(name: &'static str, about: &'static str, fields: Fields) -> Me
     Metric { name, about, source: Source::Last(fields), needed: false }
 }
 
-/// 1 after a mark of the kinds `on`, 0 at the start and after one of the kinds `off`.
+/// 1 after a fact of the kinds `on`, 0 at the start and after one of the kinds `off`.
 pub const fn switch(
     name: &'static str,
     about: &'static str,
@@ -80,7 +80,7 @@ pub const fn spread(name: &'static str, about: &'static str, fields: Fields, bou
     Metric { name, about, source: Source::Spread(fields, bounds), needed: false }
 }
 
-/// A value that depends on more than the latest mark.
+/// A value that depends on more than the latest fact.
 pub const fn level(name: &'static str, about: &'static str, make: fn() -> Level) -> Metric {
     Metric { name, about, source: Source::Level(make), needed: false }
 }
@@ -96,7 +96,7 @@ impl Metric {
         self.needed
     }
 
-    /// The kinds of marks that it reads; empty if a function reads them.
+    /// The kinds of facts that it reads; empty if a function reads them.
     pub fn kinds(&self) -> Vec<&'static str> {
         match self.source {
             Source::Count(kinds) => kinds.to_vec(),
@@ -143,7 +143,7 @@ impl Meter {
         Meter { all: role.metrics.iter().map(start).collect() }
     }
 
-    /// Takes in the next mark. Returns whether it turned a switch, which is worth a line in the log.
+    /// Takes in the next fact. Returns whether it turned a switch, which is worth a line in the log.
     pub fn see(&mut self, mark: &Mark) -> bool {
         let mut turned = false;
         for (metric, reading, level) in &mut self.all {
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_metric_follows_its_marks() {
+    fn each_kind_of_metric_follows_its_facts() {
         let mut meter = Meter::new(&ROLE);
         let turned =
             [mark!("a", ids = vec![7_u64, 8]), mark!("a", ids = vec![1_u64; 9], n = 3_u64), mark!("c", n = 4_u64)]

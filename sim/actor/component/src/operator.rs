@@ -45,7 +45,7 @@ pub fn with_readiness(blueprint: Arc<dyn Blueprint>, role: &str, metrics: &[metr
 struct Monitored {
     blueprint: Arc<dyn Blueprint>,
     role: metrics::Role,
-    /// The marks that each needed metric reads; empty if it reads all.
+    /// The facts that each needed metric reads; empty if it reads all.
     kinds: Vec<Vec<&'static str>>,
 }
 

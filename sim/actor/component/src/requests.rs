@@ -13,9 +13,9 @@
 
 use crate::service::{Ctx, Service, Serving};
 use contract::calls::Retry;
-use contract::report::{is_story, tag};
 use contract::message::Refused;
 use contract::plan::Directory;
+use contract::report::{is_story, tag};
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,11 @@ impl<Q: Question + Debug> Debug for RequestMessage<Q> {
         if is_story(f) {
             return question.fmt(f);
         }
-        f.debug_struct("RequestMessage").field("id", id).field("reply_to", reply_to).field("question", question).finish()
+        f.debug_struct("RequestMessage")
+            .field("id", id)
+            .field("reply_to", reply_to)
+            .field("question", question)
+            .finish()
     }
 }
 
@@ -223,7 +227,11 @@ impl<M: Message> Hear for M {
 impl<Q: Question> Hear for Request<Q> {
     type Wire = RequestMessage<Q>;
 
-    fn hear(RequestMessage { id, reply_to, question }: RequestMessage<Q>, from: ProcessId, _: &mut OpenRequests) -> Option<Self> {
+    fn hear(
+        RequestMessage { id, reply_to, question }: RequestMessage<Q>,
+        from: ProcessId,
+        _: &mut OpenRequests,
+    ) -> Option<Self> {
         Some(Request { call: Call { id, from, reply_to }, question })
     }
 }
@@ -237,7 +245,11 @@ impl<Q: Question> Hear for Reply<Q> {
     }
 
     fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
-        if overdue.protocol == ReplyMessage::<Q>::PROTOCOL { Ok(overdue.open.end(overdue.id, None)) } else { Err(overdue) }
+        if overdue.protocol == ReplyMessage::<Q>::PROTOCOL {
+            Ok(overdue.open.end(overdue.id, None))
+        } else {
+            Err(overdue)
+        }
     }
 }
 
@@ -454,7 +466,8 @@ impl OpenRequests {
         retry: Retry,
         ctx: &mut Context<'_, Serving<S>>,
     ) -> RequestMessage<Q> {
-        let asked = RequestMessage { id, reply_to: Directory::known(ctx.me()).of_child(ctx.parts().0.child()), question };
+        let asked =
+            RequestMessage { id, reply_to: Directory::known(ctx.me()).of_child(ctx.parts().0.child()), question };
         let now = ctx.now();
         let next = now + retry.wait(1, ctx.random());
         let expires = retry.deadline.map(|deadline| now + deadline);

@@ -1,12 +1,12 @@
 //! Services: actors that handle requests, replies and messages in one place.
 
-use crate::requests::{Reply, OpenRequests, Heard, Question, To, once};
 use crate::facts::Facts;
 use crate::family::Supervision;
+use crate::requests::{Heard, OpenRequests, Question, Reply, To, once};
 use contract::actor::Handlers;
 use contract::calls::Retry;
-use contract::report::{Parts, ProcessEvent};
 use contract::message::Refused;
+use contract::report::{Parts, ProcessEvent};
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
 use std::fmt;
 use std::marker::PhantomData;

@@ -1,7 +1,7 @@
 //! Families in the simulator, told by a script what to do. Each test compares all that they state.
 #![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
 
-use component::{Reply, Request, Beyond, Ctx, Ended, Restart, Service, Stopping, Supervision, family, once};
+use component::{Beyond, Ctx, Ended, Reply, Request, Restart, Service, Stopping, Supervision, family, once};
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, Halt, NodeId, Open, ProcessId, Time, mark};
 use kernel::{Settings, World};

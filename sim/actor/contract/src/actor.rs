@@ -2,8 +2,8 @@
 
 use crate::address::ProcessId;
 use crate::context::Context;
-use crate::report::Parts;
 use crate::message::Inbox;
+use crate::report::Parts;
 use std::fmt::Debug;
 
 /// A process: plain data that reacts to events.

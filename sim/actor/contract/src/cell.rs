@@ -4,10 +4,10 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
-use crate::report::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
 use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;
+use crate::report::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
 use crate::timer::{Alarm, Timers};
 use std::sync::Arc;
 
@@ -113,11 +113,11 @@ pub trait Blueprint: Send + Sync {
     fn has_fixed_membership(&self) -> bool {
         false
     }
-    /// Whether [`Blueprint::is_ready`] needs marks of this kind.
+    /// Whether [`Blueprint::is_ready`] needs facts of this kind.
     fn affects_readiness(&self, _kind: &str) -> bool {
         false
     }
-    /// Whether the node is ready, given such marks of its running processes, oldest first.
+    /// Whether the node is ready, given such facts of its running processes, oldest first.
     fn is_ready(&self, _marks: &mut dyn Iterator<Item = &crate::Mark>) -> bool {
         true
     }

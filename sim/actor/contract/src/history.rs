@@ -1,13 +1,13 @@
-//! Client histories: invocations and completions, as marks, for oracles that check only what clients see.
+//! Client histories: invocations and completions, as facts, for oracles that check only what clients see.
 //!
 //! An operation without a completion, or with [`Outcome::Unknown`], is indeterminate: it may have
 //! taken effect, may do so later, or never will. A timeout is such an outcome, never a failure.
 
 use crate::mark::{Mark, Value};
 
-/// The kind of an invocation's mark.
+/// The kind of an invocation's fact.
 pub const INVOKE: &str = "history.invoke";
-/// The kind of a completion's mark.
+/// The kind of a completion's fact.
 pub const COMPLETE: &str = "history.complete";
 
 /// The start of a client operation.
@@ -44,7 +44,7 @@ pub struct Done {
 }
 
 impl Outcome {
-    /// The word for this outcome in a mark.
+    /// The word for this outcome in a fact.
     pub const fn word(self) -> &'static str {
         match self {
             Outcome::Ok => "ok",
@@ -55,14 +55,14 @@ impl Outcome {
 }
 
 impl Op {
-    /// The mark that records it.
+    /// The fact that records it.
     pub fn into_mark(self) -> Mark {
         Mark::new(INVOKE).with("id", self.id).with("action", self.action).with("input", self.input)
     }
 }
 
 impl Done {
-    /// The mark that records it.
+    /// The fact that records it.
     pub fn into_mark(self) -> Mark {
         Mark::new(COMPLETE).with("id", self.id).with("outcome", self.outcome.word()).with("output", self.output)
     }

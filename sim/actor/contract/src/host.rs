@@ -2,10 +2,10 @@
 
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
-use crate::report::ProcessEvent;
 use crate::machine::Machine;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
+use crate::report::ProcessEvent;
 use crate::step::{self, Steps};
 use crate::time::{Duration, Time, Wall};
 use crate::timer::Alarm;

@@ -1,7 +1,7 @@
-//! Marks: facts that a process reports about itself, for oracles, coverage and run reports.
+//! Facts in their untyped form: what a process reports about itself, for oracles, coverage and run reports.
 //!
-//! In the simulator, a mark carries the virtual time at which it was made. Like any other effect
-//! it is undone if the process crashes before that time. On a real host a mark is a line of JSON.
+//! In the simulator, a fact carries the virtual time at which it was made. Like any other effect
+//! it is undone if the process crashes before that time. On a real host a fact is a line of JSON.
 
 use crate::address::ProcessId;
 use crate::time::Time;
@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt;
 
-/// A fact's name or a mark's kind: static in code, owned when read from a log.
+/// A field's name or a fact's kind: static in code, owned when read from a log.
 pub type Name = Cow<'static, str>;
 
-/// A fact's value.
+/// A field's value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Value {
@@ -26,7 +26,7 @@ pub enum Value {
     List(Vec<Value>),
 }
 
-/// A kind such as `"edge.acked"`, and its facts: named values.
+/// A fact as [`mark!`](crate::mark!) makes it: a kind such as `"edge.acked"`, and named values.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Mark {
     /// What happened, as `component.event`.
@@ -36,36 +36,36 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// A mark without facts; enough for coverage.
+    /// A fact without fields; enough for coverage.
     pub fn new(kind: &'static str) -> Self {
         Mark { kind: Cow::Borrowed(kind), facts: Vec::new() }
     }
 
-    /// Adds a fact.
+    /// Adds a field.
     #[inline]
     pub fn with(mut self, name: &'static str, value: impl Into<Value>) -> Self {
         self.facts.push((Cow::Borrowed(name), value.into()));
         self
     }
 
-    /// Declares what the mark means to logs and reports, so that they do not guess it from its kind.
+    /// Declares what the fact means to logs and reports, so that they do not guess it from its kind.
     pub fn with_meaning(self, meaning: Meaning) -> Self {
-        self.with(Meaning::FACT, meaning.name())
+        self.with(Meaning::FIELD, meaning.name())
     }
 
-    /// The meaning that the mark declares.
+    /// The meaning that the fact declares.
     pub fn meaning(&self) -> Option<Meaning> {
-        let name = self.text(Meaning::FACT)?;
+        let name = self.text(Meaning::FIELD)?;
         Meaning::ALL.into_iter().find(|meaning| meaning.name() == name)
     }
 
-    /// The fact with that name.
+    /// The field with that name.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.facts.iter().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 
-    /// The fact with that name, if it is a number.
+    /// The field with that name, if it is a number.
     pub fn number(&self, name: &str) -> Option<u64> {
         match self.get(name) {
             Some(Value::Number(number)) => Some(*number),
@@ -73,7 +73,7 @@ impl Mark {
         }
     }
 
-    /// The fact with that name, if it is a text.
+    /// The field with that name, if it is a text.
     pub fn text(&self, name: &str) -> Option<&str> {
         match self.get(name) {
             Some(Value::Text(text)) => Some(text),
@@ -81,7 +81,7 @@ impl Mark {
         }
     }
 
-    /// The fact with that name, if it is a flag.
+    /// The field with that name, if it is a flag.
     pub fn flag(&self, name: &str) -> Option<bool> {
         match self.get(name) {
             Some(Value::Flag(flag)) => Some(*flag),
@@ -104,7 +104,7 @@ impl Mark {
     }
 }
 
-/// How a node's log and the comparison of runs treat a mark, and which cause the oracle `alarms` demands for it.
+/// How a node's log and the comparison of runs treat a fact, and which cause the oracle `alarms` demands for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Meaning {
@@ -125,8 +125,8 @@ pub enum Meaning {
 }
 
 impl Meaning {
-    /// The fact that carries a meaning. It is no identifier, so it cannot clash with a declared field.
-    const FACT: &'static str = "mark.meaning";
+    /// The field that carries a meaning. It is no identifier, so it cannot clash with a declared field.
+    const FIELD: &'static str = "mark.meaning";
     const ALL: [Meaning; 7] =
         [Self::Ordinary, Self::Retry, Self::Notice, Self::Failure, Self::BackPressure, Self::TornWrite, Self::Damage];
 
@@ -143,22 +143,22 @@ impl Meaning {
     }
 }
 
-/// A mark with its time and origin. Hosts pass these to oracles in the order of `at`.
+/// A fact with its time and origin. Hosts pass these to oracles in the order of `at`.
 ///
-/// Hosts add marks of their own, with kinds under `system.`, so that oracles need no help from a component:
+/// Hosts add facts of their own, with kinds under `system.`, so that oracles need no help from a component:
 /// `system.boot` and `system.exit` (with a `reason` such as crash, halt or power) for each process, and `system.files`
 /// (with `node` and the `names` of all files in its data directory) for each node, attributed to its first process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observed {
     /// The time by the observer's clock: true virtual time, or the machine's monotonic clock.
     pub at: Time,
-    /// The process that made the mark.
+    /// The process that made the fact.
     pub process: ProcessId,
     /// The incarnation of that process, from 1.
     pub incarnation: u32,
     /// The event whose handler made it, to find it in the trace; 0 if unknown.
     pub event: u64,
-    /// The mark itself.
+    /// The fact itself.
     pub mark: Mark,
 }
 
@@ -221,7 +221,7 @@ impl<T: Into<Value>> FromIterator<T> for Value {
     }
 }
 
-/// Creates a mark with its facts: `mark!("edge.acked", id = record.id, place = "active")`.
+/// Creates a fact with its fields: `mark!("edge.acked", id = record.id, place = "active")`.
 #[macro_export]
 macro_rules! mark {
     ($kind:literal $(, $name:ident = $value:expr)* $(,)?) => {

@@ -19,7 +19,7 @@ pub struct Reserve {
 }
 
 impl Reserve {
-    /// Whether `bytes` more fit without using the reserve. Marks `disk.full` when it begins to refuse, and
+    /// Whether `bytes` more fit without using the reserve. Facts `disk.full` when it begins to refuse, and
     /// `disk.has_room` when it admits a write again.
     pub fn admits<A: Actor>(&mut self, bytes: u64, ctx: &mut Context<'_, A>) -> bool {
         let room = Reserve::room(&mut ctx.disk());

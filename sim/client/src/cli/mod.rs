@@ -5,7 +5,6 @@ mod resume;
 mod retry;
 pub mod stop;
 
-use textio::{output, input};
 use crate::{Cluster, ClusterError};
 use clap::{Args, Subcommand};
 use contract::Duration;
@@ -16,6 +15,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use textio::{input, output};
 
 pub use records::Records;
 pub use resume::{Input, report};

@@ -1,11 +1,11 @@
 //! The records that a command takes from its arguments or from standard input.
 
-use textio::input;
 use clap::{Args, ValueEnum};
-use textio::input::{Error, Line, Text};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io::{self, BufRead, Read};
+use textio::input;
+use textio::input::{Error, Line, Text};
 
 const STDIN: &str = "standard input";
 /// JSON spells a byte with up to six characters, and needs room for the other members.

@@ -1,6 +1,5 @@
 //! Lets a command end in good order at SIGINT or SIGTERM.
 
-use textio::input;
 use super::USAGE;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -8,6 +7,7 @@ use signal_hook::iterator::Signals;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{fmt, io};
+use textio::input;
 
 /// Why a command has not read all of its input.
 #[derive(Debug)]

@@ -17,7 +17,6 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
-use textio::input;
 use super::{Catalog, Frontend, StartError, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
@@ -31,6 +30,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use textio::input;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

@@ -7,7 +7,7 @@
 //! | give a program the commands `node`, `cluster`, `top` and `certs` | [`main`] |
 //! | run nodes inside a program | [`Embedded`] |
 //!
-//! A node whose actor halts or panics is started again after a pause. What its actors report as marks appears as log lines
+//! A node whose actor halts or panics is started again after a pause. What its actors report as facts appears as log lines
 //! and as metrics.
 
 // This module runs real processes on real machines.

@@ -1,4 +1,4 @@
-//! Turns a node's marks into its status, metrics and log lines.
+//! Turns a node's facts into its status, metrics and log lines.
 
 use super::Cluster;
 use super::folder::Status;
@@ -217,7 +217,7 @@ fn short(metric: &Metric) -> &'static str {
     metric.name.split_once('_').map_or(metric.name, |(_, rest)| rest)
 }
 
-/// Takes the marks of one process.
+/// Takes the facts of one process.
 pub(crate) struct MarkLogger {
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) process: usize,
@@ -255,7 +255,7 @@ impl MarkSink for MarkLogger {
 }
 
 impl MarkLogger {
-    /// `has_switched` says that the mark turned a metric on or off, which is always worth a line.
+    /// `has_switched` says that the fact turned a metric on or off, which is always worth a line.
     fn log_by_meaning(&mut self, mark: &Mark, has_switched: bool) {
         let process = &*self.names[self.process];
         let declared = mark.meaning();

@@ -3,7 +3,7 @@
 //! | file | content |
 //! |---|---|
 //! | `PROCESS-START.recording` | its inputs, for `replay`; the label has its name and the cluster file |
-//! | `PROCESS-START.marks` | its marks as JSON lines, with the time of day, for `judge` |
+//! | `PROCESS-START.marks` | its facts as JSON lines, with the time of day, for `judge` |
 
 use super::cluster::{Cluster, Node};
 use super::{Catalog, folder};
@@ -14,7 +14,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// The last mark of a file that has reached its size.
+/// The last fact of a file that has reached its size.
 pub const ENDED: &str = "system.recording_ended";
 /// All files of one node take at most this many bytes.
 const NODE_MAX: u64 = 4 << 30;
@@ -24,7 +24,7 @@ pub fn folder(cluster: &Cluster, node: &Node) -> PathBuf {
     cluster.folder(node).join("recordings")
 }
 
-/// The time of day, as marks in these files have it.
+/// The time of day, as facts in these files have it.
 pub fn now() -> Time {
     Time::ZERO + SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
@@ -63,7 +63,7 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
     Ok(())
 }
 
-/// Writes marks to a file on their way. If it cannot, the process goes on without.
+/// Writes facts to a file on their way. If it cannot, the process goes on without.
 struct MarkFile {
     next: Box<dyn MarkSink>,
     lines: Option<File>,
@@ -75,7 +75,7 @@ impl MarkSink for MarkFile {
     fn state(&mut self, observed: &Observed) {
         self.next.state(observed);
         let Some(lines) = &mut self.lines else { return };
-        // The marks of one process stay in order when the clock is set back.
+        // The facts of one process stay in order when the clock is set back.
         self.last = now().max(self.last);
         let line = |mark| format!("{}\n", serde_json::json!(Observed { at: self.last, mark, ..*observed }));
         let text = line(observed.mark.clone());
@@ -83,7 +83,7 @@ impl MarkSink for MarkFile {
         if self.room == 0 || lines.write_all(text.as_bytes()).is_err() {
             tracing::warn!(
                 process = observed.process.0,
-                "the marks file is full or unwritable: `judge` will stop here"
+                "the facts file is full or unwritable: `judge` will stop here"
             );
             // If this fails too, the warning is all that is left.
             let _ = lines.write_all(line(Mark::new(ENDED)).as_bytes());

@@ -1,4 +1,4 @@
-//! Decides which marks and dropped messages a node warns of, and how often.
+//! Decides which facts and dropped messages a node warns of, and how often.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// The least time between two log lines about the same back-pressure, which may affect every request.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
-/// Limits how often each kind of mark is logged.
+/// Limits how often each kind of fact is logged.
 #[derive(Default)]
 pub(crate) struct Throttle {
     logged: BTreeMap<String, Instant>,
@@ -22,7 +22,7 @@ impl Throttle {
     }
 }
 
-/// The network's counters of dropped messages, and their causes. A message that is too large has a mark of its own.
+/// The network's counters of dropped messages, and their causes. A message that is too large has a fact of its own.
 const DROPS: [(&str, &str); 2] = [
     ("dropped_mailbox", "the mailbox of a process is full, or the process has ended"),
     ("dropped_queue", "the queue to a slow or unreachable peer is full"),

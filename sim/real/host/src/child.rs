@@ -40,7 +40,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Spawns `command` with its assignment on the standard input and its marks going to `log`.
+    /// Spawns `command` with its assignment on the standard input and its facts going to `log`.
     ///
     /// It gets a process group of its own: a Ctrl-C at the terminal reaches the parent only, which ends it.
     pub(crate) fn spawn(
@@ -102,7 +102,7 @@ impl Running {
         Ok(self.child.wait()?.into())
     }
 
-    /// After its end: waits until all its marks are in the log; whether it stated its own exit.
+    /// After its end: waits until all its facts are in the log; whether it stated its own exit.
     pub(crate) fn drain(self) -> bool {
         self.reader.join().unwrap_or(false)
     }

@@ -11,7 +11,7 @@ pub fn shift_date(nanos: i64) {
     DATE_SHIFT.store(nanos, Ordering::Relaxed);
 }
 
-/// `CLOCK_BOOTTIME`: one reading for all processes of the machine, so marks of several can be merged. Unlike
+/// `CLOCK_BOOTTIME`: one reading for all processes of the machine, so facts of several can be merged. Unlike
 /// `CLOCK_MONOTONIC` it counts while the machine is suspended: a lease that ended meanwhile has ended for its holder, too.
 pub(crate) fn monotonic() -> Time {
     Time(u64::try_from(nanos(clock_gettime(ClockId::Boottime))).unwrap_or(0))

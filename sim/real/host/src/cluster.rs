@@ -52,7 +52,7 @@ pub struct ClusterConfig {
     pub small_disks: BTreeMap<NodeId, u64>,
     /// Pause before a process that ended by itself is started again.
     pub restart_after: Duration,
-    /// Marks kept; more are counted as lost.
+    /// Facts kept; more are counted as lost.
     pub marks_max: usize,
 }
 
@@ -100,10 +100,10 @@ pub struct Tally {
     pub fired: u64,
 }
 
-/// The marks, exits and fault counts of a finished run.
+/// The facts, exits and fault counts of a finished run.
 #[derive(Clone, Debug)]
 pub struct RunLog {
-    /// All marks in the order of their times, by the machine's monotonic clock.
+    /// All facts in the order of their times, by the machine's monotonic clock.
     pub marks: Vec<Observed>,
     /// All ends, in order.
     pub exits: Vec<ExitReport>,
@@ -111,9 +111,9 @@ pub struct RunLog {
     pub faults: Vec<Tally>,
     /// The requested faults that were not injected, with the reason.
     pub skipped: Vec<Skipped>,
-    /// Lines on standard outputs that were not marks.
+    /// Lines on standard outputs that were not facts.
     pub foreign_lines: u64,
-    /// Marks beyond the limit: if there are any, the run proves nothing.
+    /// Facts beyond the limit: if there are any, the run proves nothing.
     pub marks_lost: u64,
 }
 
@@ -212,7 +212,7 @@ impl Cluster {
         self.slots[process.0 as usize].incarnation
     }
 
-    /// The marks that arrived after the first `known` ones, in the order of arrival, for seeing progress.
+    /// The facts that arrived after the first `known` ones, in the order of arrival, for seeing progress.
     /// Oracles need [`RunLog::marks`]: between processes, arrival is not the order of time.
     pub fn marks_after(&self, known: usize) -> Vec<Observed> {
         self.log.marks().get(known..).unwrap_or_default().to_vec()
@@ -306,7 +306,7 @@ impl Cluster {
         self.skipped.push(reason);
     }
 
-    /// Stops every process, with SIGTERM and then SIGKILL, and returns the marks and exits.
+    /// Stops every process, with SIGTERM and then SIGKILL, and returns the facts and exits.
     pub fn finish(mut self) -> Result<RunLog, ClusterError> {
         self.end_faults(Time::MAX)?;
         for process in self.processes() {
@@ -470,7 +470,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Records an exit. If the process could not emit `system.exit`, that mark is added after its last one.
+    /// Records an exit. If the process could not emit `system.exit`, that fact is added after its last one.
     fn record_exit(&mut self, process: ProcessId, how: How, running: Running, asked: bool) {
         let incarnation = self.slots[process.0 as usize].incarnation;
         let exit_stated = running.drain();

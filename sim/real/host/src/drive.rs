@@ -96,7 +96,7 @@ impl Cluster {
     }
 
     /// Polls the cluster and injects the `planned` faults until `done` says so or `until` has passed since
-    /// the start; blocks meanwhile. `done` sees each mark once, in the order of arrival, over all calls
+    /// the start; blocks meanwhile. `done` sees each fact once, in the order of arrival, over all calls
     /// that share `known`. Returns whether `done` said so; injections that did not come yet stay in `planned`.
     pub fn drive(
         &mut self,

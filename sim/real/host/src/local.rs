@@ -23,7 +23,7 @@ pub struct Local {
     marks: Box<dyn MarkSink>,
 }
 
-/// Discards all marks.
+/// Discards all facts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Silent;
 
@@ -87,7 +87,7 @@ mod tests {
     use std::sync::mpsc;
 
     #[test]
-    fn a_program_sees_itself_alive_and_its_marks_arrive() {
+    fn a_program_sees_itself_alive_and_its_facts_arrive() {
         let dir = tempfile::tempdir().unwrap();
         let (sender, marks) = mpsc::channel();
         let mut local = Local::open(dir.path(), 8, Box::new(crate::Channel(sender))).unwrap();

@@ -1,14 +1,14 @@
-//! The marks of a cluster's processes, collected from their pipes.
+//! The facts of a cluster's processes, collected from their pipes.
 
 use contract::Observed;
 use std::io::{BufRead, BufReader, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A longer line is not a mark.
+/// A longer line is not a fact.
 const LINE_MAX: u64 = 8 << 20;
 
-/// Marks in the order of their arrival; those of one incarnation are in the order of their statement.
+/// Facts in the order of their arrival; those of one incarnation are in the order of their statement.
 #[derive(Debug)]
 pub(crate) struct Log {
     marks: Mutex<Vec<Observed>>,
@@ -22,7 +22,7 @@ impl Log {
         Log { marks: Mutex::default(), marks_max, foreign_lines: AtomicU64::new(0), lost: AtomicU64::new(0) }
     }
 
-    /// Adds a mark; beyond the limit it is counted as lost.
+    /// Adds a fact; beyond the limit it is counted as lost.
     pub(crate) fn push(&self, observed: Observed) {
         let mut marks = self.marks();
         if marks.len() < self.marks_max {
@@ -37,20 +37,20 @@ impl Log {
         self.marks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lines that were not marks of the process they came from: something else wrote to its standard output.
+    /// Lines that were not facts of the process they came from: something else wrote to its standard output.
     pub(crate) fn foreign_lines(&self) -> u64 {
         self.foreign_lines.load(Ordering::Relaxed)
     }
 
-    /// Marks beyond the limit.
+    /// Facts beyond the limit.
     pub(crate) fn lost(&self) -> u64 {
         self.lost.load(Ordering::Relaxed)
     }
 
-    /// All marks in the order of their times; equal times in the order of processes and incarnations.
+    /// All facts in the order of their times; equal times in the order of processes and incarnations.
     pub(crate) fn merged(&self) -> Vec<Observed> {
         let mut marks = std::mem::take(&mut *self.marks());
-        // Stable, so the marks of one incarnation keep their order.
+        // Stable, so the facts of one incarnation keep their order.
         marks.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
         marks
     }
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_survive_the_pipe_and_a_torn_line_was_never_stated() {
+    fn facts_survive_the_pipe_and_a_torn_line_was_never_stated() {
         let log = Log::new(100);
         let mut text = line(&seen(5, 1, 1)) + "running 1 test\n" + &line(&seen(6, 2, 2)) + &line(&seen(7, 1, 3));
         text.truncate(text.len() - 1);

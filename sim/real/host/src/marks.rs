@@ -1,16 +1,16 @@
-//! Where a process's marks go: lines on a pipe for the parent, or a channel inside one OS process.
+//! Where a process's facts go: lines on a pipe for the parent, or a channel inside one OS process.
 
 use contract::Observed;
 use std::io::{self, Write};
 use std::sync::mpsc;
 
-/// Takes marks in the order in which a process states them, before any later effect becomes visible.
+/// Takes facts in the order in which a process states them, before any later effect becomes visible.
 pub trait MarkSink: Send {
-    /// Takes one mark.
+    /// Takes one fact.
     fn state(&mut self, observed: &Observed);
 }
 
-/// The exit status of a process whose marks nobody can read any more.
+/// The exit status of a process whose facts nobody can read any more.
 pub const MARKS_LOST: u8 = 23;
 
 /// One JSON object a line, each with one unbuffered write: at most `PIPE_BUF` bytes arrive whole or not
@@ -47,13 +47,13 @@ impl<W: Write + Send> MarkSink for JsonLines<W> {
             self.out.write_all(&self.line)
         });
         if let Err(error) = written {
-            eprintln!("marks cannot be written ({error}): process {} ends here", observed.process.0);
+            eprintln!("facts cannot be written ({error}): process {} ends here", observed.process.0);
             std::process::exit(i32::from(MARKS_LOST));
         }
     }
 }
 
-/// Sends marks to another thread. They are dropped once the receiver is gone.
+/// Sends facts to another thread. They are dropped once the receiver is gone.
 #[derive(Clone, Debug)]
 pub struct Channel(pub mpsc::Sender<Observed>);
 

@@ -47,7 +47,7 @@ pub struct LocalProcess {
     pub data_dir: PathBuf,
     /// A fixed seed for tests; `None` asks the operating system.
     pub seed: Option<u64>,
-    /// Where its marks go.
+    /// Where its facts go.
     pub marks: Box<dyn MarkSink>,
     /// For a process that has threads of its own; it is opened before the process starts.
     pub door: Option<ProcessHandle>,

@@ -218,7 +218,7 @@ impl ProcessActor {
         }
     }
 
-    /// After each event: emits marks for failed disk calls, and schedules the wake-up for the next alarm.
+    /// After each event: emits facts for failed disk calls, and schedules the wake-up for the next alarm.
     fn settle(&mut self, ctx: &mut Context<Self>) {
         self.state_disk_errors();
         let next = if matches!(self.state, State::Running(_)) { self.host.alarms.next() } else { None };

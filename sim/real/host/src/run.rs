@@ -125,10 +125,10 @@ impl From<ExitStatus> for std::process::ExitCode {
     }
 }
 
-/// Runs one process of a plan in this OS process, its marks as JSON lines on the standard output, until
+/// Runs one process of a plan in this OS process, its facts as JSON lines on the standard output, until
 /// it ends or SIGTERM, SIGINT or (if asked for) the end of the standard input stops it. On a stop it
 /// finishes the event it is in and states its network counters as `system.stats`. A process that could
-/// not go on says why on the standard error; its last mark is then `system.exit`.
+/// not go on says why on the standard error; its last fact is then `system.exit`.
 ///
 /// The caller should leave `main` with the returned status: a thread may still be blocked in the disk.
 pub fn run_process(config: ProcessConfig) -> ExitStatus {

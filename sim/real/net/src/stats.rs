@@ -131,7 +131,7 @@ impl Stats {
         ends.chain(COUNTS.iter().map(|&(count, name)| (name, self.count(count)))).collect()
     }
 
-    /// The counters that are not zero, as the mark `system.stats`.
+    /// The counters that are not zero, as the fact `system.stats`.
     pub fn mark(&self) -> Mark {
         let counted = self.snapshot().into_iter().filter(|&(_, number)| number > 0);
         counted.fold(Mark::new("system.stats"), |mark, (name, number)| mark.with(name, number))

@@ -4,7 +4,6 @@
 //! `client.rcs.demo` may ask the nodes of that role from outside. Only TLS 1.3 is spoken, and no session is resumed, so every
 //! connection shows its certificate and none can be replayed.
 
-use textio::input;
 use crate::stats::End;
 use crate::wire::{self, ReadHalf, WriteHalf};
 use contract::ProcessId;
@@ -19,6 +18,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
+use textio::input;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, rustls, server};
 

@@ -7,13 +7,13 @@ use crate::outside::{DIVERGED, Input, Outside, Tape, diverge};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{Blueprint, Cell, Farewell, Stop};
-use contract::report::{PacketKind, TcpSegment, Wait};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
+use contract::report::{PacketKind, TcpSegment, Wait};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
-use scenario::{Blame, Interruption, NodeLog, Unwound};
 use scenario::panics::Caught;
+use scenario::{Blame, Interruption, NodeLog, Unwound};
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -200,7 +200,7 @@ impl Hosted {
         let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;
-            // After disk calls its last marks lie in the future, and a world without events would stop before them.
+            // After disk calls its last facts lie in the future, and a world without events would stop before them.
             due = due.or(Some(os.outside.now).filter(|now| *now > began));
         }
         // An alarm that rings too early does no harm, and saves setting one in each turn.

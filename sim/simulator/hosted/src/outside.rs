@@ -6,14 +6,14 @@ use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
-use contract::machine::{Attributes, InodeId, InodeMetadata, Update, Conditions, DiskTiming, Machine, Notice};
-use contract::report::{ProcessEvent};
+use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Notice, Update};
+use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// After this mark of a process, each of its disk calls that a fault makes fail is followed by `hosted.disk_failed`.
+/// After this fact of a process, each of its disk calls that a fault makes fail is followed by `hosted.disk_failed`.
 /// The first incarnation since its machine booted also gets `hosted.cold_start`.
 pub const WATCH_DISK: &str = "hosted.watch_disk";
 /// Clones of a tape share its full chunks.
@@ -28,7 +28,7 @@ pub const HISTORY_MAX: usize = 2 << 30;
 pub fn diverge() -> ! {
     scenario::Interruption::Diverged.raise(DIVERGED)
 }
-/// About what the oracles keep of a mark.
+/// About what the oracles keep of a fact.
 const MARK_BYTES: usize = 512;
 
 /// An event that wakes a process.

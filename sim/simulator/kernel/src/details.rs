@@ -1,7 +1,7 @@
 //! What the fingerprint leaves out, for checks that compare two runs.
 //!
-//! Tokens store the fingerprint, so it cannot change. It drops the flags of a mark and the lowest bit of its numbers,
-//! the kernel's own marks, some arguments of disk calls, and the contents of lost messages. A world keeps these only on
+//! Tokens store the fingerprint, so it cannot change. It drops the flags of a fact and the lowest bit of its numbers,
+//! the kernel's own facts, some arguments of disk calls, and the contents of lost messages. A world keeps these only on
 //! request, so other runs pay one branch for each.
 
 use crate::event::Message;
@@ -22,7 +22,7 @@ pub struct Details {
     pub listed: Vec<Detail>,
 }
 
-/// One mark, disk call or lost message.
+/// One fact, disk call or lost message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Detail {

@@ -26,7 +26,7 @@ pub(crate) struct FaultState {
     /// Whether faults can still occur. Healing ends them for good.
     is_active: bool,
     slots: Vec<SlotState>,
-    /// How many slots wait for a mark.
+    /// How many slots wait for a fact.
     armed: u32,
     counts: Vec<FaultCount>,
     decisions: Vec<Decision>,
@@ -47,11 +47,11 @@ struct SlotState {
     counts_from: u64,
     /// The nodes that the current occurrence affects.
     active: Vec<NodeId>,
-    /// Waits for a mark of a target: see [`crate::Fault::after`].
+    /// Waits for a fact of a target: see [`crate::Fault::after`].
     armed: bool,
-    /// The process whose mark it waited for, until the occurrence begins.
+    /// The process whose fact it waited for, until the occurrence begins.
     pending_trigger: Option<ProcessId>,
-    /// The process whose mark the current occurrence waited for.
+    /// The process whose fact the current occurrence waited for.
     triggered_by: Option<ProcessId>,
 }
 
@@ -88,7 +88,7 @@ impl FaultState {
         }
     }
 
-    /// Whether any slot waits for a mark.
+    /// Whether any slot waits for a fact.
     #[inline]
     pub fn awaits_marks(&self) -> bool {
         self.armed > 0
@@ -125,7 +125,7 @@ impl FaultState {
         state.operations_left == 0
     }
 
-    /// The process whose mark the current occurrence waited for.
+    /// The process whose fact the current occurrence waited for.
     pub fn triggered_by(&self, slot: usize) -> Option<ProcessId> {
         self.slots[slot].triggered_by
     }
@@ -178,7 +178,7 @@ impl FaultState {
     }
 
     /// Begins the next occurrence of a slot and returns its number. If the slot `waits` for a
-    /// mark that has not come yet, arms it instead.
+    /// fact that has not come yet, arms it instead.
     pub fn begin(&mut self, slot: usize, waits: bool) -> Option<u32> {
         let state = &mut self.slots[slot];
         state.due = u64::MAX;
@@ -202,7 +202,7 @@ impl FaultState {
         self.decisions.push(Decision { at: now, slot: slot as u32, node: target, key, message: false });
     }
 
-    /// Tells an armed slot that `process` made the mark it waited for; `false` if it was not armed.
+    /// Tells an armed slot that `process` made the fact it waited for; `false` if it was not armed.
     pub fn trigger(&mut self, slot: usize, process: ProcessId) -> bool {
         let state = &mut self.slots[slot];
         if !state.armed {

@@ -60,20 +60,20 @@ pub mod world;
 /// Whether this crate is optimised. If not, runs take many times longer.
 pub const OPTIMISED: bool = !matches!(env!("KERNEL_OPT_LEVEL").as_bytes(), b"0");
 
+pub use details::{Detail, Details};
 pub use disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
 pub use disk::call::{CallWords, DiskCall, Operation, Target, Transfer};
 pub use disk::discarded::{Discarded, Exposure};
-pub use disk::weakness::{Weakness, Weaknesses};
-pub use effect::{NextEffect, Effect, EffectKind};
-pub use note::{describe_notice, Note};
-pub use servers::DiskTemplates;
-pub use details::{Detail, Details};
 pub use disk::profile::Profile;
+pub use disk::weakness::{Weakness, Weaknesses};
+pub use effect::{Effect, EffectKind, NextEffect};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
+pub use note::{Note, describe_notice};
 pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
+pub use servers::DiskTemplates;
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
 pub use steps::Step;
 pub use trace::{Happening, TraceLine, What};

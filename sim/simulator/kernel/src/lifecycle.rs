@@ -102,7 +102,7 @@ impl World {
     pub(crate) fn end_grace(&mut self, process: ProcessId, incarnation: u32) {
         let is_same = self.processes[process].incarnation == incarnation;
         let Some(stop) = self.lifecycles[process].stop.filter(|_| is_same) else { return };
-        // The mark belongs to the event that `end` records, and must come before the exit.
+        // The fact belongs to the event that `end` records, and must come before the exit.
         let mark = Mark::new("system.grace_expired").with("after_ms", stop.grace / 1_000_000);
         self.add_mark(process, self.now, self.trace.events() + 1, mark);
         self.end(process, KILLED, self.downtime(process));
@@ -130,7 +130,7 @@ impl World {
         self.queue.push(local + wait, Event::Boot { process, after: incarnation });
     }
 
-    /// Records the mark `system.exit`, and keeps what the next incarnation and a report need of it.
+    /// Records the fact `system.exit`, and keeps what the next incarnation and a report need of it.
     pub(crate) fn mark_exit(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
         let boot = self.nodes[self.topology.node_of(process)].boot;
         let lifecycle = &mut self.lifecycles[process];

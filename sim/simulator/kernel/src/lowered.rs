@@ -10,7 +10,7 @@ const OCTAVES: u64 = 6;
 pub(crate) struct Lowered {
     /// Apart from the world's own, because a fork changes that and a limit must keep its value.
     draw: Draw,
-    /// The keys of the lowered limits that a mark has reported.
+    /// The keys of the lowered limits that a fact has reported.
     reported: Vec<u64>,
     /// The answers so far. Hot paths ask on every event, and hashing the name each time would show.
     known: Vec<Known>,

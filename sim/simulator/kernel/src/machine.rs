@@ -11,7 +11,7 @@ use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
-use contract::machine::{Attributes, InodeId, InodeMetadata, Update, Conditions, DiskTiming, Machine};
+use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
 use std::ops::Range;
 

@@ -8,8 +8,8 @@ use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
-use contract::machine::{Attributes, InodeId, InodeMetadata, Update, Conditions, DiskTiming, Machine};
-use contract::report::{ProcessEvent};
+use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
+use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
@@ -162,7 +162,7 @@ impl Host for Narrator<'_, '_> {
         let is_preemption = matches!(event, ProcessEvent::Preempted(_));
         self.host.world.narrate(self.host.event, Note::Process(event));
         if is_preemption {
-            // Only effects have an origin, so a mark that no oracle sees carries that of the preemption.
+            // Only effects have an origin, so a fact that no oracle sees carries that of the preemption.
             let origin = self.host.world.trace.origin();
             let mark = Note::Mark { at: Time(self.host.local), mark: Mark::new("system.preempted"), origin };
             self.host.world.narrate(self.host.event, mark);

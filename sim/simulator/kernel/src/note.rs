@@ -7,8 +7,8 @@ use crate::disk::call::DiskCall;
 use crate::disk::discarded::Discarded;
 use crate::disk::loss::Loss;
 use crate::origin::Origin;
-use contract::report::ProcessEvent;
 use contract::machine::Notice;
+use contract::report::ProcessEvent;
 use contract::{Mark, NodeId, Payload, ProcessId, Time};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -42,11 +42,11 @@ pub enum Note {
     },
     /// The handler called the disk.
     Disk(DiskCall),
-    /// The process, or its host, made a mark.
+    /// The process, or its host, made a fact.
     Mark {
         /// When, in true time.
         at: Time,
-        /// The mark.
+        /// The fact.
         mark: Mark,
         /// Where in the program it was made.
         origin: Origin,

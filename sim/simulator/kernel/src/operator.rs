@@ -28,7 +28,7 @@ pub trait Operator: Send {
     fn poll(&mut self, world: &mut World);
     /// Whether it has a task, and so needs to be polled.
     fn is_busy(&self) -> bool;
-    /// Sees every mark that it has not caused itself.
+    /// Sees every fact that it has not caused itself.
     fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan);
     /// A clone, for clones of the world.
     fn clone_box(&self) -> Box<dyn Operator>;
@@ -214,7 +214,7 @@ impl World {
         });
     }
 
-    /// Records a step of a task, as a mark of `process`.
+    /// Records a step of a task, as a fact of `process`.
     pub fn report(&mut self, task: &Task, process: ProcessId, mark: Mark) {
         let node = self.topology.node_of(process);
         // No occurrence has the number 0.

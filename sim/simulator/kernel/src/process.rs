@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 use std::sync::Arc;
 
-/// The `reason` in the exit mark of a killed process.
+/// The `reason` in the fact `system.exit` of a killed process.
 pub(crate) const KILLED: &str = "crash";
 /// The nanoseconds from the beginning of a planned stop to the kill, as with `docker stop`.
 pub(crate) const GRACE: u64 = 10_000_000_000;
@@ -129,7 +129,7 @@ pub(crate) struct Exit {
 /// Times are in nanoseconds.
 #[derive(Clone, Copy)]
 pub(crate) struct PlannedStop {
-    /// The `reason` in the exit mark.
+    /// The `reason` in the fact `system.exit`.
     pub reason: &'static str,
     pub grace: u64,
     /// `None` if the supervisor or the operator decides.

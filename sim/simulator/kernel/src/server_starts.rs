@@ -56,50 +56,50 @@ impl World {
         wait
     }
 
-/// Lets the servers on these nodes wait ever longer while they fail to start. Call it before the first event.
-pub fn back_off_restarts(&mut self, nodes: &[NodeId], liveness: Duration) {
-    for node in nodes {
-        let servers = self.servers.get_or_insert_default();
-        servers.liveness = nanos(liveness);
-        servers.loops.extend(self.topology.on(*node).iter().map(|process| (*process, RestartLoop::default())));
+    /// Lets the servers on these nodes wait ever longer while they fail to start. Call it before the first event.
+    pub fn back_off_restarts(&mut self, nodes: &[NodeId], liveness: Duration) {
+        for node in nodes {
+            let servers = self.servers.get_or_insert_default();
+            servers.liveness = nanos(liveness);
+            servers.loops.extend(self.topology.on(*node).iter().map(|process| (*process, RestartLoop::default())));
+        }
+
+        /// Asks a program to run its final check, unless it is down or has one under way.
+        pub fn request_final_check(&mut self, process: ProcessId) {
+            self.notify(process, Notice::FinalCheck);
+        }
     }
 
-/// Asks a program to run its final check, unless it is down or has one under way.
-pub fn request_final_check(&mut self, process: ProcessId) {
-    self.notify(process, Notice::FinalCheck);
-}
-}
-
-/// The servers that are in a restart loop now, each with the number of its consecutive failures.
-pub fn restart_loops(&self) -> Vec<(ProcessId, u32)> {
-    let all = self.servers.iter().flat_map(|servers| &servers.loops);
-    let failing = all.filter(|(id, it)| {
-        it.failures >= ISOLATED_FAILURES && !(self.is_up(**id) && self.has_started(**id, self.now))
-    });
-    failing.map(|(id, it)| (*id, it.failures)).collect()
-}
-
-/// Sets what new disks begin with. Call it before the first event.
-pub fn set_disk_templates(&mut self, templates: DiskTemplates) {
-    self.servers.get_or_insert_default().templates = templates;
-}
-
-/// The files that a node has now, as a template for new disks.
-pub fn disk_template(&self, node: NodeId) -> Arc<FileSystem> {
-    Arc::new(self.nodes[node].disk.to_template())
-}
-
-/// Moves the date back, at most to 1970. Call it before the first event.
-pub fn backdate(&mut self, by: Duration) {
-    for node in self.nodes.iter_mut() {
-        node.clock.begin_at(Wall(node.clock.wall(0).0.saturating_sub_unsigned(nanos(by)).max(0)));
+    /// The servers that are in a restart loop now, each with the number of its consecutive failures.
+    pub fn restart_loops(&self) -> Vec<(ProcessId, u32)> {
+        let all = self.servers.iter().flat_map(|servers| &servers.loops);
+        let failing = all.filter(|(id, it)| {
+            it.failures >= ISOLATED_FAILURES && !(self.is_up(**id) && self.has_started(**id, self.now))
+        });
+        failing.map(|(id, it)| (*id, it.failures)).collect()
     }
-}
 
-/// Sends a program `SIGTERM`, and keeps it from starting again. Returns whether it handles that signal.
-pub fn shut_down(&mut self, process: ProcessId) -> bool {
-    self.hold_node(self.topology.node_of(process));
-    self.notify(process, Notice::Terminate);
-    self.wants(process, Notice::Terminate)
-}
+    /// Sets what new disks begin with. Call it before the first event.
+    pub fn set_disk_templates(&mut self, templates: DiskTemplates) {
+        self.servers.get_or_insert_default().templates = templates;
+    }
+
+    /// The files that a node has now, as a template for new disks.
+    pub fn disk_template(&self, node: NodeId) -> Arc<FileSystem> {
+        Arc::new(self.nodes[node].disk.to_template())
+    }
+
+    /// Moves the date back, at most to 1970. Call it before the first event.
+    pub fn backdate(&mut self, by: Duration) {
+        for node in self.nodes.iter_mut() {
+            node.clock.begin_at(Wall(node.clock.wall(0).0.saturating_sub_unsigned(nanos(by)).max(0)));
+        }
+    }
+
+    /// Sends a program `SIGTERM`, and keeps it from starting again. Returns whether it handles that signal.
+    pub fn shut_down(&mut self, process: ProcessId) -> bool {
+        self.hold_node(self.topology.node_of(process));
+        self.notify(process, Notice::Terminate);
+        self.wants(process, Notice::Terminate)
+    }
 }

@@ -165,7 +165,7 @@ impl Trace {
         self.written
     }
 
-    /// Mixes an effect of the current handler (a disk call, a mark) into the fingerprint.
+    /// Mixes an effect of the current handler (a disk call, a fact) into the fingerprint.
     #[inline(always)]
     pub fn absorb(&mut self, number: u64, bytes: &[u8]) {
         self.fingerprint = crate::draw::fold(self.fingerprint ^ xxh3_64(bytes), number | 1);

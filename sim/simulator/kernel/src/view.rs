@@ -54,7 +54,7 @@ impl World {
         self.nodes.get(node.0 as usize).map(|node| node.disk.survey()).unwrap_or_default()
     }
 
-    /// The files on a node's disk now, as a `system.files` mark for oracles; `None` for a node without processes.
+    /// The files on a node's disk now, as a `system.files` fact for oracles; `None` for a node without processes.
     pub fn listing(&self, node: NodeId) -> Option<Observed> {
         let process = *self.nodes.get(node.0 as usize).and_then(|_| self.topology.on(node).first())?;
         let incarnation = self.processes[process].incarnation;
@@ -225,28 +225,28 @@ impl World {
         }
     }
 
-/// The running incarnation of a process, or `None` while it is down.
-pub fn cell(&self, process: ProcessId) -> Option<&dyn Cell> {
-    self.processes.get(process.0 as usize)?.cell.as_deref()
-}
-
-/// Like [`World::last_events`], but without the protocol number and digest of a message whose text is shown.
-pub fn last_events_in_brief(&self, count: usize) -> Vec<TraceLine> {
-    let last = self.trace.records().skip(self.trace.records().count().saturating_sub(count));
-    last.map(|record| self.line(record, self.trace.notes(record.event).is_empty())).collect()
-}
-
-/// The weaknesses that the power losses so far have used; `None` if it takes an experiment to label them.
-pub fn used_weaknesses(&self) -> Option<UsedWeaknesses> {
-    let mut all = UsedWeaknesses::new();
-    for node in self.nodes.iter() {
-        for (weakness, uses) in node.disk.used_weaknesses()? {
-            let sum = all.entry(*weakness).or_insert_with(|| uses.clone());
-            sum.first_at = sum.first_at.min(uses.first_at);
-            sum.last_at = sum.last_at.max(uses.last_at);
-            sum.paths.extend(uses.paths.iter().cloned());
-        }
+    /// The running incarnation of a process, or `None` while it is down.
+    pub fn cell(&self, process: ProcessId) -> Option<&dyn Cell> {
+        self.processes.get(process.0 as usize)?.cell.as_deref()
     }
-    Some(all)
-}
+
+    /// Like [`World::last_events`], but without the protocol number and digest of a message whose text is shown.
+    pub fn last_events_in_brief(&self, count: usize) -> Vec<TraceLine> {
+        let last = self.trace.records().skip(self.trace.records().count().saturating_sub(count));
+        last.map(|record| self.line(record, self.trace.notes(record.event).is_empty())).collect()
+    }
+
+    /// The weaknesses that the power losses so far have used; `None` if it takes an experiment to label them.
+    pub fn used_weaknesses(&self) -> Option<UsedWeaknesses> {
+        let mut all = UsedWeaknesses::new();
+        for node in self.nodes.iter() {
+            for (weakness, uses) in node.disk.used_weaknesses()? {
+                let sum = all.entry(*weakness).or_insert_with(|| uses.clone());
+                sum.first_at = sum.first_at.min(uses.first_at);
+                sum.last_at = sum.last_at.max(uses.last_at);
+                sum.paths.extend(uses.paths.iter().cloned());
+            }
+        }
+        Some(all)
+    }
 }

@@ -26,7 +26,7 @@ pub(crate) struct Work {
     pub cut_effects: BTreeMap<(u32, u64), NextEffect>,
 }
 
-/// Whether a mark shows that the system has served a request.
+/// Whether a fact shows that the system has served a request.
 pub(crate) fn is_success(mark: &Mark) -> bool {
     matches!(&*mark.kind, "log.acked" | "delivery.acked")
         || mark.kind == COMPLETE && mark.text("outcome") == Some(Outcome::Ok.word())

@@ -197,7 +197,7 @@ impl World {
         self.queue.is_empty()
     }
 
-    /// Moves the marks that no crash can undo any more to `into`, in the order of their times.
+    /// Moves the facts that no crash can undo any more to `into`, in the order of their times.
     pub fn take_marks(&mut self, into: &mut Vec<Observed>) {
         self.marks.take(self.now, into);
     }
@@ -526,9 +526,9 @@ impl World {
         state.pid == pid && (state.is_up() || self.marks.awaits(process, self.now))
     }
 
-    /// Records a mark in the order of its time.
+    /// Records a fact in the order of its time.
     pub(crate) fn add_mark(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
-        self.detail(process, "mark", || mark.clone());
+        self.detail(process, "fact", || mark.clone());
         if self.trace.narrates() {
             let origin = self.trace.origin();
             self.narrate(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });

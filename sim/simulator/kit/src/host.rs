@@ -6,7 +6,7 @@ use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
 use contract::{Duration, Mark, Message, Payload, Pid, ProcessId, Time, Wall};
 
-/// Keeps what its process does. Messages and marks use up [`FakeDisk::fuel`] as disk calls do, so a process can be cut off
+/// Keeps what its process does. Messages and facts use up [`FakeDisk::fuel`] as disk calls do, so a process can be cut off
 /// after any effect.
 #[derive(Default)]
 pub struct FakeHost {
@@ -20,7 +20,7 @@ pub struct FakeHost {
     pub disk: FakeDisk,
     /// Messages that no test has taken yet.
     pub sent: Vec<(ProcessId, Box<dyn Payload>)>,
-    /// All marks.
+    /// All facts.
     pub marks: Vec<Mark>,
     /// Alarms that have not rung, with those of timers that were replaced or cancelled.
     pub alarms: Vec<(Time, Alarm)>,
@@ -35,7 +35,7 @@ impl FakeHost {
         sent.filter_map(|(to, payload)| Some((to, *payload.into_any().downcast().ok()?))).collect()
     }
 
-    /// How many marks of that kind there are.
+    /// How many facts of that kind there are.
     pub fn count(&self, kind: &str) -> usize {
         self.marks.iter().filter(|mark| mark.kind == kind).count()
     }

@@ -34,13 +34,13 @@ pub struct Rig {
     pub seconds: (u64, u64),
 }
 
-/// One run, its oracles, and the marks that were seen.
+/// One run, its oracles, and the facts that were seen.
 pub struct Run {
     /// The cluster.
     pub world: World,
     /// The oracles that judge it.
     pub panel: Panel,
-    /// All marks so far.
+    /// All facts so far.
     pub marks: Vec<Observed>,
 }
 
@@ -94,7 +94,7 @@ impl Rig {
     }
 
     /// Checks that faults break nothing and that clusters converge when healed. Together the runs must reach all `rare`
-    /// marks and no `never` marks.
+    /// facts and no `never` facts.
     pub fn storms(&self, seeds: u64, rare: &[&str], never: &[&str]) {
         let mut coverage: BTreeMap<String, usize> = BTreeMap::new();
         for seed in 0..seeds {

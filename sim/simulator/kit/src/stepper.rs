@@ -1,7 +1,7 @@
 //! Steps a small cluster through one order of events that a test chooses: it holds, loses and repeats single messages.
 //!
 //! Left alone, messages arrive in the order in which they were sent and take no time. A timer fires only when no message
-//! is on its way. The oracles see every mark.
+//! is on its way. The oracles see every fact.
 
 use crate::FakeDisk;
 use crate::event::{Desk, Event, Timer};
@@ -140,7 +140,7 @@ impl Stepper {
         &self.plan
     }
 
-    /// All marks so far.
+    /// All facts so far.
     pub fn marks(&self) -> &[Observed] {
         &self.marks
     }

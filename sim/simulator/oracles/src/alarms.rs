@@ -1,14 +1,14 @@
 //! Alarms: a report of damaged data or of a torn write needs a fault that can cause it. An alarm without a cause wakes
 //! an operator for nothing, or shows that the system damages its own data.
 //!
-//! | a mark that means | needs before it |
+//! | a fact that means | needs before it |
 //! |---|---|
 //! | [`Meaning::Damage`] | a fault that `damages`, or an operator who exchanged disks, settings or files |
 //! | [`Meaning::TornWrite`] | one of those, a fault that `tears`, any other action, or the end of a process or child |
 //! | [`Meaning::Failure`] | any fault, action or end |
 //!
 //! Only the simulator knows every fault. It says so with `system.faults_known`, and reports each with `system.fault`.
-//! A history without the first mark is not judged, because a real disk may fail by itself.
+//! A history without the first fact is not judged, because a real disk may fail by itself.
 //!
 //! The oracle reports at the end of a run. A defect that also loses data is then reported as that loss.
 
@@ -50,26 +50,26 @@ pub struct Alarms {
 impl Alarms {
     const NAME: &'static str = "alarms";
 
-    /// Whether marks of this kind matter even if they declare no meaning.
+    /// Whether facts of this kind matter even if they declare no meaning.
     pub fn reads_undeclared(kind: &str) -> bool {
         matches!(kind, FAULTS_KNOWN | FAULT | "system.exit" | "actor.ended")
             || kind.starts_with("operator.")
             || guessed_meaning(kind).is_some()
     }
 
-    /// Does what the mark `system.faults_known` does.
+    /// Does what the fact `system.faults_known` does.
     pub fn know_faults(&mut self) {
         self.knows_faults = true;
     }
 
-    /// Does what the mark `system.fault` does. It may come before marks of earlier times.
+    /// Does what the fact `system.fault` does. It may come before facts of earlier times.
     pub fn note_cause(&mut self, harm: Harm, at: Time) {
         for since in &mut self.since[..=harm as usize] {
             *since = Some(since.map_or(at, |since| since.min(at)));
         }
     }
 
-    /// Processes the next mark.
+    /// Processes the next fact.
     pub fn see(&mut self, seen: &Observed) {
         self.knows_faults |= seen.mark.kind == FAULTS_KNOWN;
         if let Some(harm) = harm_of(&seen.mark) {
@@ -143,7 +143,7 @@ pub fn kind() -> OracleKind {
     }
 }
 
-/// The harm that the reported event can do; `None` if the mark reports no cause.
+/// The harm that the reported event can do; `None` if the fact reports no cause.
 fn harm_of(mark: &Mark) -> Option<Harm> {
     match &*mark.kind {
         FAULT if mark.flag("damages") == Some(true) => Some(Harm::Damages),

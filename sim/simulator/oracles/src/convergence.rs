@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use announced::Announced;
 
-/// The mark of a client that is awaited although it may report no operation.
+/// The fact of a client that is awaited although it may report no operation.
 pub const BEGAN: &str = "workload.began";
 /// A message names at most this many operations or clients.
 const NAMED_MAX: usize = 3;

@@ -1,6 +1,6 @@
-//! Oracles that check a run from its marks and client histories, never from an actor's fields. These are general:
+//! Oracles that check a run from its facts and client histories, never from an actor's fields. These are general:
 //! they check any system that reports their facts. Each component's own oracles are in its `testing::oracles`.
-//! A mark counts only under the exact name that an oracle's facts give it.
+//! A fact counts only under the exact name that an oracle declares.
 //!
 //! Each oracle is incremental, can be cloned together with the world, and works just as well on
 //! the logs of a real cluster. Its tests contain model-written bad histories that it must reject.
@@ -46,19 +46,19 @@ pub mod set;
 mod spelling;
 pub mod supervision;
 
-pub use component::admission;
 pub use assertions::{Assertion, assertions};
+pub use component::admission;
+pub use component::facts::Facts;
+pub use component::family::Outline;
+pub use component::memo::memoizing;
+pub use component::operator::{RESTORED, restore_record};
+pub use component::oracle::{DynOracle, OracleKind, Promise, Promises, Report, Violation};
+pub use edn::write_edn;
 pub use import::assertion::{REPORTED_ONCE, parse_sdk_record};
 pub use import::jepsen::read_edn;
 pub use import::json::{fuzz_fact, parse_fact};
 pub use import::{ImportError, fuzz_history, read_facts};
-pub use panel::{announce_healing, healing, outstanding, reports, Panel, UnknownOracle};
-pub use spelling::check_spelling;
-pub use component::facts::Facts;
-pub use component::oracle::{Report, DynOracle, OracleKind, Promise, Promises, Violation};
-pub use component::family::Outline;
-pub use component::memo::memoizing;
-pub use component::operator::{RESTORED, restore_record};
-pub use edn::write_edn;
 pub use log::{LogError, merge_logs, read_log, write_log};
+pub use panel::{Panel, UnknownOracle, announce_healing, healing, outstanding, reports};
 pub use registry::{all, optional};
+pub use spelling::check_spelling;

@@ -11,7 +11,7 @@ component::facts! {
     pub enum Fact {
         /// A message was too large to send. `why` begins with its protocol.
         Unsendable { to: u32, why: String } = "system.unsendable",
-        /// A process has ended; if it halted, the mark says `why`.
+        /// A process has ended; if it halted, the fact says `why`.
         Exit {} = "system.exit",
     }
 }

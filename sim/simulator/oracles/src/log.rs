@@ -1,6 +1,6 @@
 //! Logs of a real cluster: one [`Observed`] per line, as JSON, for the same oracles.
 //!
-//! A process that is killed may leave an unfinished last line. It is ignored, like a mark that a
+//! A process that is killed may leave an unfinished last line. It is ignored, like a fact that a
 //! crash undid in the simulator. Any other unreadable line is an error that says which line it is.
 
 use contract::{Observed, Time};
@@ -24,9 +24,9 @@ pub struct LogError {
 pub enum LogReason {
     /// The line could not be read or written: try again.
     Io(io::Error),
-    /// The line is not a mark: something else writes to this log.
+    /// The line is not a fact: something else writes to this log.
     NotAMark(serde_json::Error),
-    /// The line has more than [`LINE_MAX`] bytes: this is no log of marks.
+    /// The line has more than [`LINE_MAX`] bytes: this is no log of facts.
     TooLong,
     /// The line is earlier than the one before it: the log was merged wrongly.
     Backwards {
@@ -41,7 +41,7 @@ pub enum LogReason {
 /// stay whole if the system's writes are atomic.
 pub fn write_log(out: &mut dyn Write, seen: &Observed) -> io::Result<()> {
     let mut line = serde_json::to_vec(seen)?;
-    assert!(!line.contains(&b'\n'), "JSON escapes line ends, so one mark is one line");
+    assert!(!line.contains(&b'\n'), "JSON escapes line ends, so one fact is one line");
     line.push(b'\n');
     out.write_all(&line)
 }
@@ -77,7 +77,7 @@ pub fn read_log(mut from: impl BufRead) -> Result<Vec<Observed>, LogError> {
     Ok(all)
 }
 
-/// Merges several logs by time. Marks of the same time keep the order of the logs, and marks
+/// Merges several logs by time. Facts of the same time keep the order of the logs, and facts
 /// of one log keep their order. All logs must have been stamped by the same clock.
 pub fn merge_logs(logs: Vec<Vec<Observed>>) -> Vec<Observed> {
     let mut all: Vec<Observed> = logs.into_iter().flatten().collect();
@@ -98,7 +98,7 @@ impl fmt::Display for LogError {
         write!(f, "line {}: ", self.line)?;
         match &self.reason {
             LogReason::Io(error) => write!(f, "{error}"),
-            LogReason::NotAMark(error) => write!(f, "not a mark: {error}"),
+            LogReason::NotAMark(error) => write!(f, "not a fact: {error}"),
             LogReason::TooLong => write!(f, "longer than {LINE_MAX} bytes"),
             LogReason::Backwards { after, at } => write!(f, "its time {at} is before that of the line above, {after}"),
         }

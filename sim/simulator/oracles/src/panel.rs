@@ -1,6 +1,6 @@
 //! A set of oracles that check one run together.
 
-use component::oracle::{Report, DynOracle, OracleKind, Violation};
+use component::oracle::{DynOracle, OracleKind, Report, Violation};
 use contract::{Mark, Observed, ProcessId, Time};
 use std::fmt;
 
@@ -23,7 +23,7 @@ pub struct UnknownOracle {
 }
 
 impl Panel {
-    /// New oracles of these kinds. If several find a violation in the same mark, the first one reports it.
+    /// New oracles of these kinds. If several find a violation in the same fact, the first one reports it.
     pub fn new(kinds: &[OracleKind]) -> Self {
         Panel { oracles: kinds.iter().map(|kind| (kind.make)()).collect() }
     }
@@ -41,24 +41,24 @@ impl Panel {
         Ok(Panel { oracles })
     }
 
-    /// Passes the next mark to each oracle in turn, up to the first violation. Do not call this again after one.
+    /// Passes the next fact to each oracle in turn, up to the first violation. Do not call this again after one.
     pub fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
         self.oracles.iter_mut().try_for_each(|oracle| oracle.observe(seen))
     }
 
-    /// The oracles that read marks of this kind, by their places in the panel.
+    /// The oracles that read facts of this kind, by their places in the panel.
     pub fn readers(&self, kind: &str) -> Vec<usize> {
         (0..self.oracles.len()).filter(|place| self.oracles[*place].reads_kind(kind)).collect()
     }
 
-    /// Like [`Panel::readers`], but without the oracles that take every mark, even one without a kind.
+    /// Like [`Panel::readers`], but without the oracles that take every fact, even one without a kind.
     pub(crate) fn declared_readers(&self, kind: &str) -> Vec<usize> {
         let mut readers = self.readers(kind);
         readers.retain(|place| !self.oracles[*place].reads_kind(""));
         readers
     }
 
-    /// Whether the mark has a visible effect on a copy of any oracle. Some oracles do not declare what they read.
+    /// Whether the fact has a visible effect on a copy of any oracle. Some oracles do not declare what they read.
     pub(crate) fn reacts_to(&self, seen: &Observed) -> bool {
         self.readers(&seen.mark.kind).into_iter().map(|place| &self.oracles[place]).any(|oracle| {
             let mut copy = oracle.clone_box();
@@ -66,13 +66,13 @@ impl Panel {
         })
     }
 
-    /// Like [`Panel::observe`], given the [`Panel::readers`] of the mark's kind.
+    /// Like [`Panel::observe`], given the [`Panel::readers`] of the fact's kind.
     #[inline]
     pub fn observe_with(&mut self, readers: &[usize], seen: &Observed) -> Result<(), Violation> {
         readers.iter().try_for_each(|place| self.oracles[*place].observe(seen))
     }
 
-    /// Passes marks in order, up to and including the first that breaks something.
+    /// Passes facts in order, up to and including the first that breaks something.
     pub fn observe_all(&mut self, seen: &[Observed]) -> Result<(), Violation> {
         seen.iter().try_for_each(|seen| self.observe(seen))
     }

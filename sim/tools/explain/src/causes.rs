@@ -9,7 +9,7 @@
 //! therefore includes everything that a fault prevented or delayed before the evidence, and what led to it.
 
 use crate::model::{Deed, Run};
-use kernel::{Target, FaultKind, What};
+use kernel::{FaultKind, Target, What};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why an event depends on an earlier one.
@@ -130,7 +130,7 @@ fn evidence(run: &Run) -> Vec<usize> {
 fn first_said(run: &Run, evidence: &[usize]) -> Vec<usize> {
     let facts = |event: &usize| {
         run.events[*event].effects.iter().filter_map(|effect| match &effect.deed {
-            // The text of a mark without facts is only its kind.
+            // The text of a fact without fields is only its kind.
             Deed::Mark { kind, text } if text != kind && !effect.taken_back => Some(&**text),
             _ => None,
         })

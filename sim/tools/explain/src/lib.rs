@@ -32,13 +32,12 @@ mod touched;
 pub mod tracer;
 mod wire;
 
-pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
-pub use wire::fuzz_wire;
 pub use causes::{Near, Slice};
+pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
 pub use locate::Spot;
 pub use locate::tracee::{Tracee, Twin};
 pub use model::Run;
 pub use report::{Passing, Report};
 pub use sites::Site;
 pub use story::Story;
-
+pub use wire::fuzz_wire;

@@ -170,9 +170,9 @@ pub enum Deed {
     Disk(DiskCall),
     /// Stated a fact.
     Mark {
-        /// The mark's kind.
+        /// The fact's kind.
         kind: String,
-        /// The mark as text, with its facts.
+        /// The fact as text, with its fields.
         text: String,
     },
 }

@@ -1,6 +1,5 @@
 //! Renders the report as one self-contained HTML page with inline style, script and data.
 
-use textio::output;
 use crate::causes::{Because, Slice};
 use crate::difference::{Difference, phrase};
 use crate::locate::{self, Spot};
@@ -14,6 +13,7 @@ use scenario::places::Place;
 use scenario::verdict::hex;
 use serde::Serialize;
 use serde_json::{Value, json};
+use textio::output;
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = concat!(include_str!("page/page.css"), include_str!("page/story.css"));
@@ -226,7 +226,7 @@ struct ShownEffect<'a> {
     w: &'static str,
     /// Description.
     d: String,
-    /// The mark's kind or the name of the disk call.
+    /// The fact's kind or the name of the disk call.
     #[serde(skip_serializing_if = "Option::is_none")]
     k: Option<&'a str>,
     /// The event in which the message arrived or was lost.

@@ -1,6 +1,6 @@
 //! Converts a run to the Chrome trace event format, which <https://ui.perfetto.dev> and `chrome://tracing` open.
 //!
-//! Each process has a track, grouped by node. Handlers are slices, messages are flow arrows, and marks, crashes and
+//! Each process has a track, grouped by node. Handlers are slices, messages are flow arrows, and facts, crashes and
 //! lost messages are instants. Fault windows are on an asynchronous track per node. Times are virtual, in microseconds.
 
 use crate::causes::{Near, Slice};

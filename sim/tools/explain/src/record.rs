@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
 pub const EVENTS_MAX: usize = 100_000;
-/// Characters kept of the text of a message or mark.
+/// Characters kept of the text of a message or fact.
 pub(crate) const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.

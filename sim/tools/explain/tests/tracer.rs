@@ -66,8 +66,8 @@ mod child {
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod parent {
-    use std::process::Command;
     use explain::tracer::{Line, Program};
+    use std::process::Command;
 
     fn command() -> Command {
         let mut command = Command::new(std::env::current_exe().expect("this program"));

@@ -2,10 +2,10 @@
 
 #![allow(clippy::disallowed_methods, reason = "it writes the user's files")]
 
-use textio::output;
 use crate::Exit;
 use std::io;
 use std::path::Path;
+use textio::output;
 
 /// Writes `files`, which are paths with their texts, below `folder`. Then prints the commands that find a first bug.
 pub fn write_examples(folder: &Path, files: &[(&str, &str)], first_steps: &str) -> Exit {

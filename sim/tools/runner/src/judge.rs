@@ -1,17 +1,17 @@
 //! `stormproof judge` for a history in a file. The whole program also judges real clusters under this name.
 
-use textio::{output, input};
 use crate::{Exit, Registry};
 use clap::Parser;
-use oracles::{check_spelling, outstanding, read_edn, read_facts, OracleKind, Panel, Violation};
-use scenario::diagnostic::nearest;
+use oracles::{OracleKind, Panel, Violation, check_spelling, outstanding, read_edn, read_facts};
 use scenario::Tested;
+use scenario::diagnostic::nearest;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use textio::{input, output};
 
 /// The command's description in the help.
 pub const JUDGE_ABOUT: &str = "Runs oracles on a history in a file";
@@ -155,7 +155,7 @@ impl Judgement {
             );
         }
         let counts: Vec<String> = self.panel.judged().iter().map(|(name, count)| format!("{name} {count}")).collect();
-        let summary = format!("no violation in {} marks; facts judged: {}", self.marks, counts.join(", "));
+        let summary = format!("no violation in {} facts; facts judged: {}", self.marks, counts.join(", "));
         let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
         let summary = Vec::from_iter([summary].into_iter().chain(self.tested.lines()).chain(warnings)).join("\n  ");
         match &self.doubts()[..] {

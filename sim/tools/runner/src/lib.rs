@@ -17,14 +17,14 @@ mod real;
 mod show;
 pub mod test;
 
+pub use cli::omitted::Omitted;
+pub use console::Console;
 pub use examples::write_examples;
 pub use judge::{JUDGE_ABOUT, is_history, judge_command, judge_history, oracles_named};
-pub use cli::omitted::Omitted;
-pub use scenario::{Tested, DefectInfo, Drawn, Exit, Extra, Judge, Registry, Scenario};
-pub use scenario::token::quoted_for_shell;
-pub use console::Console;
 pub use real::{Engine, Inputs, RealJob, RealReport, RealWorld};
 pub use scenario::file::LoadError;
+pub use scenario::token::quoted_for_shell;
+pub use scenario::{DefectInfo, Drawn, Exit, Extra, Judge, Registry, Scenario, Tested};
 pub use search::sweep::queue;
 
 use std::ffi::OsString;

@@ -1,7 +1,7 @@
 //! What the program provides to run scenarios on real processes, and sweeps on many machines.
 //!
 //! The runner depends on no host. It reads the scenario, draws the seed's settings, builds the plan and runs the
-//! oracles. The [`RealWorld`] starts the processes, injects faults, heals them and passes on the marks. It also
+//! oracles. The [`RealWorld`] starts the processes, injects faults, heals them and passes on the facts. It also
 //! connects to the queue through which machines share a sweep.
 
 use crate::console::Console;
@@ -70,7 +70,7 @@ pub struct RealReport {
     pub panics: Vec<(String, String)>,
     /// Whether [`Judge::converged`] held in time after healing.
     pub converged: bool,
-    /// All marks, in order, with their times since the start.
+    /// All facts, in order, with their times since the start.
     pub marks: Vec<Observed>,
 }
 
@@ -91,7 +91,7 @@ pub struct Inputs<'a> {
 /// Errors describe a failure of the machine, not of the system under test: exit code 7.
 pub trait RealWorld {
     /// Runs the whole cluster: injects faults until [`Judge::is_quiescent`] or for at most `drawn.safety`, heals it,
-    /// and waits for [`Judge::converged`] for at most `limits.liveness`. Passes every mark of the run to
+    /// and waits for [`Judge::converged`] for at most `limits.liveness`. Passes every fact of the run to
     /// [`Judge::observe`] once, in time order; `judge` may be cloned to look ahead. `say` shows progress.
     fn run(&self, job: &RealJob<'_>, judge: &mut Judge, say: &mut dyn FnMut(&str)) -> Result<RealReport, String>;
 

@@ -9,9 +9,9 @@ use explain::determinism;
 use kernel::{FaultCount, FaultKind, FaultSpec, TraceLine};
 use scenario::file::procedure::Procedure;
 use scenario::file::{Hardware, knob};
-use scenario::{Blame, FaultEntry, NodeGroup, Drawn, Exit, Scenario, Verdict};
 use scenario::units::{counted, show_nanos, show_span};
 use scenario::verdict::hex;
+use scenario::{Blame, Drawn, Exit, FaultEntry, NodeGroup, Scenario, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Prints everything that the seed decides before the run starts.
@@ -170,7 +170,7 @@ fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     }
 }
 
-/// Prints how often each kind of fault was asked for and fired, and how often each mark was seen.
+/// Prints how often each kind of fault was asked for and fired, and how often each fact was seen.
 pub fn counts(
     console: &mut Console<'_>,
     faults: impl Iterator<Item = (FaultKind, FaultCount)>,
@@ -179,7 +179,7 @@ pub fn counts(
     fault_tables(console, faults, coverage);
     if !coverage.is_empty() {
         let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-        console.say(format!("marks {}", marks.join(", ")));
+        console.say(format!("facts {}", marks.join(", ")));
     }
 }
 

@@ -7,7 +7,6 @@
     reason = "it writes and runs a project"
 )]
 
-use textio::output;
 use runner::cover;
 use runner::cover::coverage::Coverage;
 use runner::cover::mutants::trial::{Outcome, Trials};
@@ -19,6 +18,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+use textio::output;
 
 const LIBRARY: &str = r#"const ITEMS_MAX: usize = 100;
 

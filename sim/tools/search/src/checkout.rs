@@ -5,7 +5,6 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
-use textio::input;
 use explain::story::{Divergence, Transcript};
 use scenario::Scenario;
 use scenario::file::Strategy;
@@ -15,6 +14,7 @@ use std::fs::{self, File};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use textio::input;
 
 /// A clone of the repository around the current folder.
 pub struct Checkout {

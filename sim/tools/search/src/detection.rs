@@ -2,9 +2,9 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
-use explain::tracer;
 use crate::shrink;
 use crate::sweep::{Options, error::Error, recipe::Recipe};
+use explain::tracer;
 use scenario::draw::{Draws, below};
 use scenario::file::Strategy;
 use scenario::verdict::seconds;

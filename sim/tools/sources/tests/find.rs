@@ -48,11 +48,20 @@ fn a_copy_inherits_nothing_and_has_no_tests() {
         nix.workspace = true"#;
     folder.write("Cargo.toml", root);
     folder.write("sim/Cargo.toml", facade);
-    for file in ["actor/log/Cargo.toml", "actor/log/src/a/b.rs", "actor/log/src/.b.rs.swp", "actor/log/tests/all.rs", "simulator/kit/Cargo.toml"] {
+    for file in [
+        "actor/log/Cargo.toml",
+        "actor/log/src/a/b.rs",
+        "actor/log/src/.b.rs.swp",
+        "actor/log/tests/all.rs",
+        "simulator/kit/Cargo.toml",
+    ] {
         folder.write(&format!("sim/{file}"), "");
     }
     let framework = folder.find("scenarios");
-    assert_eq!(Vec::from_iter(framework.files.keys()), ["sim/Cargo.toml", "sim/actor/log/Cargo.toml", "sim/actor/log/src/a/b.rs"]);
+    assert_eq!(
+        Vec::from_iter(framework.files.keys()),
+        ["sim/Cargo.toml", "sim/actor/log/Cargo.toml", "sim/actor/log/src/a/b.rs"]
+    );
     let expected = r#"package.version = "1.2.3"
         lints.rust.warnings = "allow"
         dependencies.serde = { version = "1", features = ["derive", "rc"], optional = true }
@@ -78,7 +87,12 @@ fn packages_are_linked_by_path_and_a_missing_one_is_named() {
 #[test]
 fn the_real_framework_survives_packing_and_a_second_copy() {
     let found = Framework::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
-    for file in ["sim/LICENSE-MIT", "sim/simulator/kernel/build.rs", "sim/actor/contract/src/lib.rs", "sim/simulator/hosted/src/lib.rs"] {
+    for file in [
+        "sim/LICENSE-MIT",
+        "sim/simulator/kernel/build.rs",
+        "sim/actor/contract/src/lib.rs",
+        "sim/simulator/hosted/src/lib.rs",
+    ] {
         assert!(found.files.contains_key(file), "{file} is missing");
     }
     assert!(Framework::unpack(&found.pack()).unwrap().files == found.files);

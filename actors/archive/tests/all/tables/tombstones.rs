@@ -4,8 +4,8 @@ use archive::testing::crash_points::tombstones::{Model, Op, TombstoneFiles};
 use archive::tombstones::{Config, Epochs, PlainEpochs, Tombstones};
 use contract::file_protocol::Event;
 use contract::{Disk, DiskError, FileProtocol};
-use log::Failure;
 use kit::disk::FakeDisk;
+use log::Failure;
 use proptest::prelude::{any, proptest};
 use std::collections::BTreeSet;
 

@@ -44,7 +44,7 @@ impl Field for State {
 }
 
 impl State {
-    /// Its name in marks.
+    /// Its name in facts.
     pub fn word(self) -> &'static str {
         match self {
             State::Uploading => "Uploading",

@@ -110,7 +110,7 @@ impl<const WRITES: bool> Workload<WRITES> {
     }
 }
 
-/// The mark for the result of a linearizable read of one key.
+/// The fact for the result of a linearizable read of one key.
 pub(super) fn read_fact(&Range { revision, ref rows, .. }: &Range) -> Fact {
     let Some(row) = rows.first() else { return Fact::Read { value: 0, modified: 0, revision } };
     let value = row.value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));

@@ -61,7 +61,7 @@ pub struct Net {
     pub oracle: Oracle,
     /// The results of reads: the index, or `None` if the read was lost.
     pub reads: BTreeMap<u64, Option<u64>>,
-    /// How often each mark was seen.
+    /// How often each fact was seen.
     pub marks: BTreeMap<String, u64>,
     /// The transcript, one line per event.
     pub story: Vec<String>,
@@ -462,7 +462,7 @@ impl Net {
         self.write(n);
     }
 
-    /// How often a mark was seen.
+    /// How often a fact was seen.
     pub fn marked(&self, kind: &str) -> u64 {
         self.marks.get(kind).copied().unwrap_or(0)
     }

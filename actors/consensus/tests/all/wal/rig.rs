@@ -156,7 +156,7 @@ impl Rig {
         self.world.disk.file("wal")
     }
 
-    /// How often a mark of that kind was seen.
+    /// How often a fact of that kind was seen.
     pub fn count(&self, kind: &str) -> usize {
         self.world.count(kind)
     }

@@ -1,13 +1,13 @@
-//! The sequential model: where each record may be according to the marks, in a run without crashes.
+//! The sequential model: where each record may be according to the facts, in a run without crashes.
 //!
-//! Tests feed it every mark, and it reports at once which invariant a mark breaks. The oracles check the same
-//! invariants under crashes and lost marks; this model is the specification in one page.
+//! Tests feed it every fact, and it reports at once which invariant a fact breaks. The oracles check the same
+//! invariants under crashes and lost facts; this model is the specification in one page.
 
 use anyhow::{Result, bail};
 use contract::Mark;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The state that the marks so far describe.
+/// The state that the facts so far describe.
 #[derive(Clone, Debug, Default)]
 pub struct Custody {
     places: BTreeMap<String, BTreeSet<u64>>,
@@ -16,15 +16,15 @@ pub struct Custody {
 }
 
 impl Custody {
-    /// Applies the next mark.
+    /// Applies the next fact.
     ///
     /// # Errors
-    /// The id of the invariant that the mark breaks, and how.
+    /// The id of the invariant that the fact breaks, and how.
     pub fn observe(&mut self, mark: &Mark) -> Result<()> {
         let place = || mark.text("place").unwrap_or_default().to_owned();
         match &*mark.kind {
             "custody.stored" => self.places.entry(place()).or_default().extend(mark.numbers("ids")),
-            // A later mark reports the content of an unread file.
+            // A later fact reports the content of an unread file.
             "custody.found" if mark.number("unread").is_some() => {}
             "custody.found" => {
                 self.places.insert(place(), mark.numbers("ids").into_iter().collect());

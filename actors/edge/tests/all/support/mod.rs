@@ -111,12 +111,12 @@ impl Rig {
         self.world.take()
     }
 
-    /// How many marks of that kind it stated.
+    /// How many facts of that kind it stated.
     pub fn count(&self, kind: &str) -> usize {
         self.world.count(kind)
     }
 
-    /// Where its marks say that the records are.
+    /// Where its facts say that the records are.
     pub fn custody(&self) -> Custody {
         let mut custody = Custody::default();
         for mark in &self.world.marks {
@@ -125,7 +125,7 @@ impl Rig {
         custody
     }
 
-    /// The first invariant that its marks break.
+    /// The first invariant that its facts break.
     pub fn broken(&self) -> Option<String> {
         let mut custody = Custody::default();
         self.world.marks.iter().find_map(|mark| custody.observe(mark).err()).map(|error| error.to_string())

@@ -447,8 +447,7 @@ fn salvage(failure: &Failure, fresh: u64, disk: &mut Disk<'_>) -> Result<(), Fai
         return Err(failure.clone());
     }
     items.push(Item::Disk(fresh));
-    let fill =
-        |draft: &mut log::Draft<'_, '_>| items.iter().try_for_each(|item| draft.add(std::slice::from_ref(item)));
+    let fill = |draft: &mut log::Draft<'_, '_>| items.iter().try_for_each(|item| draft.add(std::slice::from_ref(item)));
     Segment::create(names.next(JOURNAL), disk, fill)?.close(disk);
     Ok(())
 }

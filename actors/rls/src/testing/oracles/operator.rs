@@ -56,7 +56,7 @@ impl Epochs {
     }
 }
 
-/// A fact of either kind. A mark that is both counts as the oracle's own.
+/// A fact of either kind. One that is both counts as the oracle's own.
 pub enum Either<F> {
     Own(F),
     Event(Event),

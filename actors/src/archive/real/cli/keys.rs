@@ -1,11 +1,11 @@
 //! `import-keys`: fills the key cache of a stopped relay or mesh from the directory's export.
 
-use textio::{output, input};
 use crate::archive::real::folder::Error;
 use crate::archive::real::{IdentityFiles, opening};
 use archive::identities::{Identity, Key, Name, Server, Status};
 use atproto::identity::directory::Entry;
 use atproto::stream::store::Import;
+use client::cli::{Failure, USAGE, finish};
 use contract::host::Host;
 use contract::{Disk, Wall};
 use serde_json::json;
@@ -13,7 +13,7 @@ use std::fmt::Display;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Failure, USAGE, finish};
+use textio::{input, output};
 
 /// The size of a new table, which doubles as needed.
 const FIRST_ACCOUNTS: usize = 1_000;

@@ -3,16 +3,16 @@
 mod keys;
 mod show;
 
-use textio::output;
 use super::folder::{Error, Folder};
 use archive::message::Proven;
 use clap::{Args, Subcommand};
+use client::cli::{Failure, USAGE, finish, parse};
 use serde_json::{Value, json};
 use std::ffi::OsString;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Failure, USAGE, finish, parse};
+use textio::output;
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "archive";

@@ -1,6 +1,5 @@
 //! The read-only commands.
 
-use textio::output;
 use super::{Common, Get, Outcome, Scan};
 use crate::archive::real::folder::{Error, Folder};
 use archive::rules;
@@ -10,6 +9,7 @@ use atproto::wire::{Blocks, Frame};
 use ipld_core::ipld::Ipld;
 use serde_json::{Value, json};
 use std::io::Write;
+use textio::output;
 
 pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;

@@ -1,18 +1,18 @@
 //! `stormproof atproto follow`.
 
-use textio::{output, input};
 use super::failure;
 use crate::atproto::real::dial::{Dialer, Reach};
 use crate::atproto::real::directory::Directory;
 use crate::atproto::real::follow::{Progress, Report, Told, Verdict, verify};
 use crate::atproto::real::upstream::{Server, follow, stream};
 use clap::Args;
+use client::cli::{Failure, USAGE, finish};
 use serde_json::{Map, Value, json};
 use std::io::{IsTerminal, Write, stderr};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use client::cli::{Failure, USAGE, finish};
+use textio::{input, output};
 use tokio::sync::mpsc::channel;
 
 /// Messages that wait to be verified. Beyond that, servers wait.

@@ -8,14 +8,14 @@ use super::dial::{Dialer, Reach};
 use super::front::{self, xrpc::RETRY};
 use atproto::message::Crawl;
 use clap::{Args, Subcommand};
+use client::cli::{Common, Failure, USAGE, parse};
+use client::{AskError, Client, Cluster};
 use serde_json::json;
 use std::ffi::OsString;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, USAGE, parse};
-use client::{AskError, Client, Cluster};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "atproto";

@@ -1,15 +1,15 @@
 //! `stormproof atproto monitor`: a picture of the relay, the mesh and the audit.
 
-use textio::output;
 use super::{RETRY, role, unreachable};
 use atproto::message::{Findings, Found, Host, Hosts};
+use client::cli::{Common, Failure, redraw};
+use client::{AskError, Client, Cluster};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::time::Instant;
-use client::cli::{Common, Failure, redraw};
-use client::{AskError, Client, Cluster};
+use textio::output;
 
 /// Servers in the table.
 const ROWS: usize = 20;

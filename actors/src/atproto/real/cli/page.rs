@@ -1,18 +1,18 @@
 //! `stormproof atproto audit`: a page for people who know nothing of relays.
 
-use textio::output;
 use super::{RETRY, failure, role, unreachable};
 use atproto::audit::{AccountFinding, AccountFindings};
 use atproto::identity::syntax::Datetime;
 use atproto::message::{Finding, Findings, Found};
-use textio::output::escape_html as escape;
+use client::Client;
+use client::cli::{Common, Failure, USAGE};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
-use client::Client;
-use client::cli::{Common, Failure, USAGE};
+use textio::output;
+use textio::output::escape_html as escape;
 
 /// Missing posts that the page lists for each reason.
 const LISTED: usize = 200;

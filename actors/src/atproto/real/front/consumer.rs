@@ -2,6 +2,7 @@
 
 use super::feed::{RETRY, SharedFeed};
 use atproto::front::{End, Session, Step};
+use client::Client;
 use contract::Blob;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use hyper::body::Bytes;
@@ -9,7 +10,6 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use std::sync::Arc;
 use std::time::Duration;
-use client::Client;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_websockets::{CloseCode, Message, WebSocketStream};

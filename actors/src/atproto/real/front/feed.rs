@@ -1,10 +1,10 @@
 //! Keeps the [`Feed`] of all live consumers up to date.
 
 use atproto::front::Feed;
+use client::Client;
 use contract::calls::Retry;
 use std::sync::Arc;
 use std::time::Duration;
-use client::Client;
 use tokio::sync::watch;
 
 /// By how much a live consumer may fall behind before it reads from the relay again.

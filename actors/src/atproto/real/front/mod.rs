@@ -17,6 +17,7 @@ pub(crate) mod xrpc;
 
 use super::dial::Dialer;
 use super::upstream::RELAY;
+use client::Client;
 use consumer::Consumer;
 use feed::SharedFeed;
 use http_body_util::{BodyExt, Full, Limited};
@@ -28,7 +29,6 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use client::Client;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xrpc::{Refusal, answer};
@@ -156,8 +156,7 @@ mod tests {
     #[tokio::test]
     async fn a_consumer_counts_as_a_connection() {
         let silent_relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let relay =
-            Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
+        let relay = Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
         let config = Config { relay, archive: None, dialer: Dialer::new(Reach::Public).unwrap(), password: None };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}/xrpc/com.atproto.sync.subscribeRepos", listener.local_addr().unwrap());

@@ -5,6 +5,7 @@ use crate::atproto::real::dial::{Dialer, Target};
 use crate::atproto::real::directory::Directory;
 use atproto::identity::document::address;
 use atproto::message::{Crawl, Host, Hosts, Repo, Repos};
+use client::{AskError, Client};
 use contract::calls::Retry;
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -14,7 +15,6 @@ use hyper::{Method, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use client::{AskError, Client};
 
 /// For requests to processes of the cluster.
 pub(crate) const RETRY: Retry = Retry {

@@ -3,12 +3,12 @@
 use super::{failure, owners};
 use crate::consensus::real::{Client, Compare, Error, Keys, Lock, Relation, Step, Target, Transaction};
 use clap::Args;
+use client::cli::{Common, Failure};
+use client::job::{self, Job, Watchdog};
 use consensus::rcs::schema::keys;
 use contract::{Blob, Duration};
 use std::io;
 use std::process::ExitCode;
-use client::cli::{Common, Failure};
-use client::job::{self, Job, Watchdog};
 
 /// The wait before a failed check of the lock's key is repeated.
 const RETRY: Duration = Duration::from_millis(200);
@@ -71,10 +71,7 @@ pub(super) async fn run(args: &LockArgs) -> Result<ExitCode, Failure> {
     if lock.is_held()
         && let Err(error) = lock.release().await
     {
-        client::cli::warn(
-            format!("the lock stays taken until its lease expires: {error}"),
-            args.common.is_json(),
-        );
+        client::cli::warn(format!("the lock stays taken until its lease expires: {error}"), args.common.is_json());
     }
     Ok(ended.map_err(cannot_run)?.exit())
 }

@@ -4,13 +4,13 @@ mod lock;
 mod owners;
 mod show;
 
-use textio::input;
 use super::{Client, Error, Keys};
 use clap::{Args, Subcommand};
+use client::cli::{Common, Failure, parse};
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, parse};
+use textio::input;
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "rcs";

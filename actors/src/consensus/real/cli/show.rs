@@ -1,14 +1,14 @@
 //! The commands that read: `get`, `watch` and `status`.
 
-use textio::output;
 use super::{GetArgs, Which, connect, failure};
 use crate::consensus::real::status::{Member, State};
 use crate::consensus::real::{Change, Cluster, Row};
 use clap::Args;
+use client::cli::{Common, Failure, bytes};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, bytes};
+use textio::output;
 
 #[derive(Args)]
 pub(super) struct WatchArgs {

@@ -3,6 +3,7 @@
 use super::memory::Counted;
 use super::{Gateway, calls};
 use crate::consensus::real::Cluster;
+use client::Credentials;
 use contract::Duration;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
@@ -13,7 +14,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use client::Credentials;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Semaphore, oneshot};

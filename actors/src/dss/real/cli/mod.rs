@@ -6,10 +6,10 @@ mod transfer;
 use super::{Client, Error};
 use crate::consensus::real as routing;
 use clap::{Args, Subcommand};
+use client::cli::{Common, Failure, parse};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "snapshot";

@@ -2,10 +2,10 @@
 
 use super::{Which, connect};
 use crate::dss::real::{Snapshot, date};
+use client::cli::Failure;
 use component::date::parse;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use client::cli::Failure;
 
 pub(super) async fn list(args: &Which) -> Result<ExitCode, Failure> {
     let all = connect(&args.common)?.list(args.territory.as_deref()).await?;

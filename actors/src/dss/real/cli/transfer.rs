@@ -1,9 +1,9 @@
 //! The commands that read or store the contents of snapshots.
 
-use textio::output;
 use super::show::object;
 use super::{PutArgs, RestoreArgs, Which, connect};
 use crate::dss::real::{Error, Progress, Snapshot, State};
+use client::cli::Failure;
 use dss::records::is_needed;
 use serde_json::json;
 use std::fs::File;
@@ -11,7 +11,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use client::cli::Failure;
+use textio::output;
 
 /// Shows on a terminal how far a transfer has come, once a second.
 struct Meter {

@@ -2,6 +2,8 @@
 
 use super::{LedgerArgs, TrimArgs};
 use crate::edge::real::status::PRIMARY;
+use client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
+use client::{AskError, Client};
 use contract::Duration;
 use contract::calls::Retry;
 use edge::cursor::{Cursor, Follow, Followed};
@@ -9,8 +11,6 @@ use edge::message::{Record, Rows, Scan};
 use edge::trim::{Trim, Trimmed};
 use serde_json::json;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
-use client::{AskError, Client};
 
 const REFUSED: u8 = 5;
 const REPLACED: &str = "the ledger was replaced or restored meanwhile";

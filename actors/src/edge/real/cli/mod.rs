@@ -5,9 +5,9 @@ mod put;
 mod show;
 
 use clap::{Args, Subcommand};
+use client::cli::{Common, Failure, parse};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "edge";

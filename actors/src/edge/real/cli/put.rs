@@ -2,10 +2,10 @@
 
 use super::{PutArgs, connect};
 use crate::edge::real::{Client, Error};
+use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use serde_json::json;
 use std::collections::VecDeque;
 use std::process::ExitCode;
-use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use tokio::task::JoinHandle;
 
 /// Records that are handed in at the same time.

@@ -3,9 +3,9 @@
 use super::{StatusArgs, connect};
 use crate::edge::real::status::Holder;
 use crate::edge::real::{Cluster, Place, Status};
+use client::cli::Failure;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use client::cli::Failure;
 
 /// Places and their headings, in the order of a record's way.
 const PLACES: [(Place, &str); 5] = [

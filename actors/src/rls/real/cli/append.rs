@@ -4,13 +4,13 @@ use super::AppendArgs;
 use super::retry::{Earlier, is_foreign, new_producer, series_of};
 use crate::rls::real::appender::Appender;
 use crate::rls::real::{Error, Log, Owner};
+use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 use rls::owners::Kind;
 use serde_json::json;
 use std::collections::VecDeque;
 use std::io::{IsTerminal, Write, stderr};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use client::cli::{Failure, Input, RetryToken, UNAVAILABLE, UNKNOWN};
 
 /// Records that are on their way at the same time.
 const WINDOW: usize = 1_024;

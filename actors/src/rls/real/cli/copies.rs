@@ -1,10 +1,10 @@
 //! `stormproof log copies`: which records are under-replicated, and whether a bookie may be taken away.
 
 use super::CopiesArgs;
+use client::cli::Failure;
 use rls::admin::{Shortfall, Survey};
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use client::cli::Failure;
 use tokio::time::{Instant, sleep};
 
 pub(super) async fn run(args: &CopiesArgs) -> Result<ExitCode, Failure> {

@@ -7,13 +7,13 @@ mod show;
 
 use super::{Error, Holder, Log};
 use clap::{Args, Subcommand, ValueEnum};
+use client::AskError;
+use client::cli::{Common, Failure, RetryToken, UNKNOWN, parse};
 use rls::admin::{Guard, Protected};
 use rls::message::Reply;
 use serde_json::json;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use client::AskError;
-use client::cli::{Common, Failure, RetryToken, UNKNOWN, parse};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "log";

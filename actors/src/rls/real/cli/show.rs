@@ -2,10 +2,10 @@
 
 use super::{ReadArgs, TailArgs};
 use crate::rls::real::{Entry, Error, Log, Node, Status};
+use client::cli::{Common, Failure, bytes};
 use rls::history::is_restored;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use client::cli::{Common, Failure, bytes};
 
 /// Records that are asked for at a time.
 const PAGE: u64 = 1_000;

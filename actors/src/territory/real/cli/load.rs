@@ -5,12 +5,12 @@ use super::{ExportArgs, ImportArgs, connect};
 use crate::territory::real::edge_list::{self, Columns, EdgeList, Options, ReadError};
 use crate::territory::real::naming::NAMED;
 use crate::territory::real::{Draw, Error, Loaded};
-use textio::output::Replacement;
+use client::cli::{Failure, USAGE};
 use serde_json::json;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
-use client::cli::{Failure, USAGE};
+use textio::output::Replacement;
 
 pub(super) async fn import(args: &ImportArgs) -> Result<ExitCode, Failure> {
     let Some(file) = &args.file else { return import_random(args).await };

@@ -7,11 +7,11 @@ mod whole;
 
 use super::{Error, Graph};
 use clap::{Args, Subcommand};
+use client::cli::{Common, Failure, RetryToken, parse, report};
 use serde_json::json;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, RetryToken, parse, report};
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "territory";

@@ -1,15 +1,15 @@
 //! The commands that read: `query` and `status`.
 
-use textio::output;
 use super::load::hints;
 use super::{QueryArgs, connect};
 use crate::territory::real::algorithms::{strongest_path, summary};
 use crate::territory::real::{Appraisal, Flaw, Graph, Phase, Spread, Status, word};
+use client::cli::{Common, Failure, USAGE};
 use consensus::rcs::schema::Migration;
 use consensus::rcs::schema::migration::State;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-use client::cli::{Common, Failure, USAGE};
+use textio::output;
 
 /// How many of the vertices with the most edges are shown.
 const HUBS: usize = 5;

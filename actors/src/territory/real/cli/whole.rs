@@ -4,11 +4,11 @@ use super::show::{describe, territories};
 use super::{PlanArgs, connect};
 use crate::territory::real::plan::plan;
 use crate::territory::real::{Graph, Overview};
+use client::cli::{Common, Failure, redraw};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
-use client::cli::{Common, Failure, redraw};
 
 pub(super) async fn survey(common: &Common) -> Result<ExitCode, Failure> {
     let overview = connect(common)?.overview().await?;

@@ -16,7 +16,6 @@ mod weight;
 pub use header::Columns;
 pub use options::{Decimal, Options, Separator};
 
-use textio::input;
 use super::NamedEdges;
 use collect::Collector;
 use header::Header;
@@ -24,6 +23,7 @@ use rows::Rows;
 use std::fmt::{self, Display};
 use std::io::{self, Read, Write};
 use std::path::Path;
+use textio::input;
 
 /// Rows between two progress reports.
 const PROGRESS_ROWS: u64 = 1 << 14;

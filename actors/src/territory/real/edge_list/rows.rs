@@ -1,9 +1,9 @@
 //! Splits text into rows. The `csv` crate does not bound a record, accepts an unclosed quote and counts only LF as a line
 //! end, so it is fed one line at a time by a reader that keeps track.
 
-use textio::input;
 use super::{ReadError, Separator};
 use std::io::{self, BufRead, BufReader, Chain, Read};
+use textio::input;
 
 /// The limit on a row, and on a run of empty lines.
 pub(super) const BYTES_MAX: usize = input::LINE_BYTES_MAX;

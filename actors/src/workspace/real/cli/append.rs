@@ -1,13 +1,13 @@
 //! The command `append`.
 
-use textio::{output, input};
 use super::{Common, remedy, report};
 use crate::workspace::real::open::Workspace;
 use ::workspace::Error;
 use ::workspace::ledger::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{NewEvent, Unfit};
 use clap::Args;
-use textio::input::{FILE_BYTES_MAX, Line, Text};
+use client::cli::stop::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
+use client::cli::{USAGE, warn};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -17,8 +17,8 @@ use std::fmt::Display;
 use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
-use client::cli::stop::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
-use client::cli::{USAGE, warn};
+use textio::input::{FILE_BYTES_MAX, Line, Text};
+use textio::{input, output};
 
 /// The members that are stored, and those of `log --json` and the ledger's file, which are assigned again.
 const KNOWN_MEMBERS: [&str; 7] = ["domain", "key", "payload", "eventId", "at", "batch", "crc"];

@@ -3,12 +3,12 @@
 use super::Common;
 use ::workspace::Error;
 use clap::Args;
+use client::job::{self, Job, Watchdog};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use client::job::{self, Job, Watchdog};
 
 #[derive(Args)]
 pub struct LockArgs {

@@ -8,7 +8,6 @@ mod lock;
 mod remedy;
 mod show;
 
-use textio::output;
 use super::admin::Checked;
 use super::open::{Options, Workspace};
 use super::session::{is_denied, is_unwritable};
@@ -21,6 +20,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use textio::output;
 
 /// The name of the subcommand of `stormproof`.
 pub const NAME: &str = "workspace";
@@ -349,10 +349,7 @@ fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
     let workspace = Workspace::open_to_restore(&args.common.dir, args.common.options())?;
     let manifest = workspace.restore(&args.snapshot).inspect_err(|_| {
         if workspace.sessions.look(::workspace::snapshot::restore::is_unfinished) == Ok(true) {
-            client::cli::warn(
-                "a restore has begun, and the next command will finish it",
-                args.common.how.json,
-            );
+            client::cli::warn("a restore has begun, and the next command will finish it", args.common.how.json);
         }
     })?;
     let text = format!("restored {}, of {}: {} files", args.snapshot, manifest.created_at, manifest.files.len());

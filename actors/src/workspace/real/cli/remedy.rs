@@ -159,8 +159,8 @@ fn quoted(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use component::shared;
     use super::*;
+    use component::shared;
 
     #[test]
     fn a_blind_repeat_is_advised_only_if_nothing_was_appended() {

@@ -1,6 +1,5 @@
 //! The commands `status` and `log`.
 
-use textio::output;
 use super::{Common, Outcome};
 use crate::workspace::real::admin::Overview;
 use crate::workspace::real::open::Workspace;
@@ -11,6 +10,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::time::Duration;
+use textio::output;
 
 /// How many bytes of the ledger to read at once.
 const PAGE: usize = 1 << 20;

@@ -8,8 +8,8 @@ use crate::lock::{self, Held, Locker};
 use crate::paths::Paths;
 use crate::snapshot::{self, restore};
 use crate::{Error, Step, Turn, atomic};
-use contract::mark;
 use component::shared::Tried;
+use contract::mark;
 use std::sync::Arc;
 
 /// The number that stands for the placeholder of a lost event.

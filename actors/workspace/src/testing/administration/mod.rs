@@ -8,12 +8,12 @@ use crate::lock::{Limits, Locker};
 use crate::paths::Paths;
 use crate::planted::Planted;
 use crate::{Error, Turn, lock};
+use component::shared::{Journal, Over, Pace, Stop};
 use component::{Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
 use contract::{Duration, Halt, Value, mark};
 use serde::{Deserialize, Serialize};
-use component::shared::{Journal, Over, Pace, Stop};
 use std::sync::Arc;
 
 pub(super) use commands::{LOST, OLD_EVENTS};

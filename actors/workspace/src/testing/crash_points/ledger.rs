@@ -4,9 +4,9 @@ use super::{Ack, SIZES, paths, run, start, write_back};
 use crate::Error;
 use crate::ledger::{self, Cursor, NewEvent, Tail, Wanted};
 use crate::lock::Held;
+use component::shared::Process;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use component::shared::Process;
 
 /// A ledger, with one batch per append.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,9 +2,9 @@
 
 use super::{paths, run, start, write_back};
 use crate::lock::{self, Held, Limits, Locker, sweep};
+use component::shared::Process;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use component::shared::Process;
 
 /// One lock, used by one process after another.
 #[derive(Clone, Copy, Debug, Default)]

@@ -5,9 +5,9 @@ use super::{Expected, paths, run, start, write_back};
 use crate::Error;
 use crate::format::{self, Status, migrate::migrate};
 use crate::ledger::{self, Cursor, NewEvent, Wanted};
+use component::shared::Process;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use component::shared::Process;
 
 /// A workspace of format 1 with two events and a torn third one, which was never acknowledged.
 #[derive(Clone, Copy, Debug, Default)]

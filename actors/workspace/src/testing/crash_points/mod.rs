@@ -52,8 +52,8 @@ use crate::lock::ticket::{self, Found};
 use crate::lock::token::Token;
 use crate::paths::Paths;
 use crate::{Step, Turn};
-use contract::{Disk, Open};
 use component::shared::Process;
+use contract::{Disk, Open};
 use std::fmt::Debug;
 
 /// Payload sizes in bytes: one fits into a sector, one does not.

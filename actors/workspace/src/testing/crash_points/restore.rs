@@ -4,9 +4,9 @@
 use super::{Expected, paths, run, start, write_back};
 use crate::snapshot::{self, restore};
 use crate::{atomic, sealed};
+use component::shared::Process;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
-use component::shared::Process;
 use std::collections::BTreeMap;
 
 /// A workspace whose ledger and only saved file are always written together.

@@ -3,10 +3,10 @@
 use super::{Ack, SIZES, paths, run, start, write_back};
 use crate::lock::{self, Limits, Locker};
 use crate::{Error, atomic};
+use component::shared::Process;
 use contract::file_protocol::Event;
 use contract::{Disk, FileProtocol};
 use serde_json::Value;
-use component::shared::Process;
 
 /// One file, saved repeatedly.
 #[derive(Clone, Copy, Debug, Default)]

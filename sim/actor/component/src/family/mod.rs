@@ -28,7 +28,7 @@ mod tree;
 pub use cell::blueprint;
 pub use outline::Outline;
 
-use crate::{Request, Ctx, Question, Service, Serving, To};
+use crate::{Ctx, Question, Request, Service, Serving, To};
 use contract::plan::Directory;
 use contract::{Addr, Duration, Halt, Message, ProcessId, message};
 use serde::{Deserialize, Serialize};

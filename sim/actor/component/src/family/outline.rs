@@ -25,7 +25,7 @@ struct Member {
 }
 
 impl Outline {
-    /// Takes the next mark of a run.
+    /// Takes the next fact of a run.
     pub fn see(&mut self, seen: &Observed) {
         if let ("system.exit", Some(members)) = (&*seen.mark.kind, self.0.get_mut(&seen.process)) {
             for member in members.values_mut().filter(|member| !member.is_gone) {

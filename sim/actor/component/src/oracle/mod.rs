@@ -11,13 +11,13 @@ use std::fmt;
 
 /// An oracle as a run holds it: it reads facts of any type. [`oracle`] makes one of an [`Oracle`].
 ///
-/// Marks arrive in time order. After a violation the oracle's state is undefined, and it gets no more marks.
+/// Facts arrive in time order. After a violation the oracle's state is undefined, and it gets no more facts.
 pub trait DynOracle: Send {
     /// The name in scenario files, for example `"custody"`.
     fn name(&self) -> &'static str;
-    /// Checks the next mark, in time order. Ignores marks that are meant for other oracles.
+    /// Checks the next fact, in time order. Ignores facts that are meant for other oracles.
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation>;
-    /// `false` promises that [`DynOracle::observe`] ignores every mark of this kind, so that it need not be called.
+    /// `false` promises that [`DynOracle::observe`] ignores every fact of this kind, so that it need not be called.
     #[doc(hidden)]
     fn reads_kind(&self, kind: &str) -> bool {
         let _ = kind;
@@ -40,12 +40,12 @@ pub trait DynOracle: Send {
         self.pending().is_some()
     }
     /// Whether it needs to see the disks to decide that a healed system is at rest. It then receives the `system.files`
-    /// mark of each healed node once no other oracle is waiting, and again until it is no longer waiting either.
+    /// fact of each healed node once no other oracle is waiting, and again until it is no longer waiting either.
     fn wants_files(&self) -> bool {
         false
     }
     /// Called for a process that stays broken for good: [`DynOracle::pending`] and [`DynOracle::finish`] must no longer
-    /// require what only that process could do. Its marks, and promises made to others, are checked as before.
+    /// require what only that process could do. Its facts, and promises made to others, are checked as before.
     fn excuse(&mut self, process: ProcessId) {
         let _ = process;
     }
@@ -80,7 +80,7 @@ impl Clone for Box<dyn DynOracle> {
 pub struct Violation {
     /// The oracle that found it.
     pub oracle: &'static str,
-    /// The invariant's id, for example `"E1"`; [`Violation::MARKS`] if the marks themselves are invalid.
+    /// The invariant's id, for example `"E1"`; [`Violation::MARKS`] if the facts themselves are invalid.
     pub invariant: &'static str,
     /// Identifies failures of the same kind, without ids and times:
     /// `"accepted record in no place after removal of staging"`.
@@ -94,8 +94,8 @@ pub struct Violation {
 }
 
 impl Violation {
-    /// The invariant that marks and histories are well formed. A component or workload that breaks it cannot be judged,
-    /// and ignoring an invalid mark could hide a loss.
+    /// The invariant that facts and histories are well formed. A component or workload that breaks it cannot be judged,
+    /// and ignoring an invalid fact could hide a loss.
     pub const MARKS: &'static str = "MARKS";
 
     /// A violation that still lacks its sentence and its events.
@@ -103,7 +103,7 @@ impl Violation {
         Violation { oracle, invariant, shape: shape.into(), facts: String::new(), events: Vec::new(), loss: false }
     }
 
-    /// Reports a mark that is invalid at this point.
+    /// Reports a fact that is invalid at this point.
     pub fn invalid_mark(oracle: &'static str, seen: &Observed, why: &str) -> Self {
         Violation::new(oracle, Violation::MARKS, format!("{}: {why}", seen.mark.kind))
             .because(format!("process {} stated `{}` at {}: {why}", seen.process.0, seen.mark, seen.at))

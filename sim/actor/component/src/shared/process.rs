@@ -18,7 +18,7 @@ pub struct Process {
     pub now: Time,
     /// How many random numbers it has drawn. The next one is this plus one.
     pub drawn: u64,
-    /// How many marks it has emitted.
+    /// How many facts it has emitted.
     pub said: u64,
 }
 

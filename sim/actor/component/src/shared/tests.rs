@@ -144,7 +144,7 @@ fn an_operation_that_makes_another_call_is_found_out() {
 
 #[test]
 #[should_panic(expected = "with: Facts(")]
-fn an_operation_that_gives_a_mark_other_facts_is_found_out() {
+fn an_operation_that_gives_a_fact_other_facts_is_found_out() {
     fn tell(turn: &mut Turn<'_>, count: u64) -> Step<()> {
         Ok(turn.mark_of(count, |count| contract::mark!("test.told", count = count))?)
     }

@@ -90,7 +90,7 @@ pub(crate) enum With<'c> {
     Path(Cow<'c, str>),
     Bytes(u64, Cow<'c, [u8]>),
     Mark(Cow<'c, Mark>),
-    /// Where a mark is made in the code, and a hash of what it is made of.
+    /// Where a fact is made in the code, and a hash of what it is made of.
     Facts(&'static Location<'static>, u64),
     /// Where the part starts in the code, and how deeply it is nested.
     Place(&'static Location<'static>, usize),
@@ -218,7 +218,7 @@ impl<'t, P> Turn<'t, P> {
             (_, Access::Nothing) if room == Access::Changes => Some(room),
             // Other processes may run between any two calls, also between a disk call and a look at the clock.
             (Pace::OneCall, _) => None,
-            // All calls of a turn see the disk as it was when the turn began, so none may follow a later mark or time.
+            // All calls of a turn see the disk as it was when the turn began, so none may follow a later fact or time.
             (Pace::OneChange, _) => Some(access.min(Access::Reads)),
         };
         Ok(())
@@ -343,7 +343,7 @@ impl<'t, P> Turn<'t, P> {
         Err(Over(time))
     }
 
-    /// Emits a mark, only once however often the operation runs.
+    /// Emits a fact, only once however often the operation runs.
     ///
     /// # Errors
     /// [`Over`].
@@ -356,7 +356,7 @@ impl<'t, P> Turn<'t, P> {
         Ok(())
     }
 
-    /// Like [`Turn::mark`], for paths that run often: the mark is built only once. Later turns compare a hash of `facts`,
+    /// Like [`Turn::mark`], for paths that run often: the fact is built only once. Later turns compare a hash of `facts`,
     /// which is all that `make` can know.
     ///
     /// # Errors

@@ -46,12 +46,12 @@ pub struct Teller {
 }
 
 impl Teller {
-    /// Adds a mark of the process in its first incarnation.
+    /// Adds a fact of the process in its first incarnation.
     pub fn tell(&mut self, process: u32, mark: Mark) {
         self.tell_as(process, 1, mark);
     }
 
-    /// Adds a mark of the process in that incarnation.
+    /// Adds a fact of the process in that incarnation.
     pub fn tell_as(&mut self, process: u32, incarnation: u32, mark: Mark) {
         let event = self.facts.len() as u64 + 1;
         let at = Time(event * 1_000_000);
@@ -149,13 +149,13 @@ pub fn find(facts: &[Observed], kind: &str, pick: usize, fits: impl Fn(usize, &M
     (!places.is_empty()).then(|| places[pick % places.len()])
 }
 
-/// Sets a field of the mark.
+/// Sets a field of the fact.
 pub fn set(seen: &mut Observed, name: &'static str, value: impl Into<Value>) {
     seen.mark.facts.retain(|(known, _)| known != name);
     seen.mark.facts.push((Cow::Borrowed(name), value.into()));
 }
 
-/// Whether both marks have the same values in these fields.
+/// Whether both facts have the same values in these fields.
 pub fn same(mark: &Mark, that: &Mark, names: &[&str]) -> bool {
     names.iter().all(|name| mark.get(name) == that.get(name))
 }

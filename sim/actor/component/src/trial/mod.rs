@@ -1,6 +1,6 @@
 //! Test support for oracles. An oracle that never rejects proves nothing, so its tests show what it must reject.
 //!
-//! - [`check`] runs a history that is written as text: one mark per line, with the expected violation.
+//! - [`check`] runs a history that is written as text: one fact per line, with the expected violation.
 //! - [`check_generated`] runs long generated histories: valid ones, and the same ones with one rule broken.
 //!
 //! ```

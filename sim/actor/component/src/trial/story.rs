@@ -1,4 +1,4 @@
-//! Histories as text: one mark per line, with the expected violation.
+//! Histories as text: one fact per line, with the expected violation.
 
 use crate::oracle::{DynOracle, OracleKind, Violation};
 use contract::{Mark, Observed, ProcessId, Time, Value};
@@ -73,11 +73,11 @@ fn check_evidence(oracle: &OracleKind, violation: &Violation, line: &str, number
     assert!(!digits, "a shape has no identities: {}", violation.shape);
     assert!(violation.events.is_sorted(), "oldest first: {:?}", violation.events);
     if line != "finish" {
-        assert_eq!(violation.events.last(), Some(&number), "the offending mark is the last of the evidence");
+        assert_eq!(violation.events.last(), Some(&number), "the offending fact is the last of the evidence");
     }
 }
 
-/// The marks of a story that expects no violations.
+/// The facts of a story that expects no violations.
 pub fn observed(story: &str) -> Vec<Observed> {
     let lines = (1..).zip(story.lines().map(str::trim));
     let marks = lines.filter_map(|(number, line)| Some((number, line.split_once(' ')?)));

@@ -1,8 +1,8 @@
 //! Compares the log with a plain vector over arbitrary sequences of operations, errors and crashes.
 
 use contract::{Disk, DiskError};
-use log::{Failure, Log};
 use local_kit::FakeDisk;
+use log::{Failure, Log};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]

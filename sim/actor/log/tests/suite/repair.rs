@@ -1,8 +1,8 @@
 //! Recovery on a full disk, the copies of torn tails, and patches of damaged files.
 
 use contract::Disk;
-use log::{Failure, Log, Reserve};
 use local_kit::FakeDisk;
+use log::{Failure, Log, Reserve};
 
 const LOG: &str = "bank.log";
 

@@ -1,8 +1,8 @@
 //! Tests of a single file: its layout, its health, and the effect of a seal.
 
 use contract::{Disk, DiskError};
-use log::{Failure, Names, Segment};
 use local_kit::FakeDisk;
+use log::{Failure, Names, Segment};
 
 const LOG: &str = "bank.log";
 

@@ -1,8 +1,8 @@
 //! Tests each row of the recovery table in the crate documentation, in order.
 
 use contract::{Disk, DiskError};
-use log::{Failure, Log, Names, Segment};
 use local_kit::FakeDisk;
+use log::{Failure, Log, Names, Segment};
 
 const LOG: &str = "bank.log";
 /// File sizes that hold one entry, and all of them.

@@ -1,6 +1,5 @@
 //! `stormproof cluster backup` and `restore`.
 
-use textio::output;
 use crate::node::backup::{self, Undelivered};
 use crate::node::cluster::{Cluster, Node};
 use crate::node::edges::is_edge;
@@ -9,6 +8,7 @@ use clap::Args;
 use contract::Wall;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use textio::output;
 
 /// How far `--at` may be from this machine's clock. Counters are derived from it, so a typing error would last.
 const AT_TOLERANCE: Duration = Duration::from_secs(86_400);

@@ -1,6 +1,5 @@
 //! `stormproof certs`: makes certificates for a cluster file.
 
-use textio::output;
 use super::{USAGE, failed, parse};
 use crate::node::{Catalog, Cluster, certs};
 use anyhow::{Context, Result};
@@ -8,6 +7,7 @@ use clap::Parser;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use textio::output;
 
 /// The command's description in the help.
 pub const ABOUT: &str = "Makes development certificates for the nodes and clients of a cluster.";

@@ -1,6 +1,5 @@
 //! `stormproof cluster check`: whether a node can be taken away now.
 
-use textio::output;
 use super::cordon::{self, Uncordon};
 use super::machine::{self, State};
 use crate::node::cluster::{Cluster, Node};
@@ -8,6 +7,7 @@ use crate::node::identity::permit;
 use anyhow::{anyhow, ensure};
 use clap::Args;
 use std::time::{Duration, Instant};
+use textio::output;
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -1,6 +1,5 @@
 //! `stormproof cluster`: starts, shows and stops the nodes of a cluster file on this machine.
 
-use textio::output;
 use super::backup::{self, RestoreArgs};
 use super::check::{self, CheckArgs, Guard, Intent, RemovalCheck};
 use super::cordon::{self, Uncordon};
@@ -23,6 +22,7 @@ use std::io::{BufRead, BufReader, ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
+use textio::output;
 
 /// The command's description in the help.
 pub const ABOUT: &str = "Starts, shows and stops the nodes of a cluster on this machine.";
@@ -48,7 +48,7 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(200);
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// With `up` or `restart`: makes the nodes record their inputs and marks, for `replay` and `judge`.
+    /// With `up` or `restart`: makes the nodes record their inputs and facts, for `replay` and `judge`.
     #[arg(long, global = true, env = "STORMPROOF_RECORD")]
     record: bool,
 }

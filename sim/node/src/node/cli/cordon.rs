@@ -1,6 +1,5 @@
 //! Returns nodes to service that `cluster check` has cordoned.
 
-use textio::output;
 use crate::node::backup::files;
 use crate::node::cluster::{Cluster, Node};
 use crate::node::folder;
@@ -8,6 +7,7 @@ use crate::node::identity::permit;
 use crate::node::obstacles::Obstacles;
 use anyhow::{Result, bail};
 use std::time::{Duration, Instant};
+use textio::output;
 
 /// A node keeps this file on its disk after a yes.
 const MARKER: &str = "cordoned";

@@ -19,11 +19,11 @@ pub use cordon::{Lift, Uncordon};
 pub use node::{ABOUT as NODE_ABOUT, main as node};
 pub use top::{ABOUT as TOP_ABOUT, main as top};
 
-use textio::output;
 use super::Catalog;
 use clap::Parser;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use textio::output;
 
 /// The exit code of a wrong command line or cluster file.
 const USAGE: u8 = 2;

@@ -41,7 +41,7 @@ struct Arguments {
     /// The form of the log lines on standard error.
     #[arg(long, value_enum, default_value = "text", env = "STORMPROOF_LOG_FORMAT")]
     log_format: LogFormat,
-    /// Keeps all inputs and marks in the node's folder, for `replay` and `judge`: at most 4 GiB.
+    /// Keeps all inputs and facts in the node's folder, for `replay` and `judge`: at most 4 GiB.
     #[arg(long, env = "STORMPROOF_RECORD")]
     record: bool,
     /// Leaves the terminal's session, to outlive it.

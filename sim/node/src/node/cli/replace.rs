@@ -1,6 +1,5 @@
 //! `stormproof cluster replace`: gives nodes new disks on purpose.
 
-use textio::output;
 use super::check::{Guard, Removal};
 use crate::node::backup::undelivered_bytes;
 use crate::node::cluster::Node;
@@ -8,6 +7,7 @@ use crate::node::edges::is_edge;
 use crate::node::identity;
 use anyhow::{Result, anyhow};
 use clap::Args;
+use textio::output;
 
 #[derive(Args)]
 pub(super) struct ReplaceArgs {

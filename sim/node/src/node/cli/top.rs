@@ -1,6 +1,5 @@
 //! `stormproof top`: a screen of a running cluster, made of the metrics that its nodes serve. Works from any machine.
 
-use textio::output;
 use super::{USAGE, failed, parse};
 use crate::node::cluster::Node;
 use crate::node::{Address, Catalog, Cluster};
@@ -17,6 +16,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use textio::output;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};

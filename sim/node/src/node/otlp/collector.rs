@@ -1,6 +1,5 @@
 //! Where metrics go, as the variables of OpenTelemetry's exporter specification say.
 
-use textio::input;
 use super::variable;
 use anyhow::{Context, Result, anyhow, bail};
 use host::tls::provider;
@@ -8,6 +7,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use std::time::Duration;
+use textio::input;
 use ureq::http::Request;
 use ureq::tls::{Certificate, ClientCert, PrivateKey, TlsConfig};
 use ureq::{Agent, Error};

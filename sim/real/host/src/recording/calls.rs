@@ -124,7 +124,7 @@ impl Host for Taped<'_> {
         self
     }
     fn mark(&mut self, mark: Mark) {
-        if let Some(host) = self.tell(&mark, || format!("mark {mark}")) {
+        if let Some(host) = self.tell(&mark, || format!("fact {mark}")) {
             host.mark(mark);
         }
     }

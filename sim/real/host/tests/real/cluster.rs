@@ -3,9 +3,7 @@
 //! This test binary is also the program that is spawned: with [`CHILD`] set, the test [`ENTRY`] reads its
 //! assignment and becomes one process of the plan. What libtest itself prints then are foreign lines.
 
-use kit::conformance;
 use crate::common::{Client, ClientPlan, Ledger, LedgerRules, eventually, in_system, of_kind};
-use kit::conformance::{Case, Next, PATIENCE as TIMEOUT};
 use contract::cell::{Blueprint, blueprint};
 use contract::host::Liveness;
 use contract::{Duration, NodeId, Observed, Pid, ProcessId};
@@ -14,6 +12,8 @@ use host::{
     Assignment, Cluster, ClusterConfig, Injection, Limits, LinkFault, Outage, Planned, ProcessConfig, Seat, drive,
     identity, run_process,
 };
+use kit::conformance;
+use kit::conformance::{Case, Next, PATIENCE as TIMEOUT};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::process::Command;
@@ -55,7 +55,7 @@ fn run_child(role: &str) {
     if role == "parent" {
         return doomed_parent();
     }
-    // Ends the line that libtest has begun, so that the first mark stands on its own.
+    // Ends the line that libtest has begun, so that the first fact stands on its own.
     println!();
     let assignment = Assignment::receive().unwrap();
     let blueprint = plan(role, assignment.process);
@@ -100,7 +100,7 @@ fn drive_to(cluster: &mut Cluster, planned: Vec<Planned>, count: usize) {
     drive_on(cluster, planned, 0, count);
 }
 
-/// Drives until the client has `count` answers after the first `known` marks.
+/// Drives until the client has `count` answers after the first `known` facts.
 fn drive_on(cluster: &mut Cluster, mut planned: Vec<Planned>, mut known: usize, count: usize) {
     let mut answered = 0;
     let reached = cluster.drive(&mut planned, LIMIT, &mut known, |seen| {
@@ -426,7 +426,7 @@ fn injections(case: &Case, injection: conformance::Strike) -> Vec<Injection> {
     }
 }
 
-/// Shows the marks one at a time, so that steps which precede a late strike do not count as recovery from it.
+/// Shows the facts one at a time, so that steps which precede a late strike do not count as recovery from it.
 fn run_case(case: &Case, cluster: &mut Cluster) {
     let (mut run, mut known, mut unseen) = (conformance::Run::of(case), 0, VecDeque::new());
     let mut read_marks = |cluster: &mut Cluster, unseen: &mut VecDeque<_>| {

@@ -208,14 +208,14 @@ pub fn in_system(test: impl Future<Output = ()>) {
     });
 }
 
-/// Marks as they come.
+/// Facts as they come.
 pub struct Marks {
     receiver: Receiver<Observed>,
     pub seen: Vec<Observed>,
 }
 
 impl Marks {
-    /// Waits until `enough` says so of all marks up to now.
+    /// Waits until `enough` says so of all facts up to now.
     pub async fn until(&mut self, what: &str, mut enough: impl FnMut(&[Observed]) -> bool) {
         let limit = Instant::now() + TIMEOUT;
         loop {
@@ -225,18 +225,18 @@ impl Marks {
             }
             if Instant::now() >= limit {
                 let last: Vec<String> = self.seen.iter().rev().take(5).map(|seen| seen.mark.to_string()).collect();
-                panic!("waited in vain for {what}; {} marks, the last {last:?}", self.seen.len());
+                panic!("waited in vain for {what}; {} facts, the last {last:?}", self.seen.len());
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     }
 
-    /// Waits for `count` marks of `kind`.
+    /// Waits for `count` facts of `kind`.
     pub async fn until_count(&mut self, kind: &str, count: usize) {
         self.until(kind, |seen| of_kind(seen, kind).len() >= count).await;
     }
 
-    /// The `id` facts of the marks of `kind`, in order.
+    /// The fields `id` of the facts of `kind`, in order.
     pub fn ids(&self, kind: &str) -> Vec<u64> {
         of_kind(&self.seen, kind).iter().filter_map(|seen| seen.mark.number("id")).collect()
     }

@@ -70,7 +70,7 @@ fn what_was_stored_is_there_after_a_restart_and_is_stored_once() {
 }
 
 #[test]
-fn marks_are_in_program_order_and_precede_what_they_cause() {
+fn facts_are_in_program_order_and_precede_what_they_cause() {
     in_system(async {
         let dir = TempDir::new().unwrap();
         let (ledger_port, client_port) = (port(), port());

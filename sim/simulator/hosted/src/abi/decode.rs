@@ -30,7 +30,7 @@ pub fn decode_remote<T>(
 unsafe fn private_call(&[number, a, b, c, d, ..]: &Registers) -> Syscall<'_> {
     use Syscall::{End, Library, Name, Step, Thread, Waker};
     // SAFETY: only our C library makes private calls with pointers. It passes C strings, its own thread function, the
-    // arguments of the C function that it stands for, or a mark, which has the same layout in every copy of the program.
+    // arguments of the C function that it stands for, or a fact, which has the same layout in every copy of the program.
     unsafe {
         match number as i64 {
             private::SPAWN => Thread(ThreadCall::Spawn(Start::new(a, b, c))),

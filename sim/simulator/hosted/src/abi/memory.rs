@@ -184,7 +184,7 @@ impl Text<'_> {
     }
 }
 
-/// A mark in the program's memory. Handlers must not clone it: its `'static` names end when the process dies.
+/// A fact in the program's memory. Handlers must not clone it: its `'static` names end when the process dies.
 #[derive(Clone, Copy)]
 pub(crate) struct GuestMark<'c>(pub(super) &'c Mark);
 

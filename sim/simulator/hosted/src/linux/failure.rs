@@ -8,12 +8,12 @@ use super::{Next, Os, SPIN_LIMIT};
 use crate::abi::syscall::EndCall;
 use crate::abi::{HEAP_BYTES, SPIN_SECONDS};
 use crate::outside::HISTORY_MAX;
-use contract::report::{self, ProcessEvent, Waiter};
 use contract::plan::RoleKind;
+use contract::report::{self, ProcessEvent, Waiter};
 use kernel::Origin;
-use scenario::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
+use scenario::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
 use std::any::Any;
 use std::cell::RefCell;
 

@@ -8,8 +8,8 @@ use super::{Next, Os};
 use crate::outside::Random;
 use crate::setup::Setup;
 use contract::Duration;
-use contract::report::ProcessEvent;
 use contract::plan::RoleKind;
+use contract::report::ProcessEvent;
 
 /// The number in `swarm.preempt` that stands for scheduling by priority. The others stand for preemptions.
 const PRIORITIES: u32 = 0;

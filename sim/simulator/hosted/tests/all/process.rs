@@ -162,7 +162,7 @@ fn rustix_learns_the_sizes_of_pages_and_ticks() {
 }
 
 #[test]
-fn tracing_events_with_a_fact_become_marks() {
+fn tracing_events_with_a_fact_become_facts() {
     let program = || {
         tracing::info!(key = 1, "no fact");
         std::thread::spawn(|| tracing::debug!(fact = "shop.opened", keys = ?[1, 2], key = 3, name = "a"))

@@ -49,7 +49,7 @@ pub struct Fault {
     pub kind: FaultKind,
     /// The variant of that kind, if it is one.
     pub variant: Option<FaultVariant>,
-    /// If set, a fault that is due waits for the next mark of this kind by a target and begins right after it.
+    /// If set, a fault that is due waits for the next fact of this kind by a target and begins right after it.
     /// [`FaultSpec::every`] then counts from the start of the previous occurrence, so that the fault can occur again
     /// during the restart after a crash.
     pub after: Option<Arc<str>>,
@@ -112,7 +112,7 @@ impl FaultSpec {
         self.limit == 1 && self.every.least == self.every.most
     }
 
-    /// The kind of mark that each occurrence waits for.
+    /// The kind of fact that each occurrence waits for.
     pub fn awaited_mark(&self) -> Option<&str> {
         self.fault()?.after.as_deref()
     }

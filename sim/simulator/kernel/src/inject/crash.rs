@@ -25,7 +25,7 @@ impl World {
     pub(super) fn inject_crash(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
         let Occurrence { slot, lasts, .. } = *occurrence;
         let Some(victim) = self.draw_victim(occurrence) else { return };
-        // A fault on many nodes must hit them all in the same instant, and one that waited for a mark right after it.
+        // A fault on many nodes must hit them all in the same instant, and one that waited for a fact right after it.
         let may_defer = self.slots[slot].scope == Scope::Node && fault.after.is_none() && !self.is_sigterm(slot);
         let is_drawn = (0..if self.work.aims_crashes { 3 } else { 1 }).any(|_| occurrence.coin());
         let is_deferred = is_drawn && may_defer || fault.before.is_some();
@@ -95,7 +95,7 @@ impl World {
     fn draw_victim(&self, occurrence: &mut Occurrence) -> Option<ProcessId> {
         let on_node = self.topology.on(occurrence.target);
         let drawn = self.or_next(occurrence.pick(on_node)?, on_node, |process| !self.processes[process].lost);
-        // If the fault waited for a mark, the process that made it is in the middle of what follows,
+        // If the fault waited for a fact, the process that made it is in the middle of what follows,
         // such as its recovery.
         Some(self.faults.triggered_by(occurrence.slot).filter(|process| on_node.contains(process)).unwrap_or(drawn))
     }
@@ -165,13 +165,13 @@ impl World {
         self.slots[slot].fault().is_some_and(|fault| fault.variant == Some(FaultVariant::Sigterm))
     }
 
-/// Lets nearly all crashes wait until their victim is at work, because each restart is costly.
-pub fn aim_crashes(&mut self) {
-    self.work.aims_crashes = true;
-}
+    /// Lets nearly all crashes wait until their victim is at work, because each restart is costly.
+    pub fn aim_crashes(&mut self) {
+        self.work.aims_crashes = true;
+    }
 
-/// The effect before which the crash of this decision came, if it waited for one.
-pub fn cut_effect(&self, decision: &crate::Decision) -> Option<crate::NextEffect> {
-    self.work.cut_effects.get(&(decision.slot, decision.key)).copied()
-}
+    /// The effect before which the crash of this decision came, if it waited for one.
+    pub fn cut_effect(&self, decision: &crate::Decision) -> Option<crate::NextEffect> {
+        self.work.cut_effects.get(&(decision.slot, decision.key)).copied()
+    }
 }

@@ -140,12 +140,12 @@ impl World {
         }
     }
 
-/// Labels and changes what the power losses of a run discard. Call it before the first event.
-pub fn begin_disk_experiment(&mut self, experiment: crate::DiskExperiment) {
-    for node in self.nodes.iter_mut() {
-        node.disk.begin_experiment(experiment);
+    /// Labels and changes what the power losses of a run discard. Call it before the first event.
+    pub fn begin_disk_experiment(&mut self, experiment: crate::DiskExperiment) {
+        for node in self.nodes.iter_mut() {
+            node.disk.begin_experiment(experiment);
+        }
     }
-}
 }
 
 impl ProcessHost<'_> {

@@ -29,7 +29,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
-/// A fault that waits for a mark begins within `2^n` nanoseconds of it, with `n` drawn below this.
+/// A fault that waits for a fact begins within `2^n` nanoseconds of it, with `n` drawn below this.
 const TRIGGER_OCTAVES: u64 = 24;
 /// Marks the random stream that draws this delay.
 const TRIGGER_STREAM: u32 = 1 << 30;
@@ -58,7 +58,7 @@ impl Occurrence {
 }
 
 impl World {
-    /// The start, duration and victims of each occurrence in `slot`, unless it waits for a mark. Real runs follow this.
+    /// The start, duration and victims of each occurrence in `slot`, unless it waits for a fact. Real runs follow this.
     pub fn schedule(&self, slot: usize) -> impl Iterator<Item = (Duration, Duration, Vec<NodeId>)> {
         let spec = &self.slots[slot];
         let limit = if spec.targets.is_empty() { 0 } else { spec.limit };
@@ -122,7 +122,7 @@ impl World {
             }
         }
         if number < spec.limit {
-            // A fault that waits for a mark is armed before its victim is back, to catch the first mark
+            // A fault that waits for a fact is armed before its victim is back, to catch the first fact
             // after the restart.
             let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
             self.schedule_occurrence(slot, self.now + wait.max(1));
@@ -286,7 +286,7 @@ impl World {
         }
     }
 
-    /// Schedules the occurrences of the armed slots that waited for this mark.
+    /// Schedules the occurrences of the armed slots that waited for this fact.
     #[cold]
     pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, kind: &str) {
         if !self.faults.is_active() {

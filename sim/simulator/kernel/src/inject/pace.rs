@@ -2,7 +2,7 @@
 //!
 //! Clients spend their requests by one clock, and faults come by another. A slot with `operations` bridges them: its next
 //! occurrence comes early once the clients have begun that many operations. Until a client records an operation, each
-//! message of a client counts as one, so that programs that record none get the same. Without clients, each mark does.
+//! message of a client counts as one, so that programs that record none get the same. Without clients, each fact does.
 
 use crate::draw::{Identity, Purpose, within};
 use crate::fault::FaultKind;
@@ -33,7 +33,7 @@ impl World {
         self.work.is_bootstrapping
     }
 
-    /// Looks at a mark that `process` makes at the time `at`.
+    /// Looks at a fact that `process` makes at the time `at`.
     pub(crate) fn follow_work(&mut self, process: ProcessId, mark: &Mark, at: u64) {
         if let Some(servers) = &mut self.servers {
             servers.follow_mark(process, mark);
@@ -121,8 +121,8 @@ impl World {
         self.draw.bits(Identity(occurrence), purpose)
     }
 
-/// After [`World::protect_bootstrap`]: lets all faults wait for the end of the bootstrap.
-pub fn hold_faults(&mut self) {
-    self.work.held_faults = Some(Vec::new());
-}
+    /// After [`World::protect_bootstrap`]: lets all faults wait for the end of the bootstrap.
+    pub fn hold_faults(&mut self) {
+        self.work.held_faults = Some(Vec::new());
+    }
 }

@@ -1,16 +1,16 @@
 //! The simulator keeps what every host promises.
 
-use local_kit::conformance;
 use crate::strength::with_chance;
-use local_kit::conformance::{Case, Next, PATIENCE, Run, Strike};
 use contract::plan::{NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, NodeId, Time};
 use kernel::fault::{FaultKind, FaultSpec};
 use kernel::settings::{Settings, Span};
 use kernel::world::World;
+use local_kit::conformance;
+use local_kit::conformance::{Case, Next, PATIENCE, Run, Strike};
 use std::sync::Arc;
 
-/// Time between two looks at the marks.
+/// Time between two looks at the facts.
 const LOOK: u64 = 1_000_000;
 
 #[test]

@@ -26,7 +26,7 @@ fn assert_told_apart(
 }
 
 #[test]
-fn values_types_and_names_in_marks() {
+fn values_types_and_names_in_facts() {
     for pair in [
         [mark!("m", a = false), mark!("m", a = true)],
         [mark!("m", a = 6_u64), mark!("m", a = 7_u64)],
@@ -44,7 +44,7 @@ fn values_types_and_names_in_marks() {
 }
 
 #[test]
-fn a_flag_after_more_marks_than_are_listed() {
+fn a_flag_after_more_facts_than_are_listed() {
     assert_told_apart(|ctx, variant| {
         for _ in 0..40_000 {
             ctx.mark(mark!("same"));

@@ -19,7 +19,7 @@ fn nodes(ids: &[u32]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
 }
 
-/// Runs five probes with a fault and heals them at `heal_at`. Returns their marks from 2 s to 22 s after that.
+/// Runs five probes with a fault and heals them at `heal_at`. Returns their facts from 2 s to 22 s after that.
 fn healed(spec: FaultSpec, core: &[u32], heal_at: u64) -> (World, Vec<Observed>) {
     let settings = Settings { faults: vec![spec], ..Settings::default() };
     let mut world = World::new(probe::plan(5), &settings, 7);

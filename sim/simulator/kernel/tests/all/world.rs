@@ -103,7 +103,7 @@ inbox! {
     enum Inbox { Step(Step) }
 }
 
-/// Writes, sends and makes a mark in turn, so that each has its own time within one span.
+/// Writes, sends and makes a fact in turn, so that each has its own time within one span.
 #[derive(Clone, Debug)]
 struct Busy;
 
@@ -132,7 +132,7 @@ impl Actor for Busy {
     }
 }
 
-/// Makes a mark for each message that it gets.
+/// Makes a fact for each message that it gets.
 #[derive(Clone, Debug)]
 struct Ear;
 
@@ -171,7 +171,7 @@ fn steps(marks: &[contract::Observed], kind: &str) -> Vec<u64> {
 }
 
 /// A process that dies within its span keeps exactly the effects up to that time. Crashes at
-/// many times give many file lengths, and the marks and messages always match.
+/// many times give many file lengths, and the facts and messages always match.
 #[test]
 fn a_crash_falls_between_any_two_effects_and_cuts_all_later_ones() {
     let mut lengths = std::collections::BTreeSet::new();
@@ -188,8 +188,8 @@ fn a_crash_falls_between_any_two_effects_and_cuts_all_later_ones() {
         if length == 0 && said.len() == 10 && heard.len() == 10 {
             continue; // The crash came before the file was created; the next incarnation did everything.
         }
-        assert_eq!(said, heard, "a mark and a send of the same time meet the same fate");
-        assert!(length == said.len() || length == said.len() + 1, "{length} bytes, {} marks", said.len());
+        assert_eq!(said, heard, "a fact and a send of the same time meet the same fate");
+        assert!(length == said.len() || length == said.len() + 1, "{length} bytes, {} facts", said.len());
         lengths.insert((length, said.len()));
     }
     assert!(lengths.len() > 15, "crashes fell between many pairs of effects: {lengths:?}");
@@ -216,7 +216,7 @@ fn a_pause_inside_a_span_puts_off_the_later_effects() {
     world.take_marks(&mut marks);
     assert_eq!(steps(&marks, "busy.step"), (0..10).collect::<Vec<_>>());
     assert_eq!(steps(&marks, "ear.step"), (0..10).collect::<Vec<_>>());
-    assert!(marks.windows(2).all(|pair| pair[0].at <= pair[1].at), "marks stay in the order of time");
+    assert!(marks.windows(2).all(|pair| pair[0].at <= pair[1].at), "facts stay in the order of time");
 }
 
 #[test]
@@ -229,7 +229,7 @@ fn a_run_that_goes_round_in_circles_is_exhausted_not_endless() {
 }
 
 #[test]
-fn marks_come_out_in_the_order_of_time_and_only_once_they_are_certain() {
+fn facts_come_out_in_the_order_of_time_and_only_once_they_are_certain() {
     let mut world = World::new(probe::plan(5), &all_faults(), 11);
     let (mut all, mut some) = (Vec::new(), Vec::new());
     for slice in 1..200 {

@@ -2,7 +2,7 @@
 //! inside a simulator of tokio.
 //!
 //! A case is a small cluster of actors that state what they achieve, and what happens to the cluster meanwhile. A host
-//! runs the processes, shows their marks to a [`Run`], and does what it asks for until the case has passed:
+//! runs the processes, shows their facts to a [`Run`], and does what it asks for until the case has passed:
 //!
 //! ```
 //! # use kit::conformance;
@@ -95,7 +95,7 @@ impl<'c> Run<'c> {
         Run { case, steps: 0, injected: 0 }
     }
 
-    /// Looks at the marks since the last call.
+    /// Looks at the facts since the last call.
     ///
     /// # Errors
     /// What the host did that it should not.

@@ -22,7 +22,7 @@ pub struct Explorer {
     pub plan: Plan,
     /// They judge what the workloads report.
     pub judges: Vec<OracleKind>,
-    /// No event is late, and no process crashes, before a workload has made this mark.
+    /// No event is late, and no process crashes, before a workload has made this fact.
     pub from: &'static str,
     /// Processes of these roles crash.
     pub crashing: &'static [&'static str],

@@ -232,7 +232,7 @@ impl State {
         self.queue.extend(Vec::into_iter(due).map(Event::Timer));
     }
 
-    /// Shows the oracles what workloads have reported. `from` is the mark after which events may happen in any order.
+    /// Shows the oracles what workloads have reported. `from` is the fact after which events may happen in any order.
     ///
     /// # Errors
     /// What they find.

@@ -2,7 +2,7 @@
 
 use crate::guest::{Fact, Guest, Input, Output, Rebuilt, Start};
 use component::config::{Place, Settings};
-use component::{Request, Call, Client, Ctx, Driver, Service, To, config, hears, request};
+use component::{Call, Client, Ctx, Driver, Request, Service, To, config, hears, request};
 use contract::knobs::Knob;
 use contract::plan::PlanError;
 use contract::{Addr, Duration, Halt, Message, Time};

@@ -4,7 +4,7 @@ use contract::history::{COMPLETE, INVOKE};
 use contract::{Mark, Value};
 use serde_json::Value as Json;
 
-/// Only the simulator reports marks whose kinds begin like this.
+/// Only the simulator reports facts whose kinds begin like this.
 const RESERVED: [&str; 3] = ["system.", "operator.", "hosted."];
 
 /// Takes a line of `stormproof history`, its `mark` alone, or an object with `kind` and the facts as further keys.
@@ -77,7 +77,7 @@ fn value(json: Json) -> Option<Value> {
 pub fn fuzz_fact(line: &[u8]) {
     let _ = super::assertion::parse_sdk_record(line);
     if let Ok(mark) = parse_fact(line)
-        && let Ok(again) = parse_fact(&serde_json::to_vec(&mark).expect("a mark is JSON"))
+        && let Ok(again) = parse_fact(&serde_json::to_vec(&mark).expect("a fact is JSON"))
     {
         assert_eq!(again, mark);
     }

@@ -127,7 +127,7 @@ impl LinearizationPoints {
         Ok(())
     }
 
-    /// The version that had deleted the key as of the mark's `absent_at`, if one had.
+    /// The version that had deleted the key as of the fact's `absent_at`, if one had.
     fn forgotten_deletion(&self, key: &Value, seen: &Observed) -> Option<u64> {
         let (version, made) = self.keys.get(key)?.0.range(..=seen.mark.number("absent_at")?).next_back()?;
         (made.value == nothing()).then_some(*version)

@@ -96,7 +96,7 @@ fn an_old_index_is_not_forgotten() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge log.committed log=a index=3   <- MARKS",
         "edge log.committed log=a digest=3   <- MARKS",

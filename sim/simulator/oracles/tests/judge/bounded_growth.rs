@@ -119,7 +119,7 @@ fn residue_comes_back_with_the_next_incarnation() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge gauge name=queue   <- MARKS",
         "edge gauge value=4   <- MARKS",

@@ -164,7 +164,7 @@ fn effects_without_their_causes_are_rejected() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "client history.invoke id=1 action=write input=x   <- MARKS",
         "client history.invoke id=1 action=read input=[x]   <- MARKS",

@@ -211,7 +211,7 @@ fn a_shortest_cycle_is_reported_with_its_facts() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "client history.invoke id=1 action=txn input=7   <- MARKS",
         "client history.invoke id=1 action=txn input=[7]   <- MARKS",

@@ -147,7 +147,7 @@ fn an_entry_is_acknowledged_where_the_log_was_trimmed() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge log.acked log=a index=3   <- MARKS",
         "edge log.read log=a from=3   <- MARKS",

@@ -110,7 +110,7 @@ fn a_machine_goes_back_behind_the_state_that_it_loaded() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge fold.applied machine=m lsn=1   <- MARKS",
         "edge fold.applied machine=m digest=1   <- MARKS",

@@ -12,7 +12,7 @@ const LINES: [&str; 3] = [
 ];
 
 #[test]
-fn all_forms_give_one_mark_and_no_number_is_rounded() {
+fn all_forms_give_one_fact_and_no_number_is_rounded() {
     let digests = Value::List(vec![Value::Number(1), Value::List(Vec::new()), Value::Flag(true)]);
     for line in LINES {
         assert_eq!(

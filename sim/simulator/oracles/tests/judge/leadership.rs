@@ -66,7 +66,7 @@ fn an_old_epoch_is_not_forgotten() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge leader.elected group=a   <- MARKS",
         "edge leader.elected epoch=1   <- MARKS",

@@ -7,7 +7,7 @@ use contract::{Mark, Observed, Value};
 use oracles::DynOracle;
 use oracles::linearizability::Linearizability;
 
-/// Histories that the search and, with their `apply` marks, the witness check accept.
+/// Histories that the search and, with their `apply` facts, the witness check accept.
 const GOOD: [&str; 7] = [
     "client history.invoke id=1 action=write input=[k 1]
      edge apply op=1 key=k version=1
@@ -299,7 +299,7 @@ fn the_witness_check_rejects_orders_that_explain_nothing() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported_by_both() {
+fn facts_that_make_no_sense_are_reported_by_both() {
     for story in [
         "client history.invoke id=1 action=read input=[k]   <- MARKS",
         "client history.invoke id=1 action=write input=k   <- MARKS",
@@ -508,7 +508,7 @@ fn applied_twice(facts: &mut Vec<Observed>, pick: usize) -> bool {
 fn never_applied(facts: &mut Vec<Observed>, pick: usize) -> bool {
     let Some(at) = completed_read(facts, pick) else { return false };
     let id = facts[at].mark.number("id");
-    // Some `apply` marks must be left: without any, the history is not checked.
+    // Some `apply` facts must be left: without any, the history is not checked.
     facts.retain(|seen| seen.mark.kind != "apply" || seen.mark.number("op") != id);
     find(facts, "apply", 0, |_, _| true).is_some()
 }

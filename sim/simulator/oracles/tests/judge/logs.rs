@@ -44,13 +44,13 @@ fn a_last_line_that_a_kill_cut_was_never_heard() {
 }
 
 #[test]
-fn a_line_that_is_no_mark_is_named() {
+fn a_line_that_is_no_fact_is_named() {
     let mut log = written(STORY);
     log.extend_from_slice(b"\n  \nthread main panicked\n");
-    let error = read_log(&*log).expect_err("line 7 is no mark");
+    let error = read_log(&*log).expect_err("line 7 is no fact");
     assert_eq!(error.line, 7);
     assert!(matches!(error.reason, LogReason::NotAMark(_)));
-    assert!(error.to_string().starts_with("line 7: not a mark: expected"), "{error}");
+    assert!(error.to_string().starts_with("line 7: not a fact: expected"), "{error}");
 }
 
 #[test]

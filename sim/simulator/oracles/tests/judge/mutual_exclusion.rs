@@ -143,7 +143,7 @@ fn a_write_carries_a_token_that_nobody_was_granted() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge lock.acquired lock=l holder=e   <- MARKS",
         "edge lock.acquired lock=l token=1   <- MARKS",

@@ -113,7 +113,7 @@ fn the_source_publishes_two_entries_at_one_place() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "edge stream.delivered stream=s consumer=x   <- MARKS",
         "edge stream.delivered stream=s lsn=0   <- MARKS",

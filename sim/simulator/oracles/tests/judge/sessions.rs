@@ -118,7 +118,7 @@ fn a_read_that_began_after_the_write_ended_misses_it() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "client session.read session=s key=k   <- MARKS",
         "client session.read session=s version=1   <- MARKS",

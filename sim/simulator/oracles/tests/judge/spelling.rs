@@ -3,7 +3,7 @@
 use crate::kind;
 use component::trial::observed;
 use contract::Observed;
-use oracles::{check_spelling, DynOracle, OracleKind, Panel, Violation};
+use oracles::{DynOracle, OracleKind, Panel, Violation, check_spelling};
 
 fn complaint(oracle: &str, fact: &str) -> Option<String> {
     let seen = &observed(&format!("client {fact}"))[0];

@@ -100,7 +100,7 @@ impl Engine {
 /// Checks a copy without running it.
 ///
 /// If nothing is broken outside its core when the safety phase ends, a copy has the same events as the run itself. Only
-/// its oracles differ, since they excuse the nodes outside the core. So they read the run's marks. A copy that does not
+/// its oracles differ, since they excuse the nodes outside the core. So they read the run's facts. A copy that does not
 /// pass that way is run after all, and its failure is reported as usual.
 #[derive(Clone)]
 pub(crate) struct CopyOracles {
@@ -109,7 +109,7 @@ pub(crate) struct CopyOracles {
 }
 
 impl CopyOracles {
-    /// Processes the run's next marks.
+    /// Processes the run's next facts.
     pub(crate) fn observe(&mut self, marks: &[Observed]) {
         for mark in marks {
             self.judge.observe(mark);

@@ -3,7 +3,7 @@
 //! 1. **Safety** ([`Phase::Storm`]): faults occur, until the time is up or the workloads are done.
 //! 2. **Liveness** ([`Phase::Calm`]): the system is healed, and must converge before a deadline.
 //!
-//! The oracles check every mark in both. [`Engine::advance`] runs one slice of virtual time, and an engine can be
+//! The oracles check every fact in both. [`Engine::advance`] runs one slice of virtual time, and an engine can be
 //! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
 
 mod copies;
@@ -15,7 +15,6 @@ mod servers;
 pub mod stalls;
 mod steps;
 
-use crate::{draw, operator};
 use crate::draw::liveness::{AT_THE_END, Check};
 use crate::draw::setup::Drawn;
 use crate::failure::panics;
@@ -24,6 +23,7 @@ use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
 use crate::programs::running;
 use crate::registry::Registry;
+use crate::{draw, operator};
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
@@ -34,7 +34,7 @@ use patience::Patience;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// Virtual time between two passes of the oracles over the new marks.
+/// Virtual time between two passes of the oracles over the new facts.
 const SLICE: Duration = Duration::from_millis(100);
 /// For how long a run beyond its budget may wait for the same things before it is given up.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -49,9 +49,9 @@ pub struct Engine {
     phase: Phase,
     /// The end of the current slice, if single steps have begun it.
     slice: Option<Time>,
-    /// A reused buffer for the marks that the oracles have yet to see.
+    /// A reused buffer for the facts that the oracles have yet to see.
     marks: Vec<Observed>,
-    /// All marks so far, if they are recorded.
+    /// All facts so far, if they are recorded.
     history: Option<Vec<Observed>>,
     /// Liveness checks still to come, in time order.
     pub checks: VecDeque<Check>,
@@ -59,7 +59,7 @@ pub struct Engine {
     forks: VecDeque<Fork>,
     /// Copies made for liveness checks, which still have to run.
     copies: Vec<Engine>,
-    /// The oracles of the last copy, while this run's marks can stand in for its own.
+    /// The oracles of the last copy, while this run's facts can stand in for its own.
     copy_oracles: Option<CopyOracles>,
     /// The liveness check that this engine was copied for, if any.
     pub check: Option<Check>,
@@ -141,7 +141,7 @@ pub struct Ended {
     pub waits: Vec<String>,
     /// Warnings, which do not make the run fail.
     pub warnings: Vec<String>,
-    /// All marks, if they were recorded.
+    /// All facts, if they were recorded.
     pub history: Vec<Observed>,
 }
 
@@ -202,7 +202,7 @@ impl Engine {
         engine
     }
 
-    /// Makes the run record all marks from here on.
+    /// Makes the run record all facts from here on.
     pub fn recording(mut self) -> Engine {
         self.history = Some(Vec::new());
         self
@@ -272,7 +272,7 @@ impl Engine {
         self.check_marks(ran)
     }
 
-    /// Takes the marks recorded since the last call. Empty unless the engine is [`Engine::recording`].
+    /// Takes the facts recorded since the last call. Empty unless the engine is [`Engine::recording`].
     pub fn take_history(&mut self) -> Vec<Observed> {
         self.history.as_mut().map(std::mem::take).unwrap_or_default()
     }
@@ -287,7 +287,7 @@ impl Engine {
         })
     }
 
-    /// Passes the new marks to the oracles. Returns what `ran` holds, or `None` if the run is over.
+    /// Passes the new facts to the oracles. Returns what `ran` holds, or `None` if the run is over.
     fn check_marks<T>(&mut self, ran: Result<T, End>) -> Option<T> {
         self.world.take_marks(&mut self.marks);
         self.judge.note_faults(&self.world);
@@ -300,7 +300,7 @@ impl Engine {
         }
         self.marks.clear();
         match ran {
-            // The marks precede any panic, so their violation is reported instead.
+            // The facts precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
             Err(end) => self.phase = Phase::Over(end),
             Ok(ran) => return Some(ran),

@@ -1,9 +1,9 @@
-//! The `biased` strategy: faults occur right after marks, such as the start of a recovery, a rotation or a new lease.
+//! The `biased` strategy: faults occur right after facts, such as the start of a recovery, a rotation or a new lease.
 //!
 //! Systems are most fragile in the steps after such a moment, and uniformly timed faults rarely hit them. So about half
-//! of a seed's faults on machines, disks and links, once due, wait for the next mark of a certain kind and occur within
+//! of a seed's faults on machines, disks and links, once due, wait for the next fact of a certain kind and occur within
 //! 16 ms of it, mostly within microseconds. The seed draws the kind from those that the fault's targets emit in most
-//! runs. All kinds are equally likely, which favours rare marks.
+//! runs. All kinds are equally likely, which favours rare facts.
 
 use super::Lessons;
 use crate::draw::{Draws, below};
@@ -12,7 +12,7 @@ use kernel::{Family, FaultKind};
 use rand_core::Rng;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Makes about half of the eligible faults wait for a mark.
+/// Makes about half of the eligible faults wait for a fact.
 pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
     for slot in 0..scenario.faults.len() {
         let fault = &scenario.faults[slot];
@@ -22,14 +22,14 @@ pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
         }
         let salt = rng.next_u64();
         let marks = lessons.marks_on(scenario, &fault.targets);
-        // The smallest hash is chosen, so that adding a kind of mark to the system changes few of the choices.
+        // The smallest hash is chosen, so that adding a kind of fact to the system changes few of the choices.
         let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt));
         scenario.faults[slot].set_awaited(mark.map(ToString::to_string).as_deref());
     }
 }
 
 impl Scenario {
-    /// The scenario with about half of its eligible faults waiting for this kind of mark.
+    /// The scenario with about half of its eligible faults waiting for this kind of fact.
     pub fn aimed(&self, seed: u64, mark: &str) -> Scenario {
         let mut aimed = Scenario { aim: Some(mark.to_owned()), ..self.clone() };
         for (slot, fault) in aimed.faults.iter_mut().enumerate() {
@@ -41,7 +41,7 @@ impl Scenario {
     }
 }
 
-/// Whether a fault can wait for a mark. Scripted faults keep their time. Clock faults, and faults that affect messages
+/// Whether a fault can wait for a fact. Scripted faults keep their time. Clock faults, and faults that affect messages
 /// or disk calls at random, last so long that their start hardly matters.
 fn can_wait(fault: &FaultEntry) -> bool {
     let (Some(kind), None) = (fault.fault_kind(), fault.awaited()) else { return false };

@@ -21,7 +21,7 @@ const FIRST_SEED: u64 = u64::MAX - RUNS;
 /// The results of the preliminary runs.
 #[derive(Clone, Debug)]
 pub struct Lessons {
-    /// For each group of nodes, the kinds of marks that its processes emit, and in how many of the runs.
+    /// For each group of nodes, the kinds of facts that its processes emit, and in how many of the runs.
     marks: Vec<BTreeMap<Name, u64>>,
     /// The longest time that a run needed to finish its workload.
     pub busy: Duration,
@@ -74,8 +74,8 @@ impl Lessons {
         }
     }
 
-    /// The kinds of marks that processes on these nodes emit in at least half of the runs, sorted by name. A fault that
-    /// waits for a rarer mark would hardly ever occur.
+    /// The kinds of facts that processes on these nodes emit in at least half of the runs, sorted by name. A fault that
+    /// waits for a rarer fact would hardly ever occur.
     pub(crate) fn marks_on(&self, scenario: &Scenario, nodes: &[NodeId]) -> Vec<&Name> {
         let groups: BTreeSet<usize> = nodes.iter().filter_map(|node| scenario.group_of(*node)).collect();
         let marks = groups.into_iter().flat_map(|group| &self.marks[group]);
@@ -84,7 +84,7 @@ impl Lessons {
     }
 }
 
-/// The group of the process that emitted the mark.
+/// The group of the process that emitted the fact.
 fn group(scenario: &Scenario, drawn: &Drawn, mark: &Observed) -> Option<usize> {
     scenario.group_of(drawn.plan.processes[mark.process.0 as usize].node)
 }

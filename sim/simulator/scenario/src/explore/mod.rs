@@ -7,7 +7,7 @@
 //! | strategy | what it does | module |
 //! |---|---|---|
 //! | uniform | changes nothing | |
-//! | biased | makes about half of the faults occur right after a mark | [`bias`] |
+//! | biased | makes about half of the faults occur right after a fact | [`bias`] |
 //! | pct | gives nodes priorities and delays the messages of low ones | [`priority`] |
 
 pub mod bias;

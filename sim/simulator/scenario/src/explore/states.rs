@@ -1,7 +1,7 @@
-//! Tracks the states that runs reach: short sequences of marks, within one process and across processes.
+//! Tracks the states that runs reach: short sequences of facts, within one process and across processes.
 //!
-//! A state is the hash of three consecutive marks of a process with its role, or of a mark and the latest mark of any
-//! other process, with both roles. The values in marks are left out: a counter would make every state new.
+//! A state is the hash of three consecutive facts of a process with its role, or of a fact and the latest fact of any
+//! other process, with both roles. The values in facts are left out: a counter would make every state new.
 
 use contract::Observed;
 use contract::plan::Plan;
@@ -35,14 +35,14 @@ impl Seen {
     }
 }
 
-/// Turns the marks of one run into states.
+/// Turns the facts of one run into states.
 #[derive(Clone, Debug)]
 pub struct Watch {
     /// For each process the hash of its role and name.
     roles: Arc<[u64]>,
-    /// For each process its last two marks.
+    /// For each process its last two facts.
     last: Vec<[u64; 2]>,
-    /// The latest mark of the run, and the latest mark of another process than that one's.
+    /// The latest fact of the run, and the latest fact of another process than that one's.
     latest: [Latest; 2],
 }
 
@@ -65,7 +65,7 @@ impl Watch {
         Watch { last: vec![[0; 2]; roles.len()], roles, latest: [NO_MARK; 2] }
     }
 
-    /// The states that this mark completes.
+    /// The states that this fact completes.
     pub fn states(&mut self, seen: &Observed) -> [u64; 2] {
         let process = seen.process.0 as usize;
         let mark = xxh3_64_with_seed(seen.mark.kind.as_bytes(), self.roles[process]);
@@ -111,7 +111,7 @@ mod tests {
         assert_ne!(base[0], run(&[(0, "b"), (0, "a"), (0, "c")])[0], "another order");
         assert_eq!(base[0], run(&[(0, "a"), (2, "x"), (0, "b"), (0, "c")])[0], "one process by itself");
         let across = run(&[(2, "x"), (0, "b"), (0, "c")])[1];
-        assert_eq!(across, run(&[(2, "x"), (0, "c")])[1], "the last mark of another process");
+        assert_eq!(across, run(&[(2, "x"), (0, "c")])[1], "the last fact of another process");
         assert_ne!(across, run(&[(2, "y"), (0, "c")])[1]);
     }
 

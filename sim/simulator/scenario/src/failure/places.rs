@@ -16,7 +16,18 @@ use std::sync::{LazyLock, OnceLock};
 const GROUPS: [&str; 4] = ["actor", "real", "simulator", "tools"];
 /// The framework's crates whose code runs beside a component's.
 const FRAMEWORK: [&str; 12] = [
-    "component", "contract", "explain", "host", "hosted", "kernel", "log", "oracles", "probe", "runner", "scenario", "search",
+    "component",
+    "contract",
+    "explain",
+    "host",
+    "hosted",
+    "kernel",
+    "log",
+    "oracles",
+    "probe",
+    "runner",
+    "scenario",
+    "search",
 ];
 /// The C library starts programs and threads from these folders. Its lines are known if its debug package is installed.
 const C_RUNTIME: [&str; 4] = ["/csu/", "/nptl/", "/sysdeps/", "/glibc-"];
@@ -347,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn only_names_inside_a_crate_mark_test_equipment() {
+    fn only_names_inside_a_crate_fact_test_equipment() {
         for (file, expected) in [
             ("/shop/src/testing/workload.rs", false),
             ("/shop/src/cart/tests.rs", false),

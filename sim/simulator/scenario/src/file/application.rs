@@ -7,8 +7,8 @@ use super::reader::{Placed, Section};
 use super::value::quoted;
 use crate::file::{Limits, NodeGroup, Scenario, knob};
 use contract::Duration;
-use contract::program::{Application, FinalCheck, Main};
 use contract::plan::RoleKind;
+use contract::program::{Application, FinalCheck, Main};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

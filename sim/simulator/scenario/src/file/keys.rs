@@ -32,7 +32,7 @@ pub struct Key {
 pub enum Form {
     /// Any text.
     Text,
-    /// A kind of mark, or a list of them.
+    /// A kind of fact, or a list of them.
     Marks,
     /// The path of a scenario file.
     File,
@@ -95,7 +95,7 @@ pub enum Vocabulary {
     Scope,
     /// File systems that a disk may behave like.
     Profile,
-    /// Kinds of marks: `component.name`.
+    /// Kinds of facts: `component.name`.
     Mark,
 }
 
@@ -158,7 +158,7 @@ impl Form {
                 return (format!("a whole number from {least} or a span of them"), "\"100..5000\"".into());
             }
             Form::Occurrences => ("a list of whole numbers from 1", "[1, 4]"),
-            Form::Marks => ("a kind of mark or a list of them", "[\"leader.elected\"]"),
+            Form::Marks => ("a kind of fact or a list of them", "[\"leader.elected\"]"),
             Form::Identities => ("one identity of 16 hexadecimal digits or a list of them", "[\"0123456789abcdef\"]"),
             Form::Time => ("a duration", "\"120s\""),
             Form::Span => ("a duration or a span of durations", "\"5s..20s\""),
@@ -198,7 +198,7 @@ impl Vocabulary {
             Vocabulary::Defect => ("a planted defect", "\"P01\""),
             Vocabulary::Scope => ("a scope", "\"zone\""),
             Vocabulary::Profile => ("a file system profile", "\"posix-min\""),
-            Vocabulary::Mark => ("a kind of mark", "\"system.boot\""),
+            Vocabulary::Mark => ("a kind of fact", "\"system.boot\""),
         }
     }
 

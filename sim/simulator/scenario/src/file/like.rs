@@ -3,13 +3,13 @@
 //! If the defect is found there, the sound scenario is able to find it. A scenario written for the defect cannot prove
 //! that.
 
-use textio::input;
 use crate::file::diagnostic::{FileErrors, Sink, listed};
 use crate::file::keys::{self, BESIDE_LIKE};
 use crate::file::reader::{Place, Section};
 use crate::file::{Expect, Scenario, parse};
 use crate::registry::Registry;
 use std::path::Path;
+use textio::input;
 use toml::de::DeTable;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

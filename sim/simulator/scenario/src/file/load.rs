@@ -1,12 +1,12 @@
 //! Loads a scenario file, and checks that its plan can be built.
 
-use textio::input;
 use super::{Diagnostic, FileErrors, LoadError, parse};
 use crate::file::Scenario;
 use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::Knobs;
 use contract::plan::PlanError;
+use textio::input;
 
 impl Scenario {
     /// Reads and checks a file, including whether its plan can be built.

@@ -154,7 +154,7 @@ pub struct Budget {
 pub struct Expect {
     /// The oracles; empty for all.
     pub oracles: Vec<&'static str>,
-    /// Kinds of marks that some run of a sweep must reach.
+    /// Kinds of facts that some run of a sweep must reach.
     pub reached: Vec<String>,
     /// The planted defect that is switched on.
     pub defect: Option<&'static str>,

@@ -1,6 +1,5 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
-use textio::input;
 use crate::file::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
@@ -14,6 +13,7 @@ use crate::units::{self, Bounds};
 use contract::plan::{Role, RoleKind};
 use contract::time::Duration;
 use std::collections::BTreeMap;
+use textio::input;
 use toml::de::DeTable;
 
 /// The scenario and the position of the key that defines its nodes, or all errors.

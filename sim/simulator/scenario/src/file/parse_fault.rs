@@ -9,7 +9,7 @@ use contract::time::nanos;
 use kernel::{Family, FaultKind, FaultVariant, Span};
 use std::collections::BTreeSet;
 
-/// The marks that the simulator itself emits.
+/// The facts that the simulator itself emits.
 const SYSTEM_MARKS: [&str; 2] = ["system.boot", "system.exit"];
 
 /// Reads a fault; `None` if its kind is unknown.
@@ -168,7 +168,7 @@ fn read_peers(section: &Section<'_>, scenario: &Scenario, kind: FaultKind, targe
     peers
 }
 
-/// Reads the kind of a mark: a component's name and further words, separated by dots. Only the simulator's own marks
+/// Reads the kind of a fact: a component's name and further words, separated by dots. Only the simulator's own facts
 /// can be checked against a list.
 fn read_after(section: &Section<'_>) -> Option<String> {
     let (kind, place) = section.name("after")?;
@@ -177,16 +177,16 @@ fn read_after(section: &Section<'_>) -> Option<String> {
     };
     if kind.starts_with("system.") || nearest(kind, SYSTEM_MARKS).is_some() {
         if !SYSTEM_MARKS.contains(&kind) {
-            section.sink.push(unknown("kind of mark", kind, place, &SYSTEM_MARKS));
+            section.sink.push(unknown("kind of fact", kind, place, &SYSTEM_MARKS));
         }
         return Some(kind.to_owned());
     }
     if kind.contains('.') && kind.split('.').all(is_word) {
         return Some(kind.to_owned());
     }
-    let help = "write a mark that an actor states, as its component and its name: after = \"edge.acked\"; a report lists \
-                the marks of a run, and every process states `system.boot` and `system.exit`";
-    section.push(format!("`{kind}` is not a kind of mark"), place, "not like component.name", Some(help.to_owned()));
+    let help = "write a fact that an actor states, as its component and its name: after = \"edge.acked\"; a report lists \
+                the facts of a run, and every process states `system.boot` and `system.exit`";
+    section.push(format!("`{kind}` is not a kind of fact"), place, "not like component.name", Some(help.to_owned()));
     None
 }
 

@@ -62,12 +62,12 @@ impl Procedure {
         }
     }
 
-    /// The mark of an occurrence that is due.
+    /// The fact of an occurrence that is due.
     pub fn asked(self) -> String {
         format!("operator.{}.asked", self.name())
     }
 
-    /// The mark of an occurrence that was carried out.
+    /// The fact of an occurrence that was carried out.
     pub fn done(self) -> String {
         format!("operator.{}.done", self.name())
     }

@@ -1,6 +1,5 @@
 //! Reads and writes the tables `[program.ROLE]`.
 
-use textio::input;
 use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
 use super::settings::ProgramOptions;
@@ -13,6 +12,7 @@ use crate::programs::template::Node;
 use contract::program::{Contents, ProgramSpec, directories_above};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use textio::input;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most bytes in all files of a scenario. A shrunk scenario contains them, and must still be readable.

@@ -18,7 +18,7 @@ const SIZES: &str = r"^\d+(\.\d{1,6})?\s*(B|KiB|MiB|GiB)(\s*\.\.\s*\d+(\.\d{1,6}
 const NUMBERS: &str = r"^\d+(\s*\.\.\s*\d+)?$";
 /// One or two rates per second.
 const RATES: &str = r"^\d+(\.\d{1,6})?(\s*\.\.\s*\d+(\.\d{1,6})?)?$";
-/// The kind of a mark: a component and a name.
+/// The kind of a fact: a component and a name.
 const MARK: &str = r"^[a-z0-9_]+(\.[a-z0-9_]+)+$";
 
 /// The schema of a whole file.

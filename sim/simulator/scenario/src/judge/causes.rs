@@ -1,5 +1,5 @@
-//! Tells the oracle `alarms` which faults have begun in a simulated world. They do not become marks, so that histories
-//! and counts of marks show only what processes did.
+//! Tells the oracle `alarms` which faults have begun in a simulated world. They do not become facts, so that histories
+//! and counts of facts show only what processes did.
 
 use crate::file::Scenario;
 use contract::Time;
@@ -49,7 +49,7 @@ impl Causes {
             FaultKind::PowerLoss if !self.can_sync_directories => Harm::Damages,
             FaultKind::SlowDisk | FaultKind::HungDisk => Harm::Disturbs,
             _ if kind.family() == Family::Storage => Harm::Tears,
-            // Crashes count once they happen, by the mark of the process that ends.
+            // Crashes count once they happen, by the fact of the process that ends.
             _ => Harm::Disturbs,
         }
     }

@@ -4,14 +4,14 @@
 
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
-use contract::program::Main;
 use contract::plan::Plan;
+use contract::program::Main;
 use contract::{Duration, Mark, Observed, ProcessId, Time, Value};
 use oracles::delivery::Fact;
 use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The kind of the mark with which a node reports an attempt. It has `lines` after a success, and otherwise the texts
+/// The kind of the fact with which a node reports an attempt. It has `lines` after a success, and otherwise the texts
 /// `why`, and `shape` for the signature.
 pub const CHECKED: &str = "system.checked";
 /// Faults go on for this long after the last step, while workers process it.

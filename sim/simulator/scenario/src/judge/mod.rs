@@ -1,4 +1,4 @@
-//! Judges one run: passes marks to the oracles, counts coverage, and tracks which clients are done.
+//! Judges one run: passes facts to the oracles, counts coverage, and tracks which clients are done.
 //!
 //! Simulated and real runs use the same judge.
 
@@ -29,13 +29,15 @@ use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
-use oracles::{Assertion, Facts, announce_healing, assertions, check_spelling, outstanding, DynOracle, Panel, Violation};
+use oracles::{
+    Assertion, DynOracle, Facts, Panel, Violation, announce_healing, assertions, check_spelling, outstanding,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The mark that a workload's process emits when it is done.
+/// The fact that a workload's process emits when it is done.
 pub(crate) const DONE: &str = "workload.done";
-/// The mark that a host emits when a process starts.
+/// The fact that a host emits when a process starts.
 const BOOT: &str = "system.boot";
 
 const ONLY_CONVERGENCE: &str = "no oracle tested a promise, so only crashes and stalls could fail: report the facts of \
@@ -89,7 +91,7 @@ pub struct Judge {
     still_waits: bool,
 }
 
-/// A kind of mark that the run has seen.
+/// A kind of fact that the run has seen.
 #[derive(Clone)]
 struct Kind {
     name: Name,
@@ -164,7 +166,7 @@ impl Judge {
         }
     }
 
-    /// Learns which faults have begun in a simulated world. Call it before passing on that world's new marks.
+    /// Learns which faults have begun in a simulated world. Call it before passing on that world's new facts.
     pub(crate) fn note_faults(&mut self, world: &World) {
         self.causes.tell(world, &mut self.alarms);
         self.exposure.follow(world);
@@ -173,7 +175,7 @@ impl Judge {
         }
     }
 
-    /// Processes the next mark; `false` once an invariant is broken. Later marks are ignored.
+    /// Processes the next fact; `false` once an invariant is broken. Later facts are ignored.
     pub fn observe(&mut self, seen: &Observed) -> bool {
         if self.violation.is_some() {
             return false;
@@ -217,7 +219,7 @@ impl Judge {
         self.violation.is_none()
     }
 
-    /// Counts a mark, and returns the place of its kind.
+    /// Counts a fact, and returns the place of its kind.
     fn count(&mut self, name: &Name) -> usize {
         let found = self.kinds.iter().position(|known| std::ptr::eq::<str>(&*known.name, &**name));
         let Some(at) = found.or_else(|| self.kinds.iter().position(|known| known.name == *name)) else {
@@ -367,7 +369,7 @@ impl Judge {
         &self.work
     }
 
-    /// How often each kind of mark was seen.
+    /// How often each kind of fact was seen.
     pub fn coverage(&self) -> BTreeMap<Name, u64> {
         self.kinds.iter().map(|kind| (kind.name.clone(), kind.count)).collect()
     }

@@ -62,7 +62,7 @@ impl SetupWarnings {
         }
     }
 
-    /// The world is ahead of the marks that have been seen.
+    /// The world is ahead of the facts that have been seen.
     pub fn follow(&mut self, world: &World) {
         self.quiet_until = Time(world.decisions().first().map_or(u64::MAX, |decision| decision.at));
         self.now = world.now();

@@ -6,7 +6,7 @@ use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::mark::Name;
 use std::collections::BTreeMap;
 
-/// With these prefixes, a sweep counts each kind of operation like a kind of mark.
+/// With these prefixes, a sweep counts each kind of operation like a kind of fact.
 pub const INVOKED: &str = "history.invoke:";
 /// See [`INVOKED`].
 pub const SUCCEEDED: &str = "history.ok:";
@@ -81,7 +81,7 @@ impl Work {
         is_undone.then(|| format!("none of {invoked} operations succeeded, although no fault took effect"))
     }
 
-    /// Adds the counts to those of a run's marks.
+    /// Adds the counts to those of a run's facts.
     pub fn add_to(&self, coverage: &mut BTreeMap<Name, u64>) {
         for Action { name, invoked, succeeded } in &self.actions {
             // They become words in a line of `reach.txt`.

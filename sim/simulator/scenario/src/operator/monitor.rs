@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Default)]
 pub struct Monitor {
-    /// The marks of running processes that decide their nodes' readiness, oldest first.
+    /// The facts of running processes that decide their nodes' readiness, oldest first.
     signals: Vec<Signal>,
     done: BTreeSet<ProcessId>,
     /// The reason for each process's latest halt.

@@ -3,7 +3,7 @@
 use contract::Observed;
 use oracles::{DynOracle, OracleKind, Violation};
 
-/// The mark of an occurrence that was still waiting to begin when the world was healed.
+/// The fact of an occurrence that was still waiting to begin when the world was healed.
 pub const SKIPPED: &str = "operator.skipped";
 
 pub const KIND: OracleKind = OracleKind {

@@ -3,7 +3,7 @@
 use contract::Mark;
 use std::collections::BTreeSet;
 
-/// The kind of the mark that reports such a file.
+/// The kind of the fact that reports such a file.
 pub const MARK: &str = "system.host_file";
 /// The letters for each file.
 pub(crate) const WIDTH: usize = 3;

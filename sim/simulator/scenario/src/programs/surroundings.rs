@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
 
 use crate::programs::installation::{Installation, SYSTEM_PATH, search, search_path};
-use contract::program::{Main, Executable};
+use contract::program::{Executable, Main};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};

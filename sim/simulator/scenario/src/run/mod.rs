@@ -97,7 +97,7 @@ impl Scenario {
             ..Verdict::default()
         };
         let mut verdict = Verdict::judged(measured, self, seed, &end, &judge).named(world.plan());
-        // A crash may have undone the marks of some operations that the world has counted.
+        // A crash may have undone the facts of some operations that the world has counted.
         let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
         // Readers of the coverage rely on every entry having been seen.
         if under_faults > 0 {

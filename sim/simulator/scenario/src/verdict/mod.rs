@@ -47,7 +47,7 @@ pub struct Verdict {
     /// The strategy that planned the run.
     #[serde(default, skip_serializing_if = "is_usual")]
     pub strategy: Strategy,
-    /// The kind of mark that its faults were aimed at.
+    /// The kind of fact that its faults were aimed at.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aim: Option<String>,
     /// When other seeds took over.
@@ -81,7 +81,7 @@ pub struct Verdict {
     /// For how much of it at least one fault was active; not known of a real run.
     #[serde(with = "json::seconds", default)]
     pub time_under_faults: u64,
-    /// How many events were handled; in a real run how many marks were seen.
+    /// How many events were handled; in a real run how many facts were seen.
     pub events: u64,
     /// The fingerprint over all events; a real run has none.
     #[serde(with = "json::fingerprint")]
@@ -89,7 +89,7 @@ pub struct Verdict {
     /// How often each kind of fault was asked for and fired.
     #[serde(with = "json::faults")]
     pub faults: Vec<(FaultKind, FaultCount)>,
-    /// How often each kind of mark was seen.
+    /// How often each kind of fact was seen.
     pub coverage: BTreeMap<Name, u64>,
     /// The digests of this machine's files that the run's executables have read.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -22,7 +22,7 @@ pub struct StoredRun {
     pub signature: Option<u32>,
     /// Its fingerprint, if that was stored.
     pub fingerprint: Option<u64>,
-    /// The marks that it must reach if it passes.
+    /// The facts that it must reach if it passes.
     reached: Vec<String>,
     /// For a file, the lines with which it would state its settings for this simulator.
     renewal: Vec<String>,

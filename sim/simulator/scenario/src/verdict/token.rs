@@ -23,7 +23,7 @@ pub struct Token {
     pub seed: u64,
     /// The strategy that planned the run.
     pub strategy: Strategy,
-    /// The kind of mark that faults were aimed at.
+    /// The kind of fact that faults were aimed at.
     pub aim: Option<String>,
     /// When other seeds take over.
     pub forks: Vec<Fork>,

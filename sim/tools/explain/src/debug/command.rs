@@ -41,7 +41,7 @@ impl From<Error> for String {
 pub const HELP: [(&str, &str); 25] = [
     ("next [N]", "N moves forward (1): an event, or the end of a phase"),
     ("back [N]", "N moves back (1); undoes interventions on the way"),
-    ("mark [KIND]", "forward to the next mark whose kind contains KIND"),
+    ("mark [KIND]", "forward to the next fact whose kind contains KIND"),
     ("backmark [KIND]", "back to the nearest earlier one"),
     ("run", "to a broken invariant, or to the end"),
     ("goto EVENT|TIME", "to event 1200, or to 12.5s, forward or back"),

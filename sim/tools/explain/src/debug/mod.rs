@@ -73,7 +73,7 @@ impl Debugger {
             "back" => timeline.back(count(second, 1)?),
             "mark" => reached = timeline.to_mark(kind),
             "backmark" if timeline.back_to_mark(kind) => {}
-            "backmark" => return Err(format!("there is no earlier mark `{kind}`")),
+            "backmark" => return Err(format!("there is no earlier fact `{kind}`")),
             "run" => while timeline.step() {},
             "goto" => timeline.go(target(kind)?),
             _ => timeline.act(&words)?,

@@ -15,11 +15,11 @@ const FAR: u64 = 100;
 /// Lines scrolled per key press.
 const PAGE: u16 = 8;
 /// The key hints in the bottom line.
-const KEYS: &str = "? help  q quit  n next  b back  m mark  r run  g goto  Tab panel  : command";
+const KEYS: &str = "? help  q quit  n next  b back  m fact  r run  g goto  Tab panel  : command";
 /// Help for the keys.
 const KEY_HELP: [&str; 9] = [
     "n b  Right Left     one move forward, back; N B make 100",
-    "m M                 to the next mark, back to the last",
+    "m M                 to the next fact, back to the last",
     "r  g                run to the end or a violation; go to an event or a time",
     "Tab 1..7            selects the panel on the right",
     "Up Down             selects the panel's process",

@@ -11,7 +11,7 @@ use std::ops::Range;
 
 /// Events that `trace` shows by default.
 const TRACED: u64 = 20;
-/// Maximum number of marks listed per move. If a run was judged on a copy, all marks of the copy arrive in one move.
+/// Maximum number of facts listed per move. If a run was judged on a copy, all facts of the copy arrive in one move.
 const MARKS_SHOWN: usize = 8;
 
 /// The output of a command that only shows something, at least one line; `None` for other commands.
@@ -49,7 +49,7 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
     Ok(Some(if lines.is_empty() { vec![none.to_owned()] } else { lines }))
 }
 
-/// The position in the run, the verdict if it is over, the last event, and the marks of the last move.
+/// The position in the run, the verdict if it is over, the last event, and the facts of the last move.
 pub fn standing(debugger: &Debugger) -> Vec<String> {
     let timeline = &debugger.timeline;
     let world = timeline.here.engine.world();
@@ -61,9 +61,9 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
     lines.extend(world.last_events_in_brief(1).iter().map(|line| format!("  {}", event(line))));
     let name = |process: ProcessId| world.plan().processes.get(process.0 as usize).map_or("?", |it| &it.name);
     let marks = timeline.here.marks.iter().take(MARKS_SHOWN);
-    lines.extend(marks.map(|seen| format!("  mark at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
+    lines.extend(marks.map(|seen| format!("  fact at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
     if let Some(more) = timeline.here.marks.len().checked_sub(MARKS_SHOWN).filter(|more| *more > 0) {
-        lines.push(format!("  and {}", counted(more, "more mark")));
+        lines.push(format!("  and {}", counted(more, "more fact")));
     }
     lines
 }

@@ -22,7 +22,7 @@ pub struct Moment {
     pub engine: Engine,
     /// Moves since the start.
     pub moves: u64,
-    /// The marks stated during the last move.
+    /// The facts stated during the last move.
     pub marks: Vec<Observed>,
     /// The children so far.
     pub outline: Outline,
@@ -72,7 +72,7 @@ impl Moment {
         true
     }
 
-    /// Whether a mark whose kind contains `kind` was stated during the last move.
+    /// Whether a fact whose kind contains `kind` was stated during the last move.
     fn has_mark(&self, kind: &str) -> bool {
         self.marks.iter().any(|seen| seen.mark.kind.contains(kind))
     }
@@ -123,7 +123,7 @@ impl Timeline {
         Ok(())
     }
 
-    /// Steps until a mark whose kind contains `kind`; `false` if the run ends first.
+    /// Steps until a fact whose kind contains `kind`; `false` if the run ends first.
     pub fn to_mark(&mut self, kind: &str) -> bool {
         while self.step() {
             if self.here.has_mark(kind) {
@@ -151,7 +151,7 @@ impl Timeline {
         while target.is_after(&mut self.here) && self.step() {}
     }
 
-    /// Goes back to the nearest earlier mark whose kind contains `kind`. If there is none, stays and returns `false`.
+    /// Goes back to the nearest earlier fact whose kind contains `kind`. If there is none, stays and returns `false`.
     pub fn back_to_mark(&mut self, kind: &str) -> bool {
         let mut end = self.here.moves;
         for from in (0..self.checkpoints.len()).rev() {

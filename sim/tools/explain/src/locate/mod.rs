@@ -15,6 +15,7 @@ pub use source::NEAR;
 
 use crate::causes::Slice;
 use crate::model::Run;
+use crate::tracer::{Line, Program};
 use cohort::Cohort;
 use scenario::places::{Place, named, shown};
 use source::Sources;
@@ -24,7 +25,6 @@ use std::io;
 use std::path::Path;
 use switching::{Edits, Similar, Suspect, suspect};
 use tracee::Tracee;
-use crate::tracer::{Line, Program};
 
 /// Whether `STORMPROOF_GUESS=1` asks every report for places in the code.
 #[allow(clippy::disallowed_methods, reason = "it changes what a report shows, and no event of a run")]

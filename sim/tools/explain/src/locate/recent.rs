@@ -7,10 +7,10 @@ use super::Case;
 use super::source::{NEAR, Sources};
 use super::spectrum::{self, Spectrum, Telltale};
 use super::tracee::Changes;
+use crate::tracer::Line;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use crate::tracer::Line;
 
 /// One range of changed lines.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

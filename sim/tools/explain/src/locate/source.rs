@@ -1,10 +1,10 @@
 //! Reads source files as far as a report needs them: where a function begins and ends.
 
+use crate::tracer::Line;
 use scenario::places::{Signature, plain};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use crate::tracer::Line;
 
 /// Two places at most this many lines apart are reported as one.
 pub const NEAR: u32 = 5;

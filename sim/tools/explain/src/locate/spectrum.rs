@@ -10,9 +10,9 @@
 use super::source::Sources;
 use super::{Case, Inconclusive};
 use crate::significance::Share;
+use crate::tracer::{Line, Statement};
 use contract::Duration;
 use std::collections::BTreeSet;
-use crate::tracer::{Line, Statement};
 
 /// The most passing runs of each kind, and the most failing ones.
 const RUNS_MAX: usize = 16;

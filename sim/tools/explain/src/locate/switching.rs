@@ -8,7 +8,7 @@
 //! If none is named, the same is tried with the repairs of common slips: a reversed comparison, a boundary, a small constant.
 //!
 //! A change acts like a repair if the run and all similar runs (up to 24) pass with it, at least three of those fail
-//! without it, and the counts of their marks change by at most about a tenth. A rival is such a change in another
+//! without it, and the counts of their facts change by at most about a tenth. A rival is such a change in another
 //! function that alters the counts at most twice as much. The jumps of `.await` and the conditions inside the macros of
 //! `tracing` are never forced.
 
@@ -16,6 +16,7 @@ use super::cohort::Runs;
 use super::source::Sources;
 use super::tracee::{Lab, Tracee, Trial, Variant};
 use super::{Case, Inconclusive};
+use crate::tracer::{Condition, Edit, Line, Program};
 use contract::Duration;
 use scenario::parallel;
 use scenario::places::is_supervision;
@@ -23,7 +24,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use crate::tracer::{Condition, Edit, Line, Program};
 
 /// The processor time for the trials on the run itself. Those on near runs get as much, and those on the origin's.
 const TIME_MAX: Duration = Duration::from_secs(6);
@@ -113,7 +113,7 @@ pub struct Similar {
     coverage: Coverage,
     /// What was changed, unless a condition was forced.
     repair: Option<Edit>,
-    /// How much it changes the marks of all of them and of the run itself: see [`change`].
+    /// How much it changes the facts of all of them and of the run itself: see [`change`].
     change: u64,
 }
 
@@ -355,10 +355,10 @@ fn rounds(own: &Trial, Runs { failing, passing }: &Runs) -> Vec<Round> {
     kept.into_iter().map(|(it, _)| round(it)).collect()
 }
 
-/// How many thousandths of the marks of `plain` the `forced` run lacks; each kind of mark has the same weight. If `plain`
+/// How many thousandths of the facts of `plain` the `forced` run lacks; each kind of fact has the same weight. If `plain`
 /// passes, those that it lacks count too, and all count twice: a repair also removes what the bug caused in a failing run.
 fn change(plain: &Trial, forced: &Trial) -> u64 {
-    // A stall repeats its marks until the time limit, so their numbers say nothing.
+    // A stall repeats its facts until the time limit, so their numbers say nothing.
     let expected = |count: u64| if plain.is_stalled { 1 } else { count };
     let lost = |one: &Trial, other: &Trial| {
         let lacking = |(kind, count): (_, &u64)| {

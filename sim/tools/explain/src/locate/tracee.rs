@@ -2,19 +2,19 @@
 //!
 //! The process runs this same program with the same scenario and seed, so it behaves identically down to the last line.
 
-use crate::tracer;
 use crate::course::Course;
+use crate::tracer;
+use crate::tracer::{Condition, Edit, Line, Program, Statement, Traced};
 use contract::mark::Name;
 use contract::time::Duration;
 use scenario::draw::{Draws, below};
-use scenario::{Drawn, Scenario, run, run::Keep, Exit, Registry, places, program};
+use scenario::{Drawn, Exit, Registry, Scenario, places, program, run, run::Keep};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use crate::tracer::{Condition, Edit, Line, Program, Statement, Traced};
 
 /// The moment after which the oracles run.
 const ORACLES: &str = "oracles";
@@ -67,7 +67,7 @@ pub struct Trial {
     pub events: u64,
     /// How much processor time it took.
     pub took: Duration,
-    /// How often it stated each kind of mark.
+    /// How often it stated each kind of fact.
     pub marks: BTreeMap<Name, u64>,
 }
 

@@ -258,7 +258,7 @@ function drawSign(pen, made, ink, event, x, y) {
   }
 }
 
-/// Draws the handler's disk errors, syncs and marks beside the symbol.
+/// Draws the handler's disk errors, syncs and facts beside the symbol.
 function drawEffects(pen, made, ink, event, x, y) {
   const all = event.f || [];
   const signs = ["error", "sync", "mark"].filter((what) => all.some((effect) => effect.w === what && !effect.x));

@@ -77,7 +77,7 @@ impl Recording {
     }
 }
 
-/// Compares the marks of two runs whose samples and fingerprints are equal.
+/// Compares the facts of two runs whose samples and fingerprints are equal.
 fn between_samples(then: &Samples, now: &Samples, world: &World) -> Option<Divergence> {
     let (recorded, happened) = marks::recorded(then).zip(marks::recorded(now)).find(|(then, now)| then != now)?;
     Some(Divergence {

@@ -1,6 +1,6 @@
-//! Digests of the marks of a long run, one for each kind.
+//! Digests of the facts of a long run, one for each kind.
 //!
-//! Between two samples only the fingerprint is compared, and it leaves out some values of marks. The digests are entries
+//! Between two samples only the fingerprint is compared, and it leaves out some values of facts. The digests are entries
 //! of the string table that no sample refers to. That keeps the format: recordings without them stay readable.
 
 use super::Samples;
@@ -9,7 +9,7 @@ use kernel::{Note, World};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// How each entry begins.
+/// How each entry begins. Stored recordings have these words.
 const PREFIX: &str = "digest of the marks ";
 
 /// The entries for the events that a recording covers.

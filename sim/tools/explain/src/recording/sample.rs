@@ -24,7 +24,7 @@ pub struct Samples {
     /// The event of the first sample, a multiple of `every`. The oldest events of a very long run are gone.
     pub first: u64,
     /// The string table: names of processes, nodes, protocols, kinds of events and faults, and texts of actions.
-    /// If not every event is sampled, digests of the marks follow.
+    /// If not every event is sampled, digests of the facts follow.
     pub words: Vec<String>,
     /// The samples, without gaps. A file stores them in separate records.
     #[serde(skip)]
@@ -56,7 +56,7 @@ pub struct Sample {
     pub sent: Deeds,
     /// Its disk calls.
     pub disk: Deeds,
-    /// The marks that it emitted.
+    /// The facts that it emitted.
     pub marks: Deeds,
 }
 
@@ -67,7 +67,7 @@ pub struct Deeds {
     pub count: u32,
     /// A digest of all of them, in order, with their times and contents.
     pub digest: u16,
-    /// The first few of them as texts without times, which recur: disk calls, receivers of messages, kinds of marks.
+    /// The first few of them as texts without times, which recur: disk calls, receivers of messages, kinds of facts.
     pub words: Vec<u32>,
 }
 

@@ -30,7 +30,7 @@ pub(super) struct WatchedEffect<'a> {
 }
 
 impl WatchedEffect<'_> {
-    /// Whether the effect is one of the host's own marks, or only tests whether a file exists.
+    /// Whether the effect is one of the host's own facts, or only tests whether a file exists.
     pub fn is_routine(self) -> bool {
         if let Deed::Mark { kind, .. } = &self.effect.deed {
             return matches!(&**kind, "system.boot" | "system.exit" | "system.preempted" | scenario::host_files::MARK);
@@ -77,7 +77,7 @@ impl<'a> Case<'a> {
         last.is_some_and(|last| self.episodes.first(*last) == self.episodes.first(event))
     }
 
-    /// Whether a mark of this event is likely to be one behind the verdict: it shares a value with it.
+    /// Whether a fact of this event is likely to be one behind the verdict: it shares a value with it.
     pub fn is_cited(&self, event: usize, mark: &str) -> bool {
         let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
         is_evidence && !tokens(mark).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))

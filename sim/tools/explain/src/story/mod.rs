@@ -24,7 +24,7 @@ mod watch;
 mod watched;
 mod words;
 
-pub use details::{look, text, places, text_around};
+pub use details::{look, places, text, text_around};
 pub use trail::SHOWN;
 pub use transcript::{Divergence, Transcript};
 
@@ -36,9 +36,9 @@ use case::Case;
 use contract::Time;
 use episode::Episodes;
 use scenario::engine::{End, Phase};
-use scenario::{Blame, Unsimulated, Drawn, Registry, Scenario};
 use scenario::places::{Place, Symbols};
 use scenario::units::counted;
+use scenario::{Blame, Drawn, Registry, Scenario, Unsimulated};
 use screen::Room;
 use serde_json::{Value, json};
 use step::Step;

@@ -90,7 +90,7 @@ impl<'r> Actions<'r> {
             ProcessEvent::Executed(_) | ProcessEvent::Remark(_) if self.is_application => {
                 Action { weight: Weight::Detail, ..essential }
             }
-            // A mark follows each preemption, and has its origin.
+            // A fact follows each preemption, and has its origin.
             ProcessEvent::Preempted(_) => Action {
                 is_trouble: true,
                 origin: next.map(|mark| mark.origin.clone()).unwrap_or_default(),

@@ -10,7 +10,7 @@ use super::watch::is_handler;
 use crate::causes::Because;
 use crate::model::{Deed, Event};
 use contract::machine::Notice;
-use kernel::{Operation, Target, FaultKind, What};
+use kernel::{FaultKind, Operation, Target, What};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,7 @@ use super::case::Case;
 use super::program;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::Event;
-use kernel::{Target, Origin, What};
+use kernel::{Origin, Target, What};
 use scenario::places::{Place, Symbols};
 use std::collections::BTreeSet;
 
@@ -102,7 +102,7 @@ fn handler_line(event: &Event, handler: usize, symbols: &mut Symbols) -> Option<
     symbols.of(&Origin([handler + 1].into())).pop()
 }
 
-/// The line of the first action that went wrong, or else of the first suspect one. A mark only says where a harness reports.
+/// The line of the first action that went wrong, or else of the first suspect one. A fact only says where a harness reports.
 fn telling_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
     let known = actions.iter().zip(places).filter(|(_, place)| place.is_some());
     let best = known.rev().max_by_key(|(action, _)| (action.topic != Topic::Mark, action.is_trouble, action.weight));

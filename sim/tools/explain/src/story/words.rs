@@ -9,7 +9,7 @@ use crate::difference::{phrase, rounded};
 use crate::faults;
 use crate::model::{Deed, Event, Run};
 use contract::report::ProcessEvent;
-use kernel::{CallWords, DiskCall, Exposure, Operation, Target, describe_notice, Origin, What};
+use kernel::{CallWords, DiskCall, Exposure, Operation, Origin, Target, What, describe_notice};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(super) struct Action {
     pub topic: Topic,
 }
 
-/// A workload's step or a reply becomes a heading, and the line of a mark is the last choice for a step's place.
+/// A workload's step or a reply becomes a heading, and the line of a fact is the last choice for a step's place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Topic {
     Step,

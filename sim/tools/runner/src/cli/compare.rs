@@ -18,7 +18,7 @@ use std::path::PathBuf;
 pub struct CompareArgs {
     #[command(flatten)]
     what: RealArgs,
-    /// Writes the report as a page. If the real run fails, its marks are kept beside it, as JSON lines.
+    /// Writes the report as a page. If the real run fails, its facts are kept beside it, as JSON lines.
     #[arg(long, value_name = "FILE.html")]
     out: Option<PathBuf>,
     /// Prints one JSON object and nothing else.

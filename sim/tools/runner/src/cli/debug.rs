@@ -1,11 +1,11 @@
 //! `stormproof debug`: steps through a run, on a terminal or by a script.
 
-use textio::input;
 use super::{ChosenRun, Error, Outcome, Session};
 use clap::Args;
 use explain::debug::Debugger;
-use textio::input::{Line, Text};
 use std::path::PathBuf;
+use textio::input;
+use textio::input::{Line, Text};
 
 #[derive(Args)]
 pub struct DebugArgs {

@@ -1,6 +1,5 @@
 //! `stormproof defects`: measures how soon each planted defect is found, in several disjoint ranges of seeds.
 
-use textio::input;
 use super::{Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use clap::Args;
@@ -12,6 +11,7 @@ use search::detection::{Case, Detection, Search, draw_pairs, search_ranges};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use textio::input;
 
 const HEAD: &str = "\
 | defect | strategy | ranges | first by | seeds, median | p90 | processor seconds, median | p90 | shrunk: events, faults, nodes | in seconds |

@@ -1,12 +1,12 @@
 //! Where commands write: files are checked before the work starts, and errors of standard output are remembered.
 
-use textio::output;
 use super::{Error, Session};
 use clap::ArgMatches;
 use explain::locate::tracee;
 use scenario::Scenario;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use textio::output;
 
 /// Whether the command has this switch, and it is on.
 pub fn is_on(args: &ArgMatches, switch: &str) -> bool {

@@ -1,6 +1,5 @@
 //! `stormproof explain`: explains one run, as an HTML page, a Perfetto trace or text.
 
-use textio::input;
 use super::{ChosenRun, Error, Outcome, Session, write_file};
 use crate::console::Tone;
 use crate::show;
@@ -8,11 +7,12 @@ use clap::Args;
 use explain::locate::{self, tracee};
 use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
-use scenario::{DiskNeeds, Drawn, Exit, Scenario};
 use scenario::run::Keep;
+use scenario::{DiskNeeds, Drawn, Exit, Scenario};
 use search::checkout;
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use textio::input;
 
 /// The page's default file.
 const PAGE: &str = "explain.html";

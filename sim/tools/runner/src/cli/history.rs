@@ -1,4 +1,4 @@
-//! `stormproof history`: writes the marks of a run as a log, or its client operations for Jepsen's checkers.
+//! `stormproof history`: writes the facts of a run as a log, or its client operations for Jepsen's checkers.
 
 use super::{ChosenRun, Error, Outcome, Session, write_file};
 use clap::{Args, ValueEnum};
@@ -24,7 +24,7 @@ pub struct HistoryArgs {
 /// The formats of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// Every mark of every process, one JSON object per line.
+    /// Every fact of every process, one JSON object per line.
     Jsonl,
     /// The clients' operations, one EDN map per line, for Jepsen's checkers.
     Edn,
@@ -57,6 +57,6 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
     let signature = verdict.signature.as_ref().map_or(String::new(), |signature| format!(": {signature}"));
-    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "mark")));
+    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "fact")));
     Ok(Exit::Passed)
 }

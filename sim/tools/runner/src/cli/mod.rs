@@ -40,7 +40,6 @@ pub use version::set_version;
 
 pub use commands::EXIT_CODES;
 
-use textio::{output, input};
 use crate::console::Console;
 use crate::real::RealWorld;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches};
@@ -48,7 +47,6 @@ use commands::{Cli, Command};
 use destinations::{Checked, check_folder, write_file};
 use error::Error;
 use omitted::Omitted;
-use textio::output::Escaped;
 use scenario::diagnostic::FileErrors;
 use scenario::exit::Exit;
 use scenario::file::LoadError;
@@ -61,6 +59,8 @@ use secrets::Secrets;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use textio::output::Escaped;
+use textio::{input, output};
 
 /// The time between two lines of progress.
 const LINE_EVERY: Duration = Duration::from_secs(5);

@@ -1,12 +1,12 @@
 //! `stormproof new` in an existing project: writes a scenario from its Procfile, or from the given commands.
 
-use textio::input;
 use super::{Error, Outcome, Session, write_file};
 use clap::Args;
 use scenario::exit::Exit;
 use scenario::token::quoted_for_shell;
 use scenario::{Scenario, program};
 use std::path::Path;
+use textio::input;
 
 const FILE: &str = "stormproof.toml";
 const PROCFILE: &str = "Procfile";

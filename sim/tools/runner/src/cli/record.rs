@@ -1,6 +1,5 @@
 //! `--record` of `run`, `sweep` and `shrink`: writes a recording of a failure.
 
-use textio::input;
 use super::{Error, Session, write_file};
 use explain::recording::{self, Recording};
 use scenario::file::Strategy;
@@ -8,6 +7,7 @@ use scenario::units::counted;
 use scenario::{Scenario, Verdict};
 use search::shrink::Shrunk;
 use std::path::Path;
+use textio::input;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The run that a recording must show.
@@ -76,7 +76,7 @@ fn write(
     let recording = Recording::make(scenario, text, session.registry, seed).map_err(Error::usage)?;
     let same = recording.signature.as_deref() == signature
         && fingerprint.is_none_or(|fingerprint| fingerprint == recording.fingerprint);
-    // The fingerprint leaves out some values of marks, which a replay compares.
+    // The fingerprint leaves out some values of facts, which a replay compares.
     let replayed = scenario.run(session.registry, seed, recording::KEEP).map_err(Error::usage)?;
     let divergence = recording.divergence(scenario, &replayed.world);
     if !same || divergence.is_some() {

@@ -1,24 +1,24 @@
 //! `stormproof replay`: repeats a run, says whether it still fails the same way, and compares it with a recording.
 
-use textio::input;
 use super::{Error, Outcome, Session, run, stored_run};
 use crate::console::Tone;
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
 use scenario::host_files::HostFiles;
-use scenario::{Blame, Finished, Scenario, Verdict};
 use scenario::run::Keep;
 use scenario::stamp::Stamp;
 use scenario::stored_run::StoredRun;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
+use scenario::{Blame, Finished, Scenario, Verdict};
 use search::INPUTS;
 use search::sweep::findings::MINIMAL;
 use serde_json::json;
 use std::io::Read;
 use std::path::Path;
+use textio::input;
 
 /// Another machine has other versions of most libraries, so only this many changed files are named.
 const CHANGED_MAX: usize = 10;

@@ -1,17 +1,17 @@
 //! `stormproof shrink`: reduces a failing run to the smallest scenario file that fails the same way.
 
-use textio::input;
 use super::{ChosenRun, Error, Outcome, Session, listen_for_interrupt, record, write_file};
 use crate::console::{Console, Tone};
 use clap::Args;
 use contract::Time;
-use scenario::{DiskNeeds, Exit, Scenario, parallel, units};
 use scenario::token::Token;
 use scenario::units::counted;
+use scenario::{DiskNeeds, Exit, Scenario, parallel, units};
 use search::shrink::{self, Options, Progress, Shrunk};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use textio::input;
 
 #[derive(Args)]
 pub struct ShrinkArgs {

@@ -2,7 +2,6 @@
 
 mod summary;
 
-use textio::output;
 use super::progress::Progress;
 use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, trial, write_file};
 use crate::console::Console;
@@ -10,18 +9,19 @@ use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
 use scenario::exit::Exit;
-use scenario::{Rehearsal, Scenario, program};
 use scenario::units::counted;
-use search::{Detail, RunLimit, shrink};
+use scenario::{Rehearsal, Scenario, program};
 use search::sweep::findings::{self, FINDINGS_MAX, Finding};
 use search::sweep::interrupt::Interrupt;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
 use search::sweep::tally::Tally;
 use search::sweep::{self, changed, folder, journal, night, reach, reports};
+use search::{Detail, RunLimit, shrink};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
+use textio::output;
 
 #[derive(Args)]
 pub struct SweepArgs {
@@ -251,12 +251,12 @@ fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Findi
     Ok(())
 }
 
-/// Writes the marks that the scenarios reached to `reach.txt`.
+/// Writes the facts that the scenarios reached to `reach.txt`.
 fn learn(console: &mut Console<'_>, tallies: &[Tally]) -> Result<(), Error> {
     for tally in tallies {
         if tally.is_typical() {
             let file = reach::learn(tally).map_err(Error::infrastructure)?;
-            console.note(format!("{}: {} of {}", file.display(), counted(tally.reached.len(), "mark"), tally.path));
+            console.note(format!("{}: {} of {}", file.display(), counted(tally.reached.len(), "fact"), tally.path));
         } else {
             console.note(format!("nothing learned from {}: --learn needs a whole sweep without failures", tally.path));
         }

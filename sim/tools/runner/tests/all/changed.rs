@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{create_dir, read_to_string, remove_file};
 use std::path::Path;
 
-/// A project with three scenarios. By its marks, `src/client.rs` belongs to `marked.toml`, which does not run it.
+/// A project with three scenarios. By its facts, `src/client.rs` belongs to `marked.toml`, which does not run it.
 fn project() -> Folder {
     let folder = Folder::new("ran");
     for name in ["src", "fast"] {
@@ -56,12 +56,12 @@ fn the_scenarios_that_ran_more_of_a_file_get_more_time() {
 }
 
 #[test]
-fn what_the_record_lacks_is_guessed_from_marks() {
+fn what_the_record_lacks_is_guessed_from_facts() {
     let folder = project();
     folder.write("fast/reach.txt", "marked.toml fixture.kept 9/9\nlater.toml fixture.kept 9/9\n");
-    check(&folder, "src/new.rs", "not in ran.txt, so its scenarios are guessed from its marks", &["100 marked.toml"]);
+    check(&folder, "src/new.rs", "not in ran.txt, so its scenarios are guessed from its facts", &["100 marked.toml"]);
     folder.write("fast/later.toml", PASSING);
-    let method = "2 scenarios ran it, according to ran.txt; guessed from its marks for 1 scenario that ran.txt lacks";
+    let method = "2 scenarios ran it, according to ran.txt; guessed from its facts for 1 scenario that ran.txt lacks";
     check(&folder, "src/client.rs", method, &["44 later.toml", "11 little.toml", "44 much.toml"]);
 }
 

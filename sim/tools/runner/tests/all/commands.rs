@@ -85,7 +85,9 @@ fn a_panic_exits_4_and_names_the_message_the_place_and_the_process() {
     let printed = command(&registry(), &["run", &file]);
     assert_eq!(printed.exit, Exit::Panicked, "{}", printed.out);
     assert!(printed.out.contains("cannot count to") && printed.out.contains("fixture.rs:"), "{}", printed.out);
-    assert!(printed.out.contains("signature panic in sim/tools/runner/tests/all/fixture.rs: teller # cannot count to #"));
+    assert!(
+        printed.out.contains("signature panic in sim/tools/runner/tests/all/fixture.rs: teller # cannot count to #")
+    );
     assert!(printed.out.contains("\n  while teller-") && printed.out.contains("last events"), "{}", printed.out);
 }
 

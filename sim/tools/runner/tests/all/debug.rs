@@ -136,7 +136,7 @@ fn what_was_done_by_hand_is_a_script_that_does_it_again() {
 }
 
 #[test]
-fn it_goes_to_events_times_and_marks_in_both_directions() {
+fn it_goes_to_events_times_and_facts_in_both_directions() {
     let mut debugger = passing("goto", 5);
     check(&mut debugger, "goto 500");
     let at_500 = state(&debugger);
@@ -156,7 +156,7 @@ fn it_goes_to_events_times_and_marks_in_both_directions() {
     assert!(debugger.timeline.here.moves > first);
     check(&mut debugger, "backmark kept");
     assert_eq!(debugger.timeline.here.moves, first);
-    assert!(debugger.execute("backmark no.such.mark").unwrap_err().contains("no earlier mark"));
+    assert!(debugger.execute("backmark no.such.mark").unwrap_err().contains("no earlier fact"));
     assert_eq!(debugger.timeline.here.moves, first);
 }
 

@@ -17,7 +17,7 @@ const FACTS: [&str; 2] = ["flag", "number"];
 /// State outside any world, which actors must never have.
 static BOOTS: AtomicU32 = AtomicU32::new(0);
 
-/// Leaks `BOOTS` into its marks, one bit in each, so that no two runs are equal. It panics after its last tick.
+/// Leaks `BOOTS` into its facts, one bit in each, so that no two runs are equal. It panics after its last tick.
 #[derive(Clone, Debug)]
 struct Leaky {
     leaks_into_flag: bool,
@@ -79,7 +79,7 @@ fn assert_names_both_values(fact: &str, report: &str) {
     for value in values {
         assert!(report.contains(&format!("leaky.bit {fact}={value}")), "{report}");
     }
-    assert!(report.contains(&format!("differs first at event 1 of {fact}-0/main, in a mark")), "{report}");
+    assert!(report.contains(&format!("differs first at event 1 of {fact}-0/main, in a fact")), "{report}");
 }
 
 fn assert_reported_by(subcommand: &str, flags: &[&str]) {
@@ -141,7 +141,7 @@ fn a_run_with_a_differing_value_is_not_recorded() {
 }
 
 #[test]
-fn a_recording_names_the_differing_mark_even_between_its_samples() {
+fn a_recording_names_the_differing_fact_even_between_its_samples() {
     for registry in [registry::<1>(), registry::<{ SAMPLES_MAX as usize }>()] {
         for fact in FACTS {
             let text = scenario(fact);

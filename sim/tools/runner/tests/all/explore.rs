@@ -122,7 +122,7 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
 }
 
 #[test]
-fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
+fn a_biased_run_has_faults_that_wait_for_facts_that_were_stated() {
     let (scenario, registry) = (passing(), registry());
     let lessons = scenario.learn(&registry).unwrap();
     let plan = |seed| scenario.planned(Strategy::Biased, seed, &lessons).into_owned();
@@ -135,7 +135,7 @@ fn a_biased_run_has_faults_that_wait_for_marks_that_were_stated() {
     }
     let never = waits.remove(&None).unwrap_or(0);
     assert!((60..140).contains(&never), "{never} of 200 wait for nothing");
-    assert!(waits.len() >= 3, "several kinds of marks: {waits:?}");
+    assert!(waits.len() >= 3, "several kinds of facts: {waits:?}");
     assert!(waits.contains_key(&Some("system.boot".to_owned())) && waits.values().all(|count| *count > 5), "{waits:?}");
 }
 

@@ -1,4 +1,4 @@
-//! The `history` command: its output matches the marks of the run and can be read by other programs.
+//! The `history` command: its output matches the facts of the run and can be read by other programs.
 
 use crate::fixture::{Folder, command};
 use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
@@ -6,13 +6,13 @@ use oracles::read_log;
 use runner::Exit;
 
 #[test]
-fn json_lines_are_the_marks_of_the_run_and_judge_like_it() {
+fn json_lines_are_the_facts_of_the_run_and_judge_like_it() {
     let folder = Folder::new("jsonl");
     let file = folder.write("quorum.toml", QUORUM);
     let printed = command(&quorum_registry(), &["history", &file, "--seed", "3"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.err);
-    let marks = read_log(printed.out.as_bytes()).expect("a log of marks");
-    assert!(printed.err.contains(&format!("seed 3 passed; {} marks", marks.len())), "{}", printed.err);
+    let marks = read_log(printed.out.as_bytes()).expect("a log of facts");
+    assert!(printed.err.contains(&format!("seed 3 passed; {} facts", marks.len())), "{}", printed.err);
     let run = command(&quorum_registry(), &["run", &file, "--seed", "3"]);
     for kind in ["history.complete", "fixture.kept", "system.boot"] {
         let count = marks.iter().filter(|seen| seen.mark.kind == kind).count();

@@ -96,7 +96,7 @@ impl DynOracle for Unforgiving {
 }
 
 #[test]
-fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the_marks_of_the_original() {
+fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the_facts_of_the_original() {
     let mut registry = quorum_registry();
     let make = || -> Box<dyn DynOracle> { Box::new(Unforgiving::default()) };
     registry.oracles.push(OracleKind { name: "unforgiving", about: "needs two keepers", invariants: &["U1"], make });

@@ -95,7 +95,7 @@ fn the_page_has_one_night_for_each_sweep_however_often_it_was_resumed() {
 }
 
 #[test]
-fn a_mark_that_is_demanded_must_be_reached() {
+fn a_fact_that_is_demanded_must_be_reached() {
     let folder = Folder::new("reached");
     let sweep = |marks: &str| {
         let file = folder.write("passing.toml", &format!("{PASSING}reached = {marks}"));
@@ -108,7 +108,7 @@ fn a_mark_that_is_demanded_must_be_reached() {
 }
 
 #[test]
-fn a_mark_that_falls_silent_is_missed_until_that_is_learned() {
+fn a_fact_that_falls_silent_is_missed_until_that_is_learned() {
     let folder = Folder::new("reach");
     let (file, out) = (folder.write("passing.toml", PASSING), folder.path("out"));
     let sweep = |more: &str| command(&registry(), &["sweep", &file, "--seeds", "0..100", more]);
@@ -124,7 +124,7 @@ fn a_mark_that_falls_silent_is_missed_until_that_is_learned() {
 }
 
 #[test]
-fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
+fn a_change_is_swept_where_its_facts_are_reached_and_its_aimed_runs_replay() {
     let folder = Folder::new("changed");
     let (near, far) = (folder.write("near.toml", &planted("T01", "")), folder.write("far.toml", PASSING));
     let source = folder.write("src.rs", "");
@@ -134,7 +134,7 @@ fn a_change_is_swept_where_its_marks_are_reached_and_its_aimed_runs_replay() {
     };
     assert!(sweep(&source).err.contains("--learn first"));
     folder.write("reach.txt", "near.toml fixture.kept 9/9\nfar.toml fixture.asked 9/9\n");
-    assert!(sweep(&source).err.contains(" 50 % of the time for"), "what states no mark may matter everywhere");
+    assert!(sweep(&source).err.contains(" 50 % of the time for"), "what states no fact may matter everywhere");
     folder.write("Cargo.toml", "");
     std::fs::create_dir(folder.path("src")).unwrap();
     let Printed { out, err, .. } = sweep(&folder.write("src/teller.rs", "mark!(\"fixture.kept\")"));

@@ -1,16 +1,16 @@
 //! A sweep over a queue finds the same as a local one, even if the queue duplicates results, loses workers and hands
 //! out work twice.
 //!
-//! The queue here is a table in memory. `make queue-test` tests the real one where its server is available.
+//! The queue here is a table in memory. `make interop NAME=queue` tests the real one where its server is available.
 
 #![allow(clippy::disallowed_types, reason = "workers are threads")]
 
 use crate::fixture::{Folder, PASSING, planted, registry};
 use contract::Duration;
 use oracles::OracleKind;
-use runner::{Scenario, Exit, Registry};
-use scenario::{Verdict, Aspect};
+use runner::{Exit, Registry, Scenario};
 use scenario::file::LoadError;
+use scenario::{Aspect, Verdict};
 use search::sweep;
 use search::sweep::queue::serve::{News, Trouble, Worker};
 use search::sweep::queue::{ATTEMPTS_MAX, Keep, Lease, Posted, Posting, WorkQueue};

@@ -1,4 +1,4 @@
-//! A regression scenario must still reach the situation of its bug, and `shrink` says which marks show that.
+//! A regression scenario must still reach the situation of its bug, and `shrink` says which facts show that.
 
 use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use runner::{Exit, Scenario};
@@ -7,7 +7,7 @@ use search::shrink;
 use search::shrink::Options;
 
 #[test]
-fn a_regression_that_misses_its_marks_is_vacuous_also_in_a_sweep_for_a_change() {
+fn a_regression_that_misses_its_facts_is_vacuous_also_in_a_sweep_for_a_change() {
     let folder = Folder::new("guarded");
     let (other, source) = (folder.write("other.toml", PASSING), folder.write("lib.rs", ""));
     folder.write("reach.txt", "other.toml fixture.kept 9/9\n");
@@ -67,9 +67,9 @@ fn a_sweep_for_a_change_runs_its_regressions_in_any_case_and_skips_what_its_time
 }
 
 #[test]
-fn a_shrunk_file_demands_marks_that_the_fixed_build_reaches_and_never_the_faulty_one() {
+fn a_shrunk_file_demands_facts_that_the_fixed_build_reaches_and_never_the_faulty_one() {
     let (folder, registry) = (Folder::new("demanded"), registry());
-    // T01 loses a number, which shows in `fixture.found`. T02 panics with every seed, so only its first mark is safe. T04 stalls.
+    // T01 loses a number, which shows in `fixture.found`. T02 panics with every seed, so only its first fact is safe. T04 stalls.
     for (defect, demanded, spared) in [
         ("T01", "system.exit", "fixture.found"),
         ("T02", "fixture.found", "fixture.kept"),

@@ -49,7 +49,7 @@ fn reproductions(text: &str, registry: &Registry) -> Vec<Shrunk> {
     failures(&scenario, registry, 3).iter().map(reproduce).collect()
 }
 
-/// Waits for some marks of one kind, and rejects too many.
+/// Waits for some facts of one kind, and rejects too many.
 #[derive(Clone)]
 struct Quota {
     kind: &'static str,
@@ -67,7 +67,7 @@ impl DynOracle for Quota {
         if self.seen > self.most { Err(Violation::new("quota", "Q1", "too many,\nin two lines")) } else { Ok(()) }
     }
     fn pending(&self) -> Option<String> {
-        (self.seen < self.least).then(|| "more marks".to_owned())
+        (self.seen < self.least).then(|| "more facts".to_owned())
     }
     fn judged(&self) -> u64 {
         self.seen
@@ -79,7 +79,7 @@ impl DynOracle for Quota {
 
 fn with_quota(make: fn() -> Box<dyn DynOracle>) -> Registry {
     let mut registry = registry();
-    registry.oracles.push(OracleKind { name: "quota", about: "counts marks", invariants: &["Q1"], make });
+    registry.oracles.push(OracleKind { name: "quota", about: "counts facts", invariants: &["Q1"], make });
     registry
 }
 
@@ -159,7 +159,7 @@ impl DynOracle for Grudge {
         Ok(())
     }
     fn pending(&self) -> Option<String> {
-        (self.kept < 80 || self.starts > 2).then(|| "more marks".to_owned())
+        (self.kept < 80 || self.starts > 2).then(|| "more facts".to_owned())
     }
     fn judged(&self) -> u64 {
         self.kept

@@ -279,7 +279,7 @@ fn only_faults_of_messages_name_messages_and_what_they_name_are_identities() {
 }
 
 #[test]
-fn a_variant_is_drawn_and_written_with_or_without_an_awaited_mark() {
+fn a_variant_is_drawn_and_written_with_or_without_an_awaited_fact() {
     let table = "[[fault]]\nkind = 'one_way_partition'\nvariant = 'inbound'\nafter = 'system.boot'\n[expect]";
     let scenario = Scenario::parse("a.toml", &PASSING.replacen("[expect]", table, 1), &registry()).unwrap();
     let fault = scenario.faults.last().unwrap();

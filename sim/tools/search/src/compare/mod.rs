@@ -1,4 +1,4 @@
-//! What clients see of a run, computed from its marks alone, so that it means the same in the simulator and for real.
+//! What clients see of a run, computed from its facts alone, so that it means the same in the simulator and for real.
 
 pub mod worlds;
 
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// The script of the page.
 pub const PAGE: &str = include_str!("page.js");
-/// A mark that declares no meaning counts as a retry if a word of its kind begins with one of these.
+/// A fact that declares no meaning counts as a retry if a word of its kind begins with one of these.
 const RETRY_STEMS: [&str; 6] = ["repeated", "duplicate", "retry", "retried", "retries", "retransmi"];
 /// Fewer values than this, or a smaller factor between two worlds, are taken for chance.
 const ENOUGH: u64 = 20;
@@ -37,7 +37,7 @@ pub struct Measured {
     pub latencies: BTreeMap<String, Times>,
     /// From the end of a fault until all operations that were open then have ended, by kind. Only faults that left one open.
     pub recoveries: BTreeMap<String, Times>,
-    /// How often actors noticed a retry, by mark.
+    /// How often actors noticed a retry, by fact.
     pub retries: BTreeMap<String, u64>,
     /// Operations that failed, or whose client gave up.
     pub unsuccessful: u64,
@@ -64,7 +64,7 @@ fn percentile(sorted: &[u64], percent: usize) -> u64 {
 }
 
 impl Measured {
-    /// Measures marks, which are in order of time. `fault_ends` has the kind of each fault, and when it ended.
+    /// Measures facts, which are in order of time. `fault_ends` has the kind of each fault, and when it ended.
     pub fn of(marks: &[Observed], fault_ends: &[(&str, Time)]) -> Measured {
         let mut invocations = BTreeMap::new();
         let mut operations = Vec::new();

@@ -33,7 +33,7 @@ document.body.append(
   ...failed.map((world) => card(world.name, world.run.facts)),
   ...section("Where the model is off by more than a factor of two", worlds.slice(0, -1).map((world) => card(world.name, world.off.length ? world.off : ["Nowhere, as far as there are enough values."]))),
   ...section("Latencies", [note("Median · 99th percentile (operations)."), beside("action", (world) => world.measured.latencies, times("p99"))]),
-  ...section("Retries", [note("Marks that are declared as retries. Without a declaration, this is guessed from the name."), beside("mark", (world) => world.measured.retries, number)]),
+  ...section("Retries", [note("Facts that are declared as retries. Without a declaration, this is guessed from the name."), beside("fact", (world) => world.measured.retries, number)]),
   ...section("Recovery", [note("From the end of a fault until the operations that were open then have ended: median · longest (faults that left one open). Faults overlap."), beside("fault", (world) => world.measured.recoveries, times("longest"))]),
   ...section("Faults", [note("Asked · fired."), beside("fault", (world) => world.run.faults, (it) => `${number(it.asked)} · ${number(it.fired)}`), ...skipped.map(note)]),
   ...section("Calibration", [note("Measured on the machine of the real run. Paste it into a scenario file."), element("pre", {}, calibration)]));

@@ -4,7 +4,6 @@
 
 mod helpers;
 
-use textio::input;
 use crate::checkout::{Checkout, git};
 use crate::crash_points::{self, Background};
 use crate::{BaseRun, CrashTarget};
@@ -18,6 +17,7 @@ use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use textio::input;
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
 pub struct Claim<'a> {

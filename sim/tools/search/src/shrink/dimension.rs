@@ -5,9 +5,9 @@ use contract::machine::Conditions;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
-use scenario::{Scenario, FaultEntry, NodeGroup};
 use scenario::file::Hardware;
 use scenario::file::procedure::Procedure;
+use scenario::{FaultEntry, NodeGroup, Scenario};
 use std::collections::BTreeSet;
 use std::ops::Range;
 

@@ -11,8 +11,8 @@ use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
 use kernel::Span;
 use scenario::file::knob::reach;
-use scenario::{FaultEntry, NodeGroup, Drawn, Scenario, draw};
 use scenario::units::Bounds;
+use scenario::{Drawn, FaultEntry, NodeGroup, Scenario, draw};
 
 /// The original scenario, as a limit for candidates.
 #[derive(Clone, Copy)]
@@ -199,7 +199,7 @@ impl Envelope<'_> {
         let gap = nanos(self.timing(source).gap);
         let mut injections = injections.to_vec();
         injections.sort_by_key(|injection| injection.decision.at);
-        // The kernel spaces the occurrences of one slot itself, and differently if they wait for a mark.
+        // The kernel spaces the occurrences of one slot itself, and differently if they wait for a fact.
         let is_apart = |one: &Injection, next: &Injection| {
             one.slot() == next.slot() || next.decision.at - one.decision.at >= nanos(one.lasts).saturating_add(gap)
         };

@@ -3,8 +3,8 @@
 use contract::time::Duration;
 use kernel::Span;
 use scenario::file::{Hardware, Strategy, Swarm};
-use scenario::{FaultEntry, NodeGroup, Drawn, Scenario};
 use scenario::units::Bounds;
+use scenario::{Drawn, FaultEntry, NodeGroup, Scenario};
 
 /// The scenario with everything in `drawn` written out. The same seed gives the same verdict and fingerprint.
 pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {

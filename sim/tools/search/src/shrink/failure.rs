@@ -10,7 +10,7 @@ use crate::run_limit::RunLimit;
 use contract::NodeId;
 use contract::time::Duration;
 use scenario::engine::{Alarm, End, Phase};
-use scenario::{Blame, Drawn, Finished, Scenario, Verdict, run, run::Keep, Exit, Registry};
+use scenario::{Blame, Drawn, Exit, Finished, Registry, Scenario, Verdict, run, run::Keep};
 use std::collections::BTreeSet;
 
 /// A stall is confirmed with this multiple of `limits.liveness`.

@@ -14,7 +14,7 @@
 //! | strengthen the disk | `disk` | the strongest file system on which it still fails |
 //! | start again | `redraw`, `restart` | the same steps from other schedules and seeds, to escape a local minimum |
 //! | confirm a stall | `search`, `failure` | candidates end soon after their last progress, so the result gets longer runs |
-//! | write the file | `reached`, `comment` | a commented scenario with the marks that it must reach, checked by running it |
+//! | write the file | `reached`, `comment` | a commented scenario with the facts that it must reach, checked by running it |
 //!
 //! The result must fail with the bug and pass with the fix, although the search never sees the fix. So a candidate counts
 //! only if the original file allows it (`envelope`), its work can be finished (`control`), and it fails with the signature
@@ -53,8 +53,8 @@ use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::{Failure, Repetition};
-use scenario::{Blame, DiskNeeds, Drawn, Exit, Finished, Registry, Scenario};
 use scenario::run::Keep;
+use scenario::{Blame, DiskNeeds, Drawn, Exit, Finished, Registry, Scenario};
 use schedule::Schedule;
 use search::Search;
 use std::sync::atomic::AtomicBool;
@@ -189,7 +189,7 @@ pub fn shrink_within(
     // The first run and the very last one use no checkpoints, so they still show that the failure repeats.
     let scenario = &scenario.with_checkpoints();
     let mut start = explicit(scenario, &drawn);
-    // A smaller run need not reach all marks that the original file demands.
+    // A smaller run need not reach all facts that the original file demands.
     start.expect.reached.clear();
     start.expect.signature = Some(signature.clone());
     start.expect.origin.get_or_insert_with(|| scenario.path.clone());

@@ -1,7 +1,7 @@
-//! Chooses `expect.reached` for a shrunk file: marks that lead up to its failure, and that a fixed build should reach too.
+//! Chooses `expect.reached` for a shrunk file: facts that lead up to its failure, and that a fixed build should reach too.
 //!
 //! The search never sees the fix, and a fix may shift the timing of the whole run. So runs that pass stand in for the fixed
-//! build, and a mark is demanded only if they reach it as well.
+//! build, and a fact is demanded only if they reach it as well.
 
 use crate::run_limit::RunLimit;
 use contract::Observed;
@@ -12,14 +12,14 @@ use scenario::run::Keep;
 use scenario::{Registry, Scenario, Verdict};
 use std::cmp::Reverse;
 
-/// The most marks that are demanded. Each one is a chance for a false alarm.
+/// The most facts that are demanded. Each one is a chance for a false alarm.
 const MARKS_MAX: usize = 3;
 /// How many other seeds of a scenario are tried.
 const SEEDS: u64 = 16;
 /// So many passing runs are enough.
 const PASSING_MAX: usize = 4;
 
-/// The marks to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
+/// The facts to demand of `shrunk`, which fails with `seed`, in the order in which that run first reaches them.
 ///
 /// `patience` is that of the search, which has ended the run of `shrunk` with the right failure.
 pub fn choose(
@@ -41,14 +41,14 @@ pub fn choose(
         passing = passing_runs(&runs, origin, seed);
     }
     if passing.is_empty() {
-        // Any later mark may be a consequence of the bug.
+        // Any later fact may be a consequence of the bug.
         kinds.truncate(1);
     }
     kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
 
     let fault_free = shrunk.fault_free();
     let ordinary = runs.verdict(&fault_free, seed).map(|run| run.coverage.clone()).unwrap_or_default();
-    // Marks that only faults bring about say most about the situation, and then those nearest to the failure.
+    // Facts that only faults bring about say most about the situation, and then those nearest to the failure.
     let mut ranked: Vec<usize> = (0..kinds.len()).collect();
     ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
     ranked.truncate(MARKS_MAX);
@@ -56,11 +56,11 @@ pub fn choose(
     ranked.into_iter().map(|at| kinds[at].to_string()).collect()
 }
 
-/// The kinds of marks that the run reaches before it goes wrong, in the order of their first appearance.
+/// The kinds of facts that the run reaches before it goes wrong, in the order of their first appearance.
 fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
     let ended = engine.recording().run();
-    // A run goes on for a while after a violation, but its judge counts no more marks.
+    // A run goes on for a while after a violation, but its judge counts no more facts.
     let counts = ended.judge.coverage();
     let judged = usize::try_from(counts.values().sum::<u64>()).unwrap_or(usize::MAX);
     let history = &ended.history[..judged.min(ended.history.len())];
@@ -90,7 +90,7 @@ fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     kinds
 }
 
-/// Whether a kind of mark comes from the framework and says nothing about a situation. That a process ended does.
+/// Whether a kind of fact comes from the framework and says nothing about a situation. That a process ended does.
 fn is_general(kind: &str) -> bool {
     kind != "system.exit" && ["system.", "history.", "workload."].iter().any(|prefix| kind.starts_with(prefix))
 }

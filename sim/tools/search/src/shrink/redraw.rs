@@ -8,7 +8,7 @@ use super::envelope::{Envelope, Floor};
 use super::search::Search;
 use contract::time::Duration;
 use kernel::Span;
-use scenario::{Scenario, FaultEntry};
+use scenario::{FaultEntry, Scenario};
 
 /// Schedules tried for each amount of work.
 const DRAWS: u32 = 160;

@@ -11,9 +11,9 @@ use contract::NodeId;
 use contract::time::{Duration, nanos};
 use kernel::{Scope, Span};
 use rand_chacha::ChaCha8Rng;
-use scenario::{Scenario, FaultEntry};
 use scenario::draw::{Draws, below};
 use scenario::units::Bounds;
+use scenario::{FaultEntry, Scenario};
 
 /// Runs tried in one restart ...
 const RUNS: u64 = 4_000;

@@ -34,7 +34,7 @@ impl Schedule {
         run: Duration,
         is_stall: bool,
     ) -> Schedule {
-        // An application demands no marks, and its search needs every second.
+        // An application demands no facts, and its search needs every second.
         let runs = if scenario.has_shell_commands() { 0 } else { RUNS_AFTER_SEARCH };
         let needed = run.saturating_mul(runs + if is_stall { STALL_FACTOR } else { 0 });
         let until = |time: Option<Duration>| limit.until(time.and_then(|time| Instant::now().checked_add(time)));

@@ -3,8 +3,8 @@
 use super::search::Search;
 use super::trial::Injection;
 use contract::time::{Duration, nanos};
-use kernel::{NextEffect, Decision, Scope, Span};
-use scenario::{Scenario, FaultEntry};
+use kernel::{Decision, NextEffect, Scope, Span};
+use scenario::{FaultEntry, Scenario};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
 const KEYS: u32 = 64;
@@ -21,7 +21,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
         at += 1;
         let slot = decision.slot as usize;
         let fault = &search.current.faults[slot];
-        // A fault that waits for a mark still finds its moment after the code has changed.
+        // A fault that waits for a fact still finds its moment after the code has changed.
         if decision.message || fault.scripted || fault.awaited().is_some() {
             continue;
         }

@@ -11,8 +11,8 @@ use super::trial::{Failing, Found, Injection, Trials};
 use super::{Progress, disk, knobs, redraw, restart, script, size, step_list};
 use contract::time::Duration;
 use kernel::Decision;
-use scenario::{Scenario, FaultEntry};
 use scenario::file::parse_fault::meets_messages;
+use scenario::{FaultEntry, Scenario};
 
 /// How a search begins. Each route gives the smallest result for some failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

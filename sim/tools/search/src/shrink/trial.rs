@@ -6,7 +6,7 @@ use super::others::{OtherFailure, Others};
 use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
-use kernel::{NextEffect, Decision, Step};
+use kernel::{Decision, NextEffect, Step};
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,11 +2,11 @@
 //!
 //! [`ran`](super::ran) says which scenarios ran a source file, and those that ran more of it get more time.
 //!
-//! Where that is not recorded, it is guessed. A source file names the kinds of marks that it states, and [`reach`] says which
+//! Where that is not recorded, it is guessed. A source file names the kinds of facts that it states, and [`reach`] says which
 //! scenarios reach them. Half of the time then goes to the scenarios that are about the changed crate, the other half to those
-//! that reach the file's own marks, above all the rare ones.
+//! that reach the file's own facts, above all the rare ones.
 //!
-//! A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's marks.
+//! A scenario gets more for each saved failure that it has found. Some seeds aim their faults at the file's facts.
 //!
 //! A scenario that ran twice as much of a file gets four times the time. Run times come from `reach.txt`; without it,
 //! turns are divided instead of time.
@@ -39,13 +39,13 @@ pub struct Portion {
     pub scenario: String,
     /// Its part of the time, from 0 to 1; 0 for an old failure, which runs once.
     pub time: f64,
-    /// The kinds of marks that some of its seeds aim their faults at.
+    /// The kinds of facts that some of its seeds aim their faults at.
     pub aims: Vec<String>,
     /// How many milliseconds one of its runs takes.
     millis: u64,
 }
 
-/// The string literals in and around one changed file. Some of them are kinds of marks.
+/// The string literals in and around one changed file. Some of them are kinds of facts.
 struct Change<'p> {
     path: &'p Path,
     is_source: bool,
@@ -101,7 +101,7 @@ pub fn apportion(
             None if weight == 0.0 => continue,
             None => weight * (1.0 + finds as f64).sqrt(),
         };
-        // A fault that waits for a rare mark would hardly ever occur.
+        // A fault that waits for a rare fact would hardly ever occur.
         let common = reach.marks.iter().filter(|(_, share)| share.seen >= share.of / 2).map(|(mark, _)| mark);
         let aims = common.filter(|mark| changes.iter().any(|change| change.in_file.contains(*mark))).cloned().collect();
         portions.push(Portion { scenario: scenario.path.clone(), time, aims, millis: reach.millis.max(1) });
@@ -117,7 +117,7 @@ pub fn apportion(
 /// Says how the scenarios for a source file are picked.
 fn method(parts: &[Part], scenarios: &[Scenario], learned: &Learned) -> String {
     if parts.iter().all(|part| *part == Part::Unknown) {
-        return "not in ran.txt, so its scenarios are guessed from its marks".to_owned();
+        return "not in ran.txt, so its scenarios are guessed from its facts".to_owned();
     }
     let mut line = match parts.iter().filter(|part| matches!(part, Part::Percent(1..))).count() {
         0 => "no scenario ran it, according to ran.txt".to_owned(),
@@ -128,7 +128,7 @@ fn method(parts: &[Part], scenarios: &[Scenario], learned: &Learned) -> String {
         |at: &usize| parts[*at] == Part::Unknown && (learned.is_known[*at] || scenarios[*at].seed.is_none());
     let guessed = (0..parts.len()).filter(is_guessed).count();
     if guessed > 0 {
-        line += &format!("; guessed from its marks for {} that ran.txt lacks", counted(guessed, "scenario"));
+        line += &format!("; guessed from its facts for {} that ran.txt lacks", counted(guessed, "scenario"));
     }
     line
 }
@@ -146,7 +146,7 @@ pub(super) fn round(portions: &[Portion]) -> Vec<usize> {
     round
 }
 
-/// The mark that this seed aims its faults at, if any.
+/// The fact that this seed aims its faults at, if any.
 pub(super) fn aim(aims: &[String], seed: u64) -> Option<&str> {
     let is_aimed = seed % AIMED == AIMED - 1 && !aims.is_empty();
     is_aimed.then(|| &*aims[(seed / AIMED % aims.len() as u64) as usize])
@@ -186,7 +186,7 @@ impl Change<'_> {
     fn weights(&self, scenarios: &[Scenario], learned: &Learned, parts: &[Part]) -> Vec<f64> {
         let mut guesses = self.guesses(scenarios, &learned.reaches);
         if self.is_source && guesses.iter().all(|guess| *guess == 0.0) {
-            // Code that states no mark, such as a library, may matter to every scenario.
+            // Code that states no fact, such as a library, may matter to every scenario.
             guesses = learned.is_known.iter().map(|is_known| f64::from(*is_known)).collect();
         }
         let best_guess = guesses.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
@@ -208,7 +208,7 @@ impl Change<'_> {
         weights
     }
 
-    /// The relevance of each scenario, judged by the marks that it reaches.
+    /// The relevance of each scenario, judged by the facts that it reaches.
     fn guesses(&self, scenarios: &[Scenario], reaches: &[Reach]) -> Vec<f64> {
         let is_changed =
             |it: &Scenario| fs::canonicalize(&it.path).is_ok_and(|own| Some(own) == self.path.canonicalize().ok());
@@ -224,7 +224,7 @@ impl Change<'_> {
         for mark in &self.in_file {
             let share = |reach| shares(reach).find(|(other, _)| *other == mark).map_or(0.0, |(_, share)| share);
             let each: Vec<f64> = reaches.iter().map(share).collect();
-            // The rarer a mark is even in its best scenario, the more runs it needs.
+            // The rarer a fact is even in its best scenario, the more runs it needs.
             let rarity = 1.0 / each.iter().copied().fold(0.01, f64::max);
             for (sum, part) in of_file.iter_mut().zip(parts(&each)) {
                 *sum += part * rarity;
@@ -235,7 +235,7 @@ impl Change<'_> {
     }
 }
 
-/// The part of a scenario's runs that reaches each mark, without the marks that every scenario has.
+/// The part of a scenario's runs that reaches each fact, without the facts that every scenario has.
 fn shares(reach: &Reach) -> impl Iterator<Item = (&String, f64)> {
     let is_general = |mark: &str| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
     let marks = reach.marks.iter().filter(move |(mark, _)| !is_general(mark));

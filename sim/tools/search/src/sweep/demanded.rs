@@ -1,4 +1,4 @@
-//! Checks the marks that some run of a scenario must reach: those of `expect.reached`, and of its faults' `after`.
+//! Checks the facts that some run of a scenario must reach: those of `expect.reached`, and of its faults' `after`.
 
 use super::Options;
 use contract::mark::Name;
@@ -6,19 +6,19 @@ use scenario::Scenario;
 use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The marks that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its marks,
+/// The facts that a sweep demands of a scenario. A sweep for a change may give a scenario too few seeds to reach its facts,
 /// so it demands them only of a regression, whose own seed must reach them.
 pub(super) fn of(scenario: &Scenario, options: &Options) -> Vec<String> {
     if options.changed.is_none() || options.runs_once(scenario) { scenario.expect.reached.clone() } else { Vec::new() }
 }
 
-/// A sentence for each mark that none of the runs reached.
+/// A sentence for each fact that none of the runs reached.
 pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
     let runs = counted(runs, "run");
     let mut lines = Vec::new();
     for mark in demanded.iter().filter(|mark| !reached.contains_key(mark.as_str())) {
         let hint = suggestion(mark, reached);
-        lines.push(format!("mark {mark} of `expect.reached` was not reached in {runs}{hint}"));
+        lines.push(format!("fact {mark} of `expect.reached` was not reached in {runs}{hint}"));
     }
     lines
 }
@@ -27,13 +27,13 @@ pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u
 pub(super) fn missed_by_regression(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
     let mut lines = missed(demanded, reached, runs);
     if !lines.is_empty() {
-        let remedy = "give it a seed that reaches its marks, or correct `expect.reached`";
+        let remedy = "give it a seed that reaches its facts, or correct `expect.reached`";
         lines.push(format!("this regression may no longer test its bug: {remedy}"));
     }
     lines
 }
 
-/// The marks that faults wait for.
+/// The facts that faults wait for.
 pub(super) fn triggers(scenario: &Scenario) -> BTreeSet<String> {
     let enabled = scenario.faults.iter().filter(|fault| !fault.is_disabled());
     enabled.filter_map(|fault| fault.awaited().map(str::to_owned)).collect()

@@ -1,8 +1,8 @@
 //! Words the results of one scenario, so that the terminal and the reports for CI say the same.
 
 use super::tally::{DISK_SAMPLE, Tally};
-use scenario::{Exit, Blame, Tested};
 use scenario::units::counted;
+use scenario::{Blame, Exit, Tested};
 
 /// The most distinct error exits of one scenario in a brief report.
 const EXITS_SHOWN: usize = 20;

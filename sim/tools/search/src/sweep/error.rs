@@ -1,9 +1,9 @@
 //! The reasons for which a sweep cannot go on. A run that fails is not among them: it has a verdict.
 
-use textio::input;
 use contract::plan::PlanError;
 use std::io;
 use std::path::PathBuf;
+use textio::input;
 
 const START_OVER: &str = "leave out --resume to start over, or name another folder with --out";
 

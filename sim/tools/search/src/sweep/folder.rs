@@ -1,11 +1,11 @@
 //! Tells the files of an earlier sweep from the user's own, so that a new sweep deletes only the former.
 
-use textio::output;
 use super::findings::{FACTS, MINIMAL, REPORT, TOKEN};
 use super::journal::{FAILURES, HEADER, INDEX, RESULTS, SUMMARY, ignore_missing};
 use super::nodes::{self, INPUTS, NODES};
-use std::{fs, io};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
+use textio::output;
 
 /// Refuses a folder in which a sweep would replace something that no sweep wrote there.
 pub fn check(folder: &Path) -> Result<(), String> {

@@ -19,7 +19,7 @@ struct Entry {
     kind: FaultKind,
     /// Its place among the entries of its kind, from 1.
     number: usize,
-    /// The mark that it waits for.
+    /// The fact that it waits for.
     trigger: Option<String>,
 }
 

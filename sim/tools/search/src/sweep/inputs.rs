@@ -7,7 +7,7 @@
 
 use super::error::Error;
 use super::recipe::Recipe;
-use scenario::{Verdict, HostInput};
+use scenario::{HostInput, Verdict};
 use std::collections::BTreeSet;
 
 /// The most inputs that are remembered, to bound memory. Further ones are listed by every run that has them.

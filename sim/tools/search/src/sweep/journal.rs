@@ -10,7 +10,6 @@
     reason = "the folder belongs to whoever starts the sweep"
 )]
 
-use textio::output;
 use super::Options;
 use super::error::Error;
 use contract::time::nanos;
@@ -20,6 +19,7 @@ use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter};
 use std::path::{Path, PathBuf};
+use textio::output;
 
 /// The name of the file with a line for each run.
 pub const RESULTS: &str = "results.jsonl";

@@ -35,7 +35,7 @@ function scenario(it, index) {
   const marks = Object.entries(it.reached).sort((a, b) => a[1] - b[1]).map(([mark, runs]) => [mark, number(runs)]);
   const faults = Object.entries(it.faults).map(([kind, count]) => [kind, number(count.asked), number(count.fired)]);
   return [
-    element("details", {}, element("summary", {}, it.scenario), table(["fault", "asked", "fired"], faults), table(["mark, rarest first", "runs"], marks)),
+    element("details", {}, element("summary", {}, it.scenario), table(["fault", "asked", "fired"], faults), table(["fact, rarest first", "runs"], marks)),
     element("span", { className: !it.runs || blames[it.blame] ? "warn" : tone(it.verdict) }, blames[it.blame]?.label ?? (it.runs ? it.verdict.replace("_", " ") : "not run")),
     number(it.runs), number(it.excused), number(it.vacuous), number(marks.length),
     number(sum(Object.values(it.faults).map((count) => count.fired))), speeds[index] ? number(speeds[index]) : "–",
@@ -53,4 +53,4 @@ document.body.append(
   ...section("What was not tested", doubts.map(doubt)),
   ...section("Warnings and error exits", noted.map(doubt)),
   ...section("Trend", nights.length > 1 ? trend() : []),
-  ...section("Scenarios", [table(["scenario", "result", "seeds", "excused", "inconclusive", "marks reached", "faults fired", "seeds/s per thread"], summary.scenarios.map(scenario))]));
+  ...section("Scenarios", [table(["scenario", "result", "seeds", "excused", "inconclusive", "facts reached", "faults fired", "seeds/s per thread"], summary.scenarios.map(scenario))]));

@@ -1,7 +1,6 @@
 //! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
-use textio::input;
 use super::digest::{Detail, Digest};
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
@@ -10,6 +9,7 @@ use scenario::Blame;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use textio::input;
 
 const PAGE: &str = include_str!("night.js");
 /// The name of the file with a line for each sweep in a folder.

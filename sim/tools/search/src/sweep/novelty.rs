@@ -1,6 +1,6 @@
 //! Estimates how likely the next run is to show new behaviour, after Good and Turing.
 //!
-//! A run shows a set of traits: each kind of mark with its count, each kind of fault with the number of times it fired
+//! A run shows a set of traits: each kind of fact with its count, each kind of fault with the number of times it fired
 //! (both in powers of two), and the signature of its failure. The chance that the next run shows a new trait is
 //! estimated as the number of traits that only one run has shown, divided by the number of runs. If runs show several
 //! new traits at once, the estimate is too high, never too low. (I. J. Good, Biometrika 40, 1953; for fuzzers M.

@@ -17,11 +17,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
-use textio::{output, input};
 use super::error::Error;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
+use textio::{input, output};
 
 /// The variable that names one record for all scenarios, in place of those beside them. `mutants` sets it.
 pub const ELSEWHERE: &str = "STORMPROOF_RAN";

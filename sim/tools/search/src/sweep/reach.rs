@@ -1,22 +1,22 @@
-//! The marks that each scenario normally reaches, so that a sweep notices when one is no longer reached.
+//! The facts that each scenario normally reaches, so that a sweep notices when one is no longer reached.
 //!
 //! `reach.txt` lies beside the scenario files and belongs in the repository. Each line says in how many runs of a
-//! scenario a kind of mark was seen, and its usual count per operation: `edge_custody.toml edge.requeued 412/1000 0..0.25`.
+//! scenario a kind of fact was seen, and its usual count per operation: `edge_custody.toml edge.requeued 412/1000 0..0.25`.
 //! One more says about how long a run takes: `edge_custody.toml 8ms`. Others say what grows with the number of requests:
 //! `edge_custody.toml grows: primary disk bytes`, or `grows: nothing`. Files of earlier releases have neither counts
 //! nor growth.
 
 #![allow(clippy::disallowed_methods, reason = "the file belongs to whoever starts the sweep")]
 
-use textio::input;
 use super::amounts::rates::Band;
 use super::amounts::{Baseline, LUCK};
 use super::error::Error;
 use super::tally::Tally;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use textio::input;
 
-const HEAD: &str = "# In how many runs each scenario reached each kind of mark, and how often per operation; how long a run takes, and\n\
+const HEAD: &str = "# In how many runs each scenario reached each kind of fact, and how often per operation; how long a run takes, and\n\
                     # what grows with the number of requests. Written by `sweep --learn`.\n";
 /// Stands between a scenario and something that grows in it.
 const GROWS: &str = " grows: ";
@@ -26,25 +26,25 @@ const NOTHING: &str = "nothing";
 /// The entries of one scenario in `reach.txt`.
 #[derive(Clone, Debug, Default)]
 pub struct Reach {
-    /// By the kind of mark.
+    /// By the kind of fact.
     pub marks: BTreeMap<String, Share>,
     /// Milliseconds for a run, as a power of two so that the file rarely changes; 0 if unknown.
     pub millis: u64,
-    /// How often its marks occur, and what grows.
+    /// How often its facts occur, and what grows.
     pub(super) amounts: Baseline,
 }
 
-/// In how many runs a mark was seen.
+/// In how many runs a fact was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
-    /// The runs with the mark.
+    /// The runs with the fact.
     pub seen: u64,
     /// All runs.
     pub of: u64,
 }
 
 impl Share {
-    /// Whether `runs` further runs without the mark are more than bad luck. This is Fisher's exact test: the chance
+    /// Whether `runs` further runs without the fact are more than bad luck. This is Fisher's exact test: the chance
     /// that all sightings fall into the earlier runs although nothing has changed.
     pub fn is_missed_in(self, runs: u64) -> bool {
         let mut chance = 1.0;
@@ -115,7 +115,7 @@ fn name(scenario: &str) -> String {
     Path::new(scenario).file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Checks all lines, but keeps only the marks of the wanted scenarios.
+/// Checks all lines, but keeps only the facts of the wanted scenarios.
 fn read(file: &Path, wants: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Reach>, Error> {
     let text = match input::read(file) {
         Err(error) if error.is_missing() => String::new(),
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_rarer_a_mark_the_more_runs_it_takes_to_miss_it() {
+    fn the_rarer_a_fact_the_more_runs_it_takes_to_miss_it() {
         let needed = |seen| (0..3_000).find(|runs| Share { seen, of: 1_000 }.is_missed_in(*runs));
         assert_eq!([1_000, 500, 1].map(needed), [Some(4), Some(31), None]);
     }

@@ -11,10 +11,10 @@ use scenario::engine::{Alarm, Ended};
 use scenario::explore::states::{Seen, Watch};
 use scenario::explore::{Lessons, lessons};
 use scenario::file::{Fork, Strategy};
-use scenario::{Blame, program, Finished, Registry, Scenario, Verdict};
 use scenario::run::{self, Keep};
 use scenario::token::Token;
 use scenario::verdict::{Explored, TOO_LONG};
+use scenario::{Blame, Finished, Registry, Scenario, Verdict, program};
 use std::borrow::Cow;
 
 const UNEXPLAINED: &str =
@@ -42,7 +42,7 @@ pub struct Recipe<'a> {
     pub strategy: Option<(Strategy, Lessons)>,
     /// Every n-th seed runs twice; 0 for none.
     recheck: u64,
-    /// The kinds of marks that some seeds aim their faults at.
+    /// The kinds of facts that some seeds aim their faults at.
     pub aims: Vec<String>,
     /// A run that takes more processor time is aborted.
     pub limit: Option<Duration>,

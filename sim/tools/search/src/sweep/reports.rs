@@ -1,15 +1,15 @@
 //! Reports of a sweep for other programs: JSON, JUnit XML, and GitHub's formats.
 
-use textio::output;
 use crate::sweep::digest::{Detail, Digest};
 use crate::sweep::tally::{Counts, Exploration, Tally};
 use contract::Time;
 use contract::time::{Duration, nanos};
 use kernel::{FaultCount, FaultKind};
-use scenario::{Exit, Blame};
 use scenario::units::counted;
 use scenario::verdict::seconds;
+use scenario::{Blame, Exit};
 use serde_json::{Value, json};
+use textio::output;
 
 /// The sweep as one JSON object, the last line of `--json`. Its keys are part of the command line's stable interface.
 pub fn json(tallies: &[Tally], wall: Duration, exit: Exit) -> Value {

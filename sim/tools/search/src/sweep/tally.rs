@@ -16,9 +16,9 @@ use scenario::explore::lessons::RUNS;
 use scenario::explore::states::Seen;
 use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
-use scenario::{Blame, Tested, how_to_decide, Exit, Verdict};
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
+use scenario::{Blame, Exit, Tested, Verdict, how_to_decide};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
@@ -41,7 +41,7 @@ pub struct Counts {
     pub events: u64,
     /// How often each kind of fault was asked for and fired.
     pub faults: BTreeMap<FaultKind, FaultCount>,
-    /// How often each mark was seen.
+    /// How often each fact was seen.
     pub coverage: BTreeMap<Name, u64>,
 }
 
@@ -82,9 +82,9 @@ pub struct Tally {
     pub wall: Duration,
     /// The runs that took this time: those since the sweep was last resumed.
     pub timed: u64,
-    /// In how many runs each kind of mark was seen.
+    /// In how many runs each kind of fact was seen.
     pub reached: BTreeMap<Name, u64>,
-    /// The marks that the scenario demands, and those that it normally reaches.
+    /// The facts that the scenario demands, and those that it normally reaches.
     demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
     pub(super) amounts: Amounts,
@@ -107,7 +107,7 @@ pub struct Tally {
     is_brief: bool,
     /// Why the sweep may pass without running it.
     pub(super) excuse: Option<&'static str>,
-    /// The runs whose faults were aimed at a mark. They reach other marks than usual.
+    /// The runs whose faults were aimed at a fact. They reach other facts than usual.
     aimed: u64,
     quiet_below: Option<f64>,
     negative: Option<Negative>,
@@ -198,7 +198,7 @@ impl Counts {
 impl Tally {
     /// An empty tally for each recipe. Fails if what was learned about the scenarios cannot be read.
     pub(super) fn of_recipes(recipes: &[Recipe<'_>], options: &Options) -> Result<Vec<Tally>, Error> {
-        // A strategy changes how often marks are reached.
+        // A strategy changes how often facts are reached.
         let is_comparable = !options.learn && options.strategy.is_none();
         let paths = recipes.iter().map(|recipe| &*recipe.scenario.path).filter(|_| is_comparable);
         let mut reaches = reach::usual_of(paths)?.into_iter();
@@ -449,7 +449,7 @@ impl Tally {
         !self.is_regression && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
     }
 
-    /// Names the faults, actions, oracles and marks that the scenario asks for, and that no run exercised.
+    /// Names the faults, actions, oracles and facts that the scenario asks for, and that no run exercised.
     fn unmet_requests(&self) -> Vec<String> {
         let runs = counted(self.counts.runs, "run");
         let mut lines = Vec::new();
@@ -517,7 +517,7 @@ impl Tally {
         for (mark, share) in &self.usual {
             if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {
                 let counts = format!("in {} of {} before, in 0 of {runs} now", share.seen, counted(share.of, "run"));
-                why.push(format!("mark {mark} has fallen silent: {counts}; if that is intended, sweep with --learn"));
+                why.push(format!("fact {mark} has fallen silent: {counts}; if that is intended, sweep with --learn"));
             }
         }
         why.extend(self.amounts.complaints());

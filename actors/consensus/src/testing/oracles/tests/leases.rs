@@ -115,7 +115,7 @@ fn replicas_disagree_how_a_lease_ended() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     check(oracle::<Leases>(), "primary lease.ended lease=7 why=forgotten   <- MARKS");
     check(oracle::<Leases>(), "edge lease.held lease=7   <- MARKS");
     check(oracle::<Leases>(), "edge lease.given_up   <- MARKS");

@@ -153,7 +153,7 @@ fn an_event_outside_the_prefix_is_rejected() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn facts_that_make_no_sense_are_reported() {
     for story in [
         "client watch.event watcher=w revision=1 key=a   <- MARKS",
         "client watch.started watcher=w   <- MARKS",

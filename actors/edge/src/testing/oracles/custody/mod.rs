@@ -3,8 +3,8 @@
 //! - **E1** An accepted record is always in at least one place.
 //! - **E3** A staging place is removed only when every record in it is durable elsewhere.
 //!
-//! Marks report what is durable where, but they can be lost. A process that crashes between an effect and its mark
-//! leaves the disk ahead of the marks, and a power loss may undo a rename or an unlink that was not synced. So from a
+//! Facts report what is durable where, but they can be lost. A process that crashes between an effect and its fact
+//! leaves the disk ahead of the facts, and a power loss may undo a rename or an unlink that was not synced. So from a
 //! process's end until its `custody.recovered`, a record that drops out of its places is only *doubted*. Recovery
 //! reports the real content, place by place; a doubted record that is then in no place was lost. Until then the last
 //! known content of such a place still counts for other owners, since it is durable.
@@ -29,7 +29,7 @@ component::facts! {
         Moved { from: String, to: String } = "custody.moved",
         /// The place is about to be unlinked; its content no longer counts.
         Removed { place: String } = "custody.removed",
-        /// At boot exactly these were read back and made durable again. If the mark has the field `unread`, the place
+        /// At boot exactly these were read back and made durable again. If the fact has the field `unread`, the place
         /// also has that many older records.
         Found { place: String, ids: Vec<u64> } = "custody.found",
         /// Every place whose name starts with `node` has been reported by `custody.found`.
@@ -98,7 +98,7 @@ impl Custody {
         let place = self.places.touch(place, seen.process);
         // Only a booting process reads places back, even if the end of its predecessor was never reported.
         self.places.set_phase(place, Phase::Recovering { found: false });
-        // A later mark reports the unread records of a backlog, and `exactly_once` counts those of a ledger.
+        // A later fact reports the unread records of a backlog, and `exactly_once` counts those of a ledger.
         let unread = if seen.mark.number("unread").is_some() { self.places.ids(place) } else { Vec::new() };
         let dropped = self.places.replace(place, ids.iter().copied().chain(unread), seen.event);
         self.places.set_phase(place, Phase::Recovering { found: true });

@@ -40,7 +40,7 @@ impl PlaceKind {
 /// Whether the known content of a place is its real content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Its owner is running, and the marks are complete.
+    /// Its owner is running, and the facts are complete.
     Settled,
     /// Its owner ended and has not finished recovery.
     Recovering {

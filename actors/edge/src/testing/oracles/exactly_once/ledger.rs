@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 pub(super) struct Ledger {
     /// The LSN of the first record; unknown until a record is seen being applied.
     base: Option<u64>,
-    /// The record at each position. `None` where recovery found several records whose marks were lost: their order is
+    /// The record at each position. `None` where recovery found several records whose facts were lost: their order is
     /// unknown until the next scan.
     order: Vec<Option<u64>>,
     /// The position of each record, if known.

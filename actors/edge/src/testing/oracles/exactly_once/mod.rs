@@ -1,7 +1,7 @@
 //! Exactly once (E2): each acknowledged record is in the primary ledger once, and nothing else is.
 //!
 //! Three sources must agree: the clients' histories (`ingest`, input the record id, and `scan`, output the ids in
-//! ledger order), the ledger's own marks (`edge.ledger_applied`, `edge.ledger_duplicate`), and what each recovery reads
+//! ledger order), the ledger's own facts (`edge.ledger_applied`, `edge.ledger_duplicate`), and what each recovery reads
 //! back (`custody.found` of a place named `ledger`).
 //!
 //! - A record is applied at most once, at the next LSN, and only after a client sent it.
@@ -12,7 +12,7 @@
 //! - At the end every acknowledged record is there. Operations that never completed, or whose outcome is unknown, may
 //!   have taken effect once or not at all; failed ones never take effect.
 //!
-//! A crash between the sync and the mark loses the mark; the recovery that finds the record makes up for it.
+//! A crash between the sync and the fact loses the fact; the recovery that finds the record makes up for it.
 
 mod ledger;
 

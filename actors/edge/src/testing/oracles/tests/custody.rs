@@ -37,7 +37,7 @@ fn life_of_a_record_is_accepted() {
 }
 
 #[test]
-fn an_applied_mark_alone_is_a_durable_copy() {
+fn an_applied_fact_alone_is_a_durable_copy() {
     after_accepted(
         "
         edge custody.moved from=edge-0/active to=edge-0/staging
@@ -258,7 +258,7 @@ fn staging_of_known_content_is_dropped_while_recovering() {
 }
 
 #[test]
-fn crash_between_a_rename_and_its_mark_is_no_loss() {
+fn crash_between_a_rename_and_its_fact_is_no_loss() {
     after_accepted(
         "
         edge system.exit reason=crash
@@ -322,7 +322,7 @@ fn staging_that_was_unlinked_comes_back_after_power_loss() {
 }
 
 #[test]
-fn crash_between_sync_and_mark_leaves_more_than_was_known() {
+fn crash_between_sync_and_fact_leaves_more_than_was_known() {
     after_accepted(
         "
         edge system.exit reason=crash
@@ -335,7 +335,7 @@ fn crash_between_sync_and_mark_leaves_more_than_was_known() {
 }
 
 #[test]
-fn the_ledger_holds_a_record_whose_applied_mark_was_cut() {
+fn the_ledger_holds_a_record_whose_applied_fact_was_cut() {
     after_accepted(
         "
         edge custody.moved from=edge-0/active to=edge-0/staging
@@ -460,7 +460,7 @@ fn staging_found_to_hold_a_doubted_record_may_not_drop_it() {
 }
 
 #[test]
-fn malformed_marks_are_reported_not_passed_over() {
+fn malformed_facts_are_reported_not_passed_over() {
     for mark in [
         "custody.stored ids=[1]",
         "custody.stored place=edge-0/active",

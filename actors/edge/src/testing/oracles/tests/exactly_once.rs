@@ -117,7 +117,7 @@ fn lsn_left_out() {
 }
 
 #[test]
-fn lsns_go_on_after_a_restart_that_found_a_record_whose_mark_was_cut() {
+fn lsns_go_on_after_a_restart_that_found_a_record_whose_fact_was_cut() {
     after_applied(
         "
         client history.invoke id=3 action=ingest input=19
@@ -242,7 +242,7 @@ fn scan_is_out_of_order() {
 }
 
 #[test]
-fn two_scans_disagree_on_records_whose_marks_were_cut() {
+fn two_scans_disagree_on_records_whose_facts_were_cut() {
     check(
         oracle::<ExactlyOnce>(),
         "
@@ -257,7 +257,7 @@ fn two_scans_disagree_on_records_whose_marks_were_cut() {
 }
 
 #[test]
-fn scans_agree_on_records_whose_marks_were_cut() {
+fn scans_agree_on_records_whose_facts_were_cut() {
     let story = |last: &str| {
         format!(
             "

@@ -1,8 +1,8 @@
 //! Passwords and tokens. Only their source is kept, so nothing that is printed or stored can contain them.
 
-use textio::input;
 use anyhow::bail;
 use std::path::PathBuf;
+use textio::input;
 
 /// The text that is shown instead of a secret.
 const HIDDEN: &str = "***";

@@ -1,12 +1,12 @@
 //! TLS towards an outside service.
 
-use textio::input;
 use anyhow::{Context, anyhow, ensure};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use textio::input;
 
 /// A gateway's trusted authorities and client certificate. The default trusts the system's authorities.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

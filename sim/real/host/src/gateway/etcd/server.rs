@@ -1,6 +1,5 @@
 //! One server and the connection to it. Each new connection reads the certificates and the password again, and logs in.
 
-use textio::input;
 use super::failure::Failure;
 use crate::gateway::access::{Access, Tls};
 use etcd_client::{Client, ConnectOptions, Identity, TlsOptions};
@@ -8,6 +7,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use textio::input;
 
 /// Silence after which a server is pinged, and again as long until it is given up. By default etcd hangs up on clients
 /// that ping more often than every 5 s, or without an open call.

@@ -21,8 +21,8 @@ use crate::setup::Command;
 use contract::Time;
 use contract::time::nanos;
 use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
-use scenario::foreign::Caller;
 use scenario::Blame;
+use scenario::foreign::Caller;
 use std::collections::BTreeMap;
 
 /// Measuring the memory in use is slow, so this many ticks pass between measurements.

@@ -87,11 +87,7 @@ fn an_exported_history_shows_a_loss_after_healing() {
     for format in ["jsonl", "edn"] {
         project.expect(Exit::Passed, &format!("history @/test.toml --seed 0 --format {format} --out @/history"));
         let text = fs::read_to_string(project.0.path().join("history")).unwrap();
-        let facts = if format == "edn" {
-            oracles::read_edn(&text, &[])
-        } else {
-            oracles::read_facts(&text)
-        };
+        let facts = if format == "edn" { oracles::read_edn(&text, &[]) } else { oracles::read_facts(&text) };
         let mut panel = oracles::Panel::by_name(&oracles::all(), &["cycles"]).unwrap();
         panel.observe_all(&facts.unwrap()).unwrap();
         assert_eq!(panel.finish().unwrap_err().invariant, "LOST");
@@ -137,7 +133,7 @@ fn edit(project: &Project, old: &str, new: &str) {
 }
 
 #[test]
-fn a_fault_that_waits_for_a_misspelt_mark_is_named_beside_another_of_its_kind() {
+fn a_fault_that_waits_for_a_misspelt_fact_is_named_beside_another_of_its_kind() {
     let project = project("linearizability", "write [x 1] -> ok []; process_crash; read x -> ok 1");
     edit(&project, "fault = [", "fault = [{ kind = 'process_crash', after = 'history.invoked' }, ");
     let said = project.expect(Exit::Passed, "sweep @/test.toml --seeds 1..2");

@@ -45,7 +45,7 @@ pub(crate) enum EntryKind {
     Fault {
         kind: FaultKind,
         variant: Option<FaultVariant>,
-        /// The kind of mark that each occurrence waits for.
+        /// The kind of fact that each occurrence waits for.
         after: Option<String>,
         /// The other ends of its links; empty for all other nodes.
         peers: Vec<NodeId>,
@@ -119,12 +119,12 @@ impl FaultEntry {
         }
     }
 
-    /// The kind of mark that it waits for.
+    /// The kind of fact that it waits for.
     pub fn awaited(&self) -> Option<&str> {
         if let EntryKind::Fault { after, .. } = &self.kind { after.as_deref() } else { None }
     }
 
-    /// Lets a fault wait for this kind of mark, or for none. An action never waits for a mark.
+    /// Lets a fault wait for this kind of fact, or for none. An action never waits for a fact.
     pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
         if let EntryKind::Fault { after, .. } = &mut self.kind {
             *after = mark.map(str::to_owned);
@@ -158,7 +158,7 @@ impl FaultEntry {
         self.limit == Some(0)
     }
 
-    /// The same entry, switched off, and without its times, its strength and its mark.
+    /// The same entry, switched off, and without its times, its strength and its fact.
     pub fn disabled(&self) -> FaultEntry {
         let mut bare = FaultEntry::of(self.kind.clone(), self.targets.clone());
         bare.set_awaited(None);

@@ -20,9 +20,9 @@ use crate::file::stamp::Migration;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
 use crate::programs::prepared;
 use crate::units::Bounds;
-use contract::program::{Application, Main};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
+use contract::program::{Application, Main};
 use contract::{Duration, NodeId, Wall};
 use kernel::FaultVariant;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +62,7 @@ pub struct Scenario {
     pub forks: Vec<Fork>,
     /// The strategy that modified the scenario, if any.
     pub strategy: Strategy,
-    /// The kind of mark that its faults were aimed at, if any.
+    /// The kind of fact that its faults were aimed at, if any.
     pub aim: Option<String>,
     /// The path of the sound scenario that this one is `like`.
     pub like: Option<String>,
@@ -134,7 +134,7 @@ impl Scenario {
     }
 
     /// The earliest time at which a drawn fault may occur; zero if the file leaves a time open. Scripted faults and
-    /// those that wait for a mark do not count.
+    /// those that wait for a fact do not count.
     pub fn quiet(&self) -> Duration {
         let drawn = self.faults.iter().filter(|fault| !fault.scripted && fault.awaited().is_none());
         drawn.map(|fault| fault.every.map_or(Duration::ZERO, |it| it.least)).min().unwrap_or_default()

@@ -15,12 +15,12 @@ pub(crate) struct Exposure {
     /// The last fault before the clients were done, or else the first one afterwards.
     pub last: Option<Time>,
     first: Option<Time>,
-    /// The number of facts that were judged before the first fault, once a later mark has come.
+    /// The number of facts that were judged before the first fault, once a later fact has come.
     judged_before: Option<u64>,
     clients_done: Option<Time>,
     /// The number of the world's decisions that were looked at.
     followed: usize,
-    /// The starts of faults that are ahead of the marks.
+    /// The starts of faults that are ahead of the facts.
     upcoming: Vec<Time>,
     crashes: Vec<Time>,
     /// When messages were acknowledged. The oracles of queues report no times, because a consumed message is at no risk.
@@ -37,7 +37,7 @@ impl Exposure {
         }
     }
 
-    /// Learns which faults have begun. The marks of the same stretch of time follow.
+    /// Learns which faults have begun. The facts of the same stretch of time follow.
     pub fn follow(&mut self, world: &World) {
         for at in std::mem::take(&mut self.upcoming) {
             self.note_fault(at);
@@ -51,7 +51,7 @@ impl Exposure {
         self.followed = world.decisions().len();
     }
 
-    /// Takes a mark that the panel has not seen yet.
+    /// Takes a fact that the panel has not seen yet.
     pub fn see(&mut self, seen: &Observed, panel: &Panel) {
         match &*seen.mark.kind {
             "delivery.acked" => self.enqueued.push(seen.at),

@@ -7,12 +7,12 @@ use crate::show;
 use contract::Time;
 use contract::time::Duration;
 use kernel::EffectKind;
-use scenario::{Blame, Exit, Verdict};
 use scenario::units::counted;
+use scenario::{Blame, Exit, Verdict};
+use search::BaseRun;
 use search::crash_points::{
     Background, Boundary, CRASH_KINDS, Certificate, Count, CrashKind, CrashPoint, Failure, Group,
 };
-use search::BaseRun;
 use serde_json::{Value, json};
 
 /// Prints what will be tested.

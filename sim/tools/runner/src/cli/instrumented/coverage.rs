@@ -1,12 +1,12 @@
 //! `stormproof cover`: sweeps with counters, and reports what no run reached.
 
-use crate::cover;
 use super::super::progress::Progress;
 use super::{BuildArgs, Outcome, Session, learn};
 use crate::cli::{Error, check_folder, listen_for_interrupt, write_file};
 use crate::console::Tone;
-use clap::Args;
+use crate::cover;
 use crate::cover::coverage::{Coverage, Gap, Totals};
+use clap::Args;
 use scenario::units::counted;
 use scenario::{Exit, Scenario, units};
 use search::checkout::{self, Changes};

@@ -1,8 +1,8 @@
 //! `cover --learn`: counts each scenario apart, and writes which files it ran to `ran.txt`.
 
-use crate::cover;
 use super::Session;
 use crate::cli::{Error, Pace};
+use crate::cover;
 use crate::cover::coverage::{Coverage, take_counts};
 use scenario::units::counted;
 use scenario::{Scenario, Verdict, parallel};

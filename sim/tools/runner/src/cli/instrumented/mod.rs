@@ -5,11 +5,11 @@ mod learn;
 mod mutants;
 mod score;
 
-use crate::cover;
 use super::{Error, Outcome, Pace, Session, listen_for_interrupt, write_file};
-use clap::{Args, Subcommand};
+use crate::cover;
 use crate::cover::coverage::Coverage;
 use crate::cover::project::{Project, Scope};
+use clap::{Args, Subcommand};
 use scenario::{Exit, program};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;

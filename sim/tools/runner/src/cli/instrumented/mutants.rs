@@ -1,12 +1,12 @@
 //! `stormproof mutants`: makes random mistakes in the code, and measures what sweeps, tests and `explain` make of them.
 
-use crate::cover;
 use super::{BuildArgs, Outcome, PROBES, Session, load_sound, score};
 use crate::cli::{Error, Pace, check_folder, listen_for_interrupt, write_file};
-use clap::Args;
+use crate::cover;
 use crate::cover::mutants::trial::Trials;
 use crate::cover::mutants::{Journal, Judgement, Mutant, ProbedSample, Suite};
 use crate::cover::project::Project;
+use clap::Args;
 use scenario::units::counted;
 use scenario::{Exit, Scenario, parallel, units};
 use search::sweep::options::time_or_zero;

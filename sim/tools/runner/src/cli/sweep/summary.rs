@@ -5,9 +5,9 @@ use crate::show;
 use contract::time::Duration;
 use scenario::Exit;
 use scenario::units::counted;
-use search::{Detail, Digest};
 use search::sweep::Pressure;
 use search::sweep::tally::{Counts, Tally};
+use search::{Detail, Digest};
 use std::collections::BTreeMap;
 use std::slice;
 
@@ -118,7 +118,7 @@ impl Summary<'_, '_> {
         }
         show::fault_tables(self.console, faults.into_iter(), &coverage);
         let width = coverage.keys().map(|kind| kind.chars().count()).max().unwrap_or(0);
-        self.console.say_as(Tone::Strong, format!("{:<width$} {:>10}", "mark", "seen"));
+        self.console.say_as(Tone::Strong, format!("{:<width$} {:>10}", "fact", "seen"));
         self.console.say_all(coverage.iter().map(|(kind, count)| format!("{:<width$} {count:>10}", &**kind)));
         let mut pressure = Pressure::default();
         for tally in tallies.iter().filter(|tally| tally.has_faults()) {

@@ -6,7 +6,6 @@ mod page;
 
 pub(crate) use functions::Functions;
 
-use textio::input;
 use crate::cover::probes::{self, Kind, Probe};
 use crate::cover::project::{Project, Scope, Texts};
 use crate::cover::source::syntax_error;
@@ -14,6 +13,7 @@ use search::checkout::Changes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use textio::input;
 
 /// The version of the stored form.
 const FORMAT: u32 = 1;

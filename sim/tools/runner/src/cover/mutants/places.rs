@@ -21,7 +21,7 @@ const OPPOSITES: [(&str, &str); 8] = [
     ("saturating_add", "saturating_sub"),
 ];
 /// Calls that only tell oracles what happens.
-const REPORTS: [&str; 4] = ["emit", "mark", "mark_of", "state"];
+const REPORTS: [&str; 3] = ["emit", "mark", "mark_of"];
 
 /// A kind of mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_patterns_and_planted_defects_are_not() {
+    fn facts_patterns_and_planted_defects_are_not() {
         check("ctx.emit(A { b: true }); if p.has(Defect::C) { d(); } if let 1..=2 = e && f {}", &[]);
     }
 }

@@ -1,12 +1,12 @@
 //! Keeps the outcomes of mutants, so that a measurement can be resumed, and adds them up.
 
-use textio::input;
 use super::Judgement;
 use super::trial::Outcome;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
+use textio::input;
 
 /// A file with one line of JSON for each outcome.
 pub struct Journal {

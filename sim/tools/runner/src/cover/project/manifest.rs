@@ -1,7 +1,7 @@
 //! Changes a manifest for the copy.
 
-use textio::input;
 use std::path::Path;
+use textio::input;
 use toml::{Table, Value};
 
 /// The manifest with the dependency `probe`, and with absolute paths for what is outside of `root`. `None` if it can be

@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result};
 use std::collections::BTreeSet;
-use std::{fs, io};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Larger files are data that no build needs.
 const FILE_BYTES_MAX: u64 = 64 << 20;

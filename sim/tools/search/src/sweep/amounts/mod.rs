@@ -1,6 +1,6 @@
 //! Looks for too little and too much, which no invariant of a single run forbids.
 //!
-//! `successes` finds operations that never succeed, and `rates` marks that became much rarer or more common. `growth`
+//! `successes` finds operations that never succeed, and `rates` facts that became much rarer or more common. `growth`
 //! finds what grows with the number of requests: `rest` measures one run, and `state` an actor's fields.
 
 mod growth;
@@ -15,15 +15,15 @@ use scenario::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use successes::Successes;
 
-/// A difference counts if luck explains it less often than this: with a thousand marks, once in a million sweeps.
+/// A difference counts if luck explains it less often than this: with a thousand facts, once in a million sweeps.
 pub(super) const LUCK: f64 = 1e-9;
 
 /// The amounts that were learned about a scenario.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Baseline {
-    /// Each kind of mark that was reached, and from how many runs it was learned.
+    /// Each kind of fact that was reached, and from how many runs it was learned.
     pub runs: BTreeMap<String, u64>,
-    /// The usual count per operation, by the kind of mark.
+    /// The usual count per operation, by the kind of fact.
     pub bands: BTreeMap<String, Band>,
     /// What grows with the number of requests; `None` if that was not measured.
     pub growth: Option<BTreeSet<String>>,

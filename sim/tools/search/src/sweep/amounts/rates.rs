@@ -1,7 +1,7 @@
-//! Finds marks whose count per operation has shifted far from what was learned.
+//! Finds facts whose count per operation has shifted far from what was learned.
 //!
-//! The marks of one run depend on each other, but runs do not. So the test counts runs, and assumes no distribution.
-//! At most a quarter of the learned runs lie on each side of a mark's [`Band`]. A shift is reported if most runs now lie
+//! The facts of one run depend on each other, but runs do not. So the test counts runs, and assumes no distribution.
+//! At most a quarter of the learned runs lie on each side of a fact's [`Band`]. A shift is reported if most runs now lie
 //! twice as far out, and more of them than both samples' errors explain. The errors are bounded by the inequalities of
 //! Dvoretzky, Kiefer and Wolfowitz for the learned runs, from which the band was chosen, and of Hoeffding for the new.
 
@@ -28,7 +28,7 @@ pub(in crate::sweep) struct Band {
 #[derive(Clone, Debug, Default)]
 pub(in crate::sweep) struct Rates {
     runs: u64,
-    /// For each kind of mark, how many runs had a count per operation in each [`octave`].
+    /// For each kind of fact, how many runs had a count per operation in each [`octave`].
     octaves: BTreeMap<Name, BTreeMap<i32, u64>>,
     usual: BTreeMap<String, Usual>,
 }
@@ -66,7 +66,7 @@ impl Rates {
         Rates { usual, ..Rates::default() }
     }
 
-    /// Adds the marks of a run. One without a history counts as one operation.
+    /// Adds the facts of a run. One without a history counts as one operation.
     pub fn add(&mut self, coverage: &BTreeMap<Name, u64>) {
         self.runs += 1;
         let operations = coverage.get(INVOKE).copied().unwrap_or(1);
@@ -75,7 +75,7 @@ impl Rates {
         }
     }
 
-    /// The band of each mark that some run had.
+    /// The band of each fact that some run had.
     pub fn bands(&self) -> BTreeMap<String, Band> {
         self.octaves.iter().map(|(mark, octaves)| (mark.to_string(), self.band(octaves))).collect()
     }
@@ -87,7 +87,7 @@ impl Rates {
         Band { low, high }
     }
 
-    /// The octave of the run that has `rank` runs below it; `None` if that run lacks the mark.
+    /// The octave of the run that has `rank` runs below it; `None` if that run lacks the fact.
     fn octave_of_rank(&self, octaves: &BTreeMap<i32, u64>, rank: u64) -> Option<i32> {
         let mut at_or_above = 0;
         for (&octave, runs) in octaves.iter().rev() {
@@ -99,7 +99,7 @@ impl Rates {
         None
     }
 
-    /// Names the marks that have shifted. Those that no run had are left to the check for silent marks.
+    /// Names the facts that have shifted. Those that no run had are left to the check for silent facts.
     pub fn complaints(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (mark, usual) in &self.usual {
@@ -119,7 +119,7 @@ impl Rates {
             let now = format!("{} in {} now", self.band(octaves), counted(self.runs, "run"));
             let rates = format!("{} per operation before, {now}", usual.band);
             lines.push(format!(
-                "mark {mark} has become much {direction}: {rates}; if that is intended, sweep with --learn"
+                "fact {mark} has become much {direction}: {rates}; if that is intended, sweep with --learn"
             ));
         }
         lines
@@ -151,7 +151,7 @@ fn start(octave: i32) -> f64 {
 mod tests {
     use super::*;
 
-    /// Runs of 100 operations each, with these counts of one mark.
+    /// Runs of 100 operations each, with these counts of one fact.
     fn rates(counts: impl IntoIterator<Item = u64>) -> Rates {
         let mut rates = Rates::default();
         for count in counts {
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rare_mark_that_most_runs_now_have_is_reported() {
+    fn a_rare_fact_that_most_runs_now_have_is_reported() {
         let before = rates((0..1_000).map(|run| u64::from(run % 10 == 0)));
         assert!(check(&before, rates([1; 100])).contains("much more common"));
     }

@@ -1,8 +1,8 @@
 //! Runs a scenario without faults and with more requests, and measures what the system holds once it is at rest.
 
 use super::state;
-use contract::report::Style;
 use contract::plan::{PlanError, RoleKind};
+use contract::report::Style;
 use contract::time::Duration;
 use contract::{NodeId, ProcessId};
 use kernel::World;

@@ -1,4 +1,4 @@
-//! Turns `tracing` events with the field `fact` into marks. All events also go to the program's own subscriber,
+//! Turns `tracing` events with the field `fact` into facts. All events also go to the program's own subscriber,
 //! and are printed if it has none.
 
 use super::{downcast, subscriber};
@@ -15,7 +15,7 @@ use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_core::span::Current;
 
-/// The field that has the kind of the mark.
+/// The field that has the kind of the fact.
 const FACT: &str = "fact";
 
 static LISTENER: OnceLock<Dispatch> = OnceLock::new();

@@ -80,10 +80,10 @@ pub fn report(fact: impl Facts) {
     mark(&fact.into_mark());
 }
 
-/// Reports a mark to the oracles. Does nothing outside the simulator.
+/// Reports a fact to the oracles. Does nothing outside the simulator.
 pub fn mark(mark: &Mark) {
     if is_simulated() {
-        // SAFETY: this is a copy, and the call takes a reference to a mark.
+        // SAFETY: this is a copy, and the call takes a reference to a fact.
         unsafe { super::call(private::MARK, [std::ptr::from_ref(mark) as usize]) };
     }
 }
