@@ -26,7 +26,7 @@ pub const AT_THE_END: Time = Time::MAX;
 pub struct Check {
     /// When the core is healed; [`AT_THE_END`] is when the run itself is healed.
     pub at: Time,
-    /// The drawn nodes. Some may be exchanged when the core is healed: see [`leave_out`].
+    /// The drawn nodes. Some may be exchanged when the core is healed: see [`Scenario::leave_out`].
     pub core: BTreeSet<NodeId>,
 }
 

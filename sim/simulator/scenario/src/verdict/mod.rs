@@ -97,7 +97,7 @@ pub struct Verdict {
     /// The stamp of its token, unless that is the current one.
     #[serde(default, rename = "behaviour", skip_serializing_if = "Option::is_none")]
     pub stamp: Option<Stamp>,
-    /// What the failure needs from its disk, once [`Scenario::diagnose_disk`] has found that out.
+    /// What the failure needs from its disk, once [`crate::Scenario::diagnose_disk`] has found that out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskNeeds>,
     /// Whose fault the failure is; `None` if the run has not failed.

@@ -194,7 +194,7 @@ fn save(
 ) -> Result<(), Error> {
     let &Swept { tallies, ref findings, wall, exit } = swept;
     if let (Some(file), Some(first)) = (&args.record, findings.iter().find(|finding| finding.repeats()))
-        && let Err(error) = record::failure(session, file, first.scenario, &first.verdict)
+        && let Err(error) = record::failure(session, file, first.scenario, first.verdict)
     {
         session.report(error);
         return Err(Error::infrastructure(format!("the first failure was not recorded in {}", file.display())));

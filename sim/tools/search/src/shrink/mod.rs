@@ -1,6 +1,6 @@
 //! Reduces a failing run to the smallest scenario that fails the same way.
 //!
-//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`reduce`],
+//! The search changes the scenario, runs this *candidate*, and keeps it if it still fails. Start reading at [`shrink`],
 //! then `Search::run`.
 //!
 //! | step | module | result |
