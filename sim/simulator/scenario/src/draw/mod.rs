@@ -189,7 +189,7 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
     let mut specs = Vec::with_capacity(present.len());
     for (slot, (ask, exists)) in scenario.faults.iter().zip(present).enumerate() {
         let key = fault_key(scenario, slot);
-        let mut spec = ask.usual_slot(slot);
+        let mut spec = ask.usual_spec();
         if scenario.swarm.faults && *exists {
             spec = varied(spec, &mut draws.stream(&key));
         }

@@ -161,6 +161,10 @@ fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::
     let mut result = report.failing.verdict.clone();
     result.disk = disk;
     let mut object = result.record();
+    // Only a resumed sweep needs the details behind `tested`.
+    if let Some(object) = object.as_object_mut() {
+        object.remove("promises");
+    }
     object["blame"] = json!(story.blame());
     object["story"] = story.json(report);
     object["places"] = spots.iter().map(|spot| page::spot(spot, failing)).collect();

@@ -288,7 +288,7 @@ fn the_line_that_stated_the_facts_is_named_and_what_changed_there() {
     let line = &site.lines[0];
     assert!(line.file.ends_with("tests/all/fixture.rs") && line.function == "boot", "{line:?}");
     assert!(story::text(&report).contains("/fixture.rs:"));
-    assert!(site.changes.iter().any(|it| it == "kept: 3 items -> 2 items"), "the restart lost a number: {site:?}");
+    assert!(site.changes.iter().any(|it| it == "kept: 3 items -> 0 items"), "the restart lost the numbers: {site:?}");
 }
 
 #[test]

@@ -166,7 +166,7 @@ impl Envelope<'_> {
     /// A time that the file leaves open may be as early or as short as it likes, but occurrences come no closer and
     /// last no longer than a seed could draw.
     fn timing(self, source: &FaultEntry) -> Timing {
-        let usual = source.usual_slot(0);
+        let usual = source.usual_spec();
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
         // A fault that keeps pace with the operations may follow its last occurrence at once.
         let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();

@@ -165,10 +165,10 @@ impl FaultEntry {
         FaultEntry { limit: Some(0), scope: self.scope, options: self.options.clone(), ..bare }
     }
 
-    /// The kernel's slot with this index, with the usual schedule and strength. An action has the schedule of a crash.
-    pub fn usual_slot(&self, index: usize) -> FaultSpec {
+    /// The same for the kernel, with the usual schedule and strength. An action has the schedule of a crash.
+    pub fn usual_spec(&self) -> FaultSpec {
         let kind = self.fault_kind().unwrap_or(FaultKind::ProcessCrash);
-        let mut slot = FaultSpec { key: Some(self.key.unwrap_or(index as u32)), ..kind.usual(self.targets.clone()) };
+        let mut slot = FaultSpec { key: self.key, ..kind.usual(self.targets.clone()) };
         match (&self.kind, slot.fault_mut()) {
             (EntryKind::Fault { variant, after, peers, .. }, Some(fault)) => {
                 fault.variant = *variant;
