@@ -92,7 +92,7 @@ impl Service for Node {
         let store = &mut self.keeper.store;
         match heard {
             Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
-                self.repairs.on_chunk(reply, store, ctx)?
+                self.repairs.on_chunk(reply, store, ctx)?;
             }
             Heard::Batch(reply) => self.keeper.on_batch(reply, ctx)?,
             Heard::Repos(reply) => self.repairs.on_page(reply, &mut self.keeper, ctx)?,

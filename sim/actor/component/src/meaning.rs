@@ -2,7 +2,7 @@
 
 use contract::mark::Meaning;
 
-/// The meaning of a fact that declares none. Released programs rely on these words.
+/// The meaning of a fact that declares none. The manual lists these words.
 pub fn meaning_by_name(kind: &str) -> Meaning {
     let ends_with = |words: &&str| kind.strip_suffix(words).is_some_and(|rest| rest.ends_with(['.', '_']));
     if kind.ends_with("lost") || kind.ends_with("failed") {

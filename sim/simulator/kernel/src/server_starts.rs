@@ -63,11 +63,11 @@ impl World {
             servers.liveness = nanos(liveness);
             servers.loops.extend(self.topology.on(*node).iter().map(|process| (*process, RestartLoop::default())));
         }
+    }
 
-        /// Asks a program to run its final check, unless it is down or has one under way.
-        pub fn request_final_check(&mut self, process: ProcessId) {
-            self.notify(process, Notice::FinalCheck);
-        }
+    /// Asks a program to run its final check, unless it is down or has one under way.
+    pub fn request_final_check(&mut self, process: ProcessId) {
+        self.notify(process, Notice::FinalCheck);
     }
 
     /// The servers that are in a restart loop now, each with the number of its consecutive failures.

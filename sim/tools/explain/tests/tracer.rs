@@ -77,17 +77,17 @@ mod parent {
 
     /// The number of the line with the decision.
     fn condition() -> u32 {
-        let mut lines = (1..).zip(include_str!("follow.rs").lines());
+        let mut lines = (1..).zip(include_str!("tracer.rs").lines());
         lines.find(|(_, text)| text.ends_with("// decides")).expect("a line with that comment").0
     }
 
     fn program() -> Program {
-        Program::of(&mut command(), |file| file.ends_with("follow.rs")).expect("a child that can be followed")
+        Program::of(&mut command(), |file| file.ends_with("tracer.rs")).expect("a child that can be followed")
     }
 
     /// Why nothing can be traced here, if that is so.
     pub fn is_refused() -> Option<String> {
-        let error = Program::of(&mut command(), |file| file.ends_with("follow.rs")).err()?;
+        let error = Program::of(&mut command(), |file| file.ends_with("tracer.rs")).err()?;
         let refused = error.kind() == std::io::ErrorKind::PermissionDenied;
         // A child that fails for any other reason must fail the test.
         let status = || command().arg("probe").status().expect("this program").code();

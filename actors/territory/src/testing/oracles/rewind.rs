@@ -6,8 +6,8 @@ use component::oracle;
 use component::oracle::{DynOracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId};
 
-/// Like [`judge`], for an oracle that knows nothing of restores.
-pub(super) fn rewinding<J: component::DynOracle>() -> OracleKind {
+/// Like [`oracle()`], for an oracle that knows nothing of restores.
+pub(super) fn rewinding<J: component::Oracle>() -> OracleKind {
     let make = || -> Box<dyn DynOracle> {
         Box::new(Rewinding { current: (oracle::<J>().make)(), backup: None, undone: Vec::new(), is_at_backup: false })
     };

@@ -320,13 +320,13 @@ impl<S: Service> Ctx<'_, S> {
     {
         let (tree, me) = self.family();
         let (is_absent, watcher) = (!tree.watch(me, actor.id, &actor.path), tree.node(me).path.to_string());
-        self.state(Fact::Watched { path: actor.path.to_string(), watcher, is_absent });
+        self.emit(Fact::Watched { path: actor.path.to_string(), watcher, is_absent });
     }
 
     fn dismiss<C>(&mut self, actor: &Handle<C>, how: Task) {
         assert!(actor.id != tree::ROOT, "the root ends with its process");
         if self.family().0.dismiss(actor.id, how) {
-            self.state(Fact::Stopping { path: actor.path.to_string() });
+            self.emit(Fact::Stopping { path: actor.path.to_string() });
         }
     }
 

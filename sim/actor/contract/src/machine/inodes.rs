@@ -7,12 +7,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LinuxFs {
+    /// ext4.
     Ext4,
+    /// XFS.
     Xfs,
+    /// btrfs.
     Btrfs,
 }
 
 impl LinuxFs {
+    /// In the order in which seeds draw them.
     pub const ALL: [LinuxFs; 3] = [LinuxFs::Ext4, LinuxFs::Xfs, LinuxFs::Btrfs];
 
     /// The name in scenario files and in `/proc/mounts`.
@@ -28,7 +32,9 @@ impl LinuxFs {
 /// An inode of a node's disk or of its tmpfs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct InodeId {
+    /// Its number within its file system.
     pub number: u32,
+    /// Whether that is the tmpfs.
     pub is_in_memory: bool,
 }
 
@@ -37,9 +43,13 @@ pub struct InodeId {
 pub struct Attributes {
     /// `None` stands for the default permissions.
     pub permissions: Option<u32>,
+    /// `btime`.
     pub created: Duration,
+    /// `atime`.
     pub accessed: Duration,
+    /// `mtime`.
     pub modified: Duration,
+    /// `ctime`.
     pub changed: Duration,
 }
 
@@ -48,6 +58,7 @@ pub struct Attributes {
 pub struct InodeMetadata {
     /// A file that no program has created or changed has none.
     pub attributes: Option<Attributes>,
+    /// The number of its names.
     pub links: u32,
 }
 

@@ -10,7 +10,9 @@ use std::ffi::OsString;
 pub struct Application {
     /// The absolute path of the project on this machine.
     pub project: Option<OsString>,
+    /// What the node runs.
     pub main: Main,
+    /// What it runs once the faults are healed.
     pub finally: Option<FinalCheck>,
     /// The time after which an attempt at a step or a final check is killed.
     pub timeout: Duration,
@@ -23,9 +25,12 @@ pub struct Application {
 /// What a node runs from its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Main {
+    /// The executable of the key `path`.
     #[default]
     Path,
+    /// A shell command, once for each start.
     Command(String),
+    /// A shell command, once for each step.
     Step(String),
     /// The node only waits for its final check.
     Idle,
@@ -34,6 +39,7 @@ pub enum Main {
 /// The key `finally`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalCheck {
+    /// A shell command.
     pub command: String,
     /// Whether the command prints the ids of the steps that have taken effect.
     pub lists_received: bool,

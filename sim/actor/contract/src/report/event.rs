@@ -9,7 +9,12 @@ pub enum ProcessEvent {
     /// A program wrote these bytes to its standard output or error.
     Output(Vec<u8>),
     /// A workload began a step, which it describes in its own words.
-    Step { id: u64, description: String },
+    Step {
+        /// The id of the step.
+        id: u64,
+        /// The words.
+        description: String,
+    },
     /// A process called `execve` with this path.
     Executed(String),
     /// A thread was preempted. The text names the thread and the point.
@@ -39,7 +44,12 @@ pub enum PacketKind {
     /// The packet only opens a connection or keeps it going: SYN, ACK or a window probe.
     Control,
     /// The packet carries data of the TCP stream between these ports.
-    Stream { from: u16, to: u16 },
+    Stream {
+        /// The sender's port.
+        from: u16,
+        /// The receiver's port.
+        to: u16,
+    },
 }
 
 /// What a story needs of a TCP packet to reassemble its stream.
@@ -47,8 +57,10 @@ pub enum PacketKind {
 pub struct TcpSegment {
     /// Each end of a connection has a number that is unique in the run. A SYN goes to 0.
     pub from: u64,
+    /// The receiver's end.
     pub to: u64,
     /// The position of `data` in the stream.
     pub offset: u64,
+    /// The payload.
     pub data: Vec<u8>,
 }

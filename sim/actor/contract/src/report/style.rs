@@ -15,6 +15,7 @@ pub enum Style {
 pub const TAG: char = '\u{e000}';
 
 impl Style {
+    /// The value's `Debug` text in this style.
     pub fn format(self, value: &dyn Debug) -> String {
         match self {
             Style::Pretty => format!("{value:#?}"),

@@ -7,6 +7,7 @@ use std::fmt::{self, Debug, Display, Formatter};
 /// A place at which a program is blocked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
+    /// Who is blocked.
     pub waiter: Waiter,
     /// The program's own frames, or `None` if the whole stack is in libraries.
     pub call_chain: Option<String>,
@@ -15,7 +16,9 @@ pub struct Wait {
 /// A thread by its name, or the number of async tasks that wait at one place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Waiter {
+    /// One thread.
     Thread(String),
+    /// This many tasks.
     Tasks(usize),
 }
 
@@ -37,7 +40,9 @@ pub struct View {
     pub state: String,
     /// The `Debug` text of each service's map of open requests.
     pub requests: Vec<String>,
+    /// The timers that are set.
     pub timers: Vec<TimerView>,
+    /// Where an actor's handlers are in the program.
     pub handlers: Option<Handlers>,
     /// Whether the actor is the framework's driver of a client.
     pub is_driver: bool,
@@ -46,6 +51,7 @@ pub struct View {
 /// A timer that is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimerView {
+    /// What the host knows the timer by.
     pub alarm: Alarm,
     /// The `Debug` text of the whole timer, which identifies it in every build.
     pub key: String,
@@ -55,7 +61,10 @@ pub struct TimerView {
 
 /// The parts of an actor from which its [`View`] is made.
 pub struct Parts<'a> {
+    /// The user's state.
     pub state: &'a dyn Debug,
+    /// A service's open requests.
     pub requests: Option<&'a dyn Debug>,
+    /// Whether the actor is the framework's driver of a client.
     pub is_driver: bool,
 }

@@ -284,7 +284,7 @@ pub struct Equipment {
 
 /// The test equipment that a source file is part of: a file or folder below `src` named exactly `testing` or `tests`.
 ///
-/// A crate without `src/testing` may rely on the words of release 0.1.0, so those count there too, as guesses. Names do
+/// A crate without `src/testing` may use words such as `oracle` in its file names, so those count there too, as guesses. Names do
 /// not count at or above the crate's folder, nor at or above a path that the user has asked for.
 pub fn equipment(file: &Path, tool: Tool, is_requested: impl Fn(&Path) -> bool) -> Option<Equipment> {
     let package = file.ancestors().find(|folder| folder.join("Cargo.toml").exists());
