@@ -153,9 +153,8 @@ fn disk_faults_and_wrong_clocks_stay_outside_and_end_inside() {
 #[test]
 fn a_process_outside_the_core_still_starts_for_the_first_time_unless_a_fault_prevents_it() {
     for kind in [FaultKind::PowerLoss, FaultKind::Pause] {
-        // With this scope, a power loss does not wait for an effect of its victim.
-        let at_once =
-            FaultSpec { every: Span::exactly(Duration::from_nanos(1)), limit: 1, scope: Scope::All, ..fault(kind) };
+        // With this scope and no limit, a power loss waits neither for an effect of its victim nor for its start.
+        let at_once = FaultSpec { every: Span::exactly(Duration::from_nanos(1)), scope: Scope::All, ..fault(kind) };
         let (_, marks) = healed(at_once, &[0], 2);
         let running: Vec<u32> = (0..5).filter(|process| count(&marks, *process, "probe.round") > 0).collect();
         assert_eq!(running, [0, 1, 3, 4], "{kind:?}");
