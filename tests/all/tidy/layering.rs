@@ -1,4 +1,4 @@
-//! Checks which crates may depend on which. The table matches the one in ARCHITECTURE.md.
+//! Checks which crates may depend on which.
 
 use super::demand;
 use super::manifests::{self, KINDS, Manifest};
@@ -253,7 +253,7 @@ fn projects() -> Vec<String> {
 #[test]
 fn crates_know_only_whom_they_may() {
     let complaints = forbidden_edges(&manifests::members(), &projects());
-    demand("take these dependencies out, or allow them here and in ARCHITECTURE.md:", &complaints);
+    demand("take these dependencies out, or allow them here:", &complaints);
 }
 
 #[test]

@@ -98,9 +98,9 @@ fn every_test_program_is_built() {
 /// Each crate that the selected packages need, with its features, if it has any.
 fn featured_crates(selection: &str) -> BTreeSet<String> {
     let options = ["tree", "--locked", "--prefix=none", "--format={p} with {f}", selection];
-    let output = Command::new(env!("CARGO")).args(options).current_dir(tree::top()).output().unwrap();
+    let output = Command::new(env!("CARGO")).args(options).current_dir(tree::top()).output().expect("cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let text = String::from_utf8(output.stdout).unwrap();
+    let text = String::from_utf8(output.stdout).expect("cargo prints text");
     let crates = text.lines().map(|line| line.trim_end_matches(" (*)"));
     crates.filter(|it| !it.is_empty() && !it.ends_with(" with ")).map(str::to_owned).collect()
 }

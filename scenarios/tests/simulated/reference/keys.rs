@@ -29,10 +29,10 @@ pub fn page() -> String {
 
 fn key_table(keys: &[Key]) -> String {
     let minimal = "title = 'defaults'\nnodes = { rcs = 1 }";
-    let mut defaults = Scenario::parse("defaults.toml", minimal, &scenarios::registry()).unwrap();
+    let defaults = Scenario::parse("defaults.toml", minimal, &scenarios::registry()).unwrap();
     let row = |key: &Key| {
         let meaning = match key.field {
-            Some(field) => format!("{} Default: `{}`.", key.about, field(&mut defaults).show(key)),
+            Some(field) => format!("{} Default: `{}`.", key.about, field(&defaults).show(key)),
             None => key.about.to_owned(),
         };
         [code(key.name), value(key.form), meaning]
