@@ -91,8 +91,8 @@ fn programs_and_steps_are_written() {
     let text = written(
         "date = 2030-01-02\nbehaviour = 2\nlimits.requests = '3..9'\nswarm.preempt = [1, 5]\n\
          steps = [{ node = 'server-1', at = '1ms', draws = [7] }]\n\
-         program.server.other_path = '../../../Cargo.toml'\nprogram.server.core = 'one'\nprogram.server.args = ['é ']\n\
-         program.server.env.A = 'b'\nprogram.server.mounts.m = '../../../book'\nprogram.server.draws.key = 4\n\
+         program.server.other_path = './Cargo.toml'\nprogram.server.core = 'one'\nprogram.server.args = ['é ']\n\
+         program.server.env.A = 'b'\nprogram.server.mounts.m = '.'\nprogram.server.draws.key = 4\n\
          [program.server.files]\na.hex = '00ff'\nb.from = 'Cargo.toml'\nc = { from = 'gone', fallback = 'x' }",
     );
     for part in ["2030-01-02", "behaviour = 2", "3..9", "[1, 5]", "draws = [7]", "00ff", "draws.key", "mounts"] {

@@ -185,7 +185,7 @@ fn string_length(text: &str) -> Option<usize> {
 mod tests {
     use super::*;
 
-    const ORACLE: &str = "use crate::is_fair as fair; impl Judge for Once { fn see(&self) { fair(Sums::new()) } }";
+    const ORACLE: &str = "use crate::is_fair as fair; impl Oracle for Once { fn see(&self) { fair(Sums::new()) } }";
     const OTHER: &str = r##"
         // A comment {
         fn noise<'é>(_: &'é str) { ('{', '\'', "\"{", r#""{"#, /* { */ 10) }

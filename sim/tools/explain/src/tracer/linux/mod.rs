@@ -53,8 +53,11 @@ fn is_glue(file: &str) -> bool {
 /// The line at an address and the lines into which it was inlined, innermost first.
 fn frames(loader: &Loader, address: u64) -> impl Iterator<Item = Line> {
     let mut frames = loader.find_frames(address).ok();
-    std::iter::from_fn(move || frames.as_mut()?.next().ok()?).map(|frame| {
-        let function = frame.function.and_then(|name| Some(name.demangle().ok()?.into_owned())).unwrap_or_default();
+    std::iter::from_fn(move || frames.as_mut()?.next().ok()?).map(move |frame| {
+        // Line tables describe only the functions that have inlined code, which unoptimised ones seldom have.
+        let symbol = || Some(addr2line::demangle_auto(loader.find_symbol(address)?.into(), None).into_owned());
+        let described = frame.function.and_then(|name| Some(name.demangle().ok()?.into_owned()));
+        let function = described.or_else(symbol).unwrap_or_default();
         let (file, line) = frame.location.map_or((None, None), |place| (place.file, place.line));
         Line { file: file.unwrap_or_default().to_owned(), line: line.unwrap_or_default(), function }
     })
