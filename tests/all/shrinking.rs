@@ -38,7 +38,8 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
                 let known = known_verdict(file, seed).cloned();
                 let before = known.unwrap_or_else(|| scenario.run_drawn(&registry, &drawn).verdict);
                 let after = run::memoizing(seed, || written.run_drawn(&registry, &again)).verdict;
-                assert_eq!(Verdict { hash: before.hash, ..after }, before, "{text}");
+                // A file that spares a crash no longer asks for one, and so counts other promises as exposed.
+                assert_eq!(Verdict { hash: before.hash, tested: before.tested.clone(), ..after }, before, "{text}");
                 failures += u32::from(before.failed());
             }
         }

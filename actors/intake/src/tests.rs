@@ -85,7 +85,7 @@ fn an_old_note_that_the_operator_has_settled_is_not_sent_again() {
     disk.open("settled-2", Open::Create).unwrap();
     disk.sync_dir(".").unwrap();
     let mut rig = Rig::boot(rig.host);
-    assert!(rig.host.take::<RequestMessage<Request>>().is_empty());
+    assert_eq!(rig.host.count("intake.sent"), 1, "only the first start has sent it");
     assert_eq!(rig.answer::<Follow>(Followed::Replaced).unwrap().cursor.lsn, 2);
 }
 

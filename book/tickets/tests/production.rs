@@ -68,8 +68,8 @@ fn built_from(edges: &str) -> Vec<String> {
 #[test]
 fn the_program_is_built_without_the_simulator() {
     let (program, tests) = (built_from("normal,build"), built_from("normal,build,dev"));
-    assert!(program.iter().any(|name| name == "service"), "{program:?}");
-    for name in ["kernel", "kit", "oracles", "runner", "scenario", "explain", "search", "trail"].map(str::to_owned) {
+    assert!(program.iter().any(|name| name == "host"), "{program:?}");
+    for name in ["kernel", "kit", "oracles", "runner", "scenario", "explain", "search"].map(str::to_owned) {
         assert!(!program.contains(&name), "the program depends on stormproof-{name}");
         assert!(tests.contains(&name), "the tests no longer use stormproof-{name}: correct this list");
     }

@@ -191,9 +191,9 @@ fn a_connectome_survives_migrations_and_lost_hosts_edge_by_edge() {
     assert!(after.len() > 5_000 && began.elapsed() < TIMEOUT, "the fold of the logs, edge by edge");
 }
 
-/// Without the managers' record, the graph looks like one of an older release. A node that is down looks like an old one.
+/// Without the managers' record, the graph looks like one of an older release.
 #[test]
-fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
+fn an_old_graph_gets_the_new_format_at_once_and_that_fits_the_smallest_records() {
     let nodes = "rcs-0 bookie-0 rls-0 dss_store-0 territory-0 territory-1 manager-0 egress-0 stream-0";
     let settings =
         "[settings.rls]\nlogs = 2\nrecord_bytes = 1024\n[settings.manager]\nsubgraphs = 1\nlost_after = '10s'\n";
@@ -222,7 +222,8 @@ fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
     assert!(before.keys().all(|(from, to)| from.max(to) >> 31 == 0), "higher numbers belong to names");
     run("cluster kill manager-0 egress-0");
     run("rcs delete posts/handover --force");
-    assert_eq!(next_outage(), Rounding::Down, "version 1, which every release reads");
+    let timed = Rounding::Timed { decay_ms: (30 * 86_400_000).try_into().unwrap() };
+    assert_eq!(next_outage(), timed, "the manager does not wait for the egress that is down");
 
     run("cluster up");
     let (began, mut get) = (Instant::now(), setup.command(&["rcs", "get", "posts/handover"]));
@@ -232,7 +233,7 @@ fn new_formats_wait_for_every_reader_and_then_fit_the_smallest_records() {
     }
     run("territory migrate 0 --to 1 --deadline 60");
     assert!(exported(&setup, "after.csv") == before, "an outage during an upgrade costs nothing");
-    assert_eq!(next_outage(), Rounding::Timed { decay_ms: (30 * 86_400_000).try_into().unwrap() });
+    assert_eq!(next_outage(), timed);
 }
 
 #[test]

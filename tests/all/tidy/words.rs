@@ -41,7 +41,8 @@ const EDGE_LIST: (&str, &str) = ("actors/src/territory/real/edge_list/", "orders
 const SOURCES: (&str, &str) = ("sim/tools/sources/", "reads the sources of a build");
 const COVER: (&str, &str) = ("sim/tools/runner/src/cover/", "copies and builds a project, and times its program");
 const PROBE: (&str, &str) = ("sim/tools/probe/", "counts beside the runs, in instrumented builds only");
-const TRAIL: (&str, &str) = ("sim/tools/explain/src/tracer/", "follows a process of this machine");
+const TRACER: (&str, &str) = ("sim/tools/explain/src/tracer/", "follows a process of this machine");
+const TRACED: (&str, &str) = ("sim/tools/explain/tests/tracer.rs", "is the process that it follows");
 const TRIAGE: (&str, &str) = ("sim/triage/", "reads the files of a CI job, and talks to an issue tracker");
 const EXAMPLE: (&str, &str) = ("book/bank/src/main.rs", "is the program of the book's example");
 const EXAMPLE_NODE: (&str, &str) = ("book/bank/examples/", "runs that example on real machines");
@@ -86,7 +87,8 @@ const BANS: [Ban; 7] = [
         instead: "a process of its own, or a message to oneself",
         allowed: &[
             MODELS,
-            TRAIL,
+            TRACER,
+            TRACED,
             TRIAGE,
             CLIENT,
             REAL_SIDE,
@@ -111,7 +113,7 @@ const BANS: [Ban; 7] = [
         allowed: &[
             INPUT,
             OUTPUT,
-            TRAIL,
+            TRACER,
             TRIAGE,
             CLIENT,
             REAL_SIDE,

@@ -3,7 +3,7 @@
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::message::Inbox;
-use crate::report::Parts;
+use crate::report::view::Parts;
 use std::fmt::Debug;
 
 /// A process: plain data that reacts to events.

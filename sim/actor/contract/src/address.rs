@@ -18,7 +18,7 @@ pub struct ProcessId(pub u32);
 
 impl fmt::Debug for ProcessId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        crate::report::tag(f)?;
+        crate::report::style::tag(f)?;
         f.debug_tuple("ProcessId").field(&self.0).finish()
     }
 }
@@ -85,7 +85,7 @@ impl<M> Ord for Addr<M> {
 }
 impl<M> fmt::Debug for Addr<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        crate::report::tag(f)?;
+        crate::report::style::tag(f)?;
         match self.child {
             0 => write!(f, "@{}", self.process.0),
             child => write!(f, "@{}/{child:x}", self.process.0),

@@ -5,7 +5,7 @@ use crate::disk::Storage;
 use crate::machine::Machine;
 use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
-use crate::report::ProcessEvent;
+use crate::report::event::ProcessEvent;
 use crate::step::{self, Steps};
 use crate::time::{Duration, Time, Wall};
 use crate::timer::Alarm;

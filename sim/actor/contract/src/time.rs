@@ -45,7 +45,7 @@ impl Sub<Duration> for Time {
 
 impl fmt::Debug for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        crate::report::tag(f)?;
+        crate::report::style::tag(f)?;
         f.debug_tuple("Time").field(&self.0).finish()
     }
 }

@@ -1,8 +1,8 @@
 //! What processes tell reports: typed events, and views of their state.
 
-mod event;
-mod style;
-mod view;
+pub(crate) mod event;
+pub(crate) mod style;
+pub(crate) mod view;
 
 pub use event::{PacketKind, ProcessEvent, TcpSegment};
 pub use style::{Style, TAG, is_story, tag};

@@ -5,7 +5,6 @@ use super::call::{Call, Reply, Stop, Wait, errno};
 use super::commands::{lack_fcntl, store_count};
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
-use super::sigio::Owners;
 use super::time::Timer;
 use crate::abi::memory::{Sink, Source};
 use crate::abi::plain::Flock;
@@ -92,7 +91,6 @@ pub struct Descriptors {
     pub opens_inheritable: bool,
     descriptions: Vec<Option<Description>>,
     vacancies: Vacancies,
-    pub(super) owners: Owners,
     /// The descriptions of `/dev/healed`, until the faults have ended.
     awaiting_healing: BTreeSet<Handle>,
 }
@@ -455,7 +453,7 @@ impl Os {
     fn drop_reference(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
         if self.descriptors[handle].references == 0 {
-            self.descriptors.owners.remove(handle);
+            self.owners.remove(handle);
             self.descriptors.vacancies.add(handle.0);
         }
         match self.descriptors.descriptions[handle.0].take_if(|it| it.references == 0).map(|it| it.object) {

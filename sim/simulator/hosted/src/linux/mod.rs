@@ -94,6 +94,7 @@ pub struct Os {
 
     // Its input and output.
     descriptors: Descriptors,
+    owners: sigio::Owners,
     net: net::Net,
     files: files::Files,
     /// Descriptions whose readiness may have grown, until they are announced. Any subsystem adds to them.
@@ -133,6 +134,7 @@ impl Os {
             quirks,
             entropy: Random(outside.random.bits()),
             descriptors: Descriptors::default(),
+            owners: sigio::Owners::default(),
             net: net::Net::new(setup, &mut outside),
             files: files::Files::default(),
             changed: Vec::new(),

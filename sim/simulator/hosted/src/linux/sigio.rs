@@ -36,18 +36,18 @@ struct Activity {
 impl Os {
     pub(super) fn set_owner(&mut self, handle: Handle, selector: i32) -> Reply {
         if selector == 0 {
-            self.descriptors.owners.remove(handle);
+            self.owners.remove(handle);
         } else if selector == -1 || self.selected(selector).next().is_none() {
             return errno(libc::ESRCH);
         } else {
             let seen = self.activity(handle);
-            self.descriptors.owners.0.insert(handle, Owner { selector, seen });
+            self.owners.0.insert(handle, Owner { selector, seen });
         }
         Ok(0)
     }
 
     pub(super) fn owner(&self, handle: Handle) -> i32 {
-        self.descriptors.owners.0.get(&handle).map_or(0, |owner| owner.selector)
+        self.owners.0.get(&handle).map_or(0, |owner| owner.selector)
     }
 
     /// Stores an `f_owner_ex`.
@@ -62,7 +62,7 @@ impl Os {
     /// Signals the owners of the descriptions that the last call or packet has made ready.
     #[inline]
     pub(super) fn signal_owners(&mut self) {
-        if !self.descriptors.owners.0.is_empty() {
+        if !self.owners.0.is_empty() {
             self.signal_each_owner();
         }
     }
@@ -70,10 +70,9 @@ impl Os {
     #[cold]
     fn signal_each_owner(&mut self) {
         let mut receivers = Vec::new();
-        for handle in Vec::from_iter(self.descriptors.owners.0.keys().copied()) {
+        for handle in Vec::from_iter(self.owners.0.keys().copied()) {
             let now = self.activity(handle);
-            let before =
-                std::mem::replace(&mut self.descriptors.owners.0.get_mut(&handle).expect("it is a key").seen, now);
+            let before = std::mem::replace(&mut self.owners.0.get_mut(&handle).expect("it is a key").seen, now);
             let has_news = now.events & !before.events != 0 || now.unread > before.unread;
             if has_news && self.descriptors[handle].flags & libc::O_ASYNC != 0 {
                 receivers.extend(self.selected(self.owner(handle)).map(|process| process.id));

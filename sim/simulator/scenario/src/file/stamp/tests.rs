@@ -1,3 +1,5 @@
+//! Tests which settings a stored run gets on loading, and which stamp its tokens carry.
+
 use super::Stamp;
 use crate::file::Scenario;
 use crate::file::executable::ROLE;
