@@ -127,7 +127,7 @@ impl Sim {
 
     /// Adds a node that works on a [`Store`], and the oracle that checks what it finds there.
     pub fn store<S: Store>(self) -> Sim {
-        self.nodes(1, store::role::<S>()).judge::<store::Commits>()
+        self.nodes(1, store::role::<S>()).oracle::<store::Commits>()
     }
 
     /// Lets the seed inject these faults, each at intervals of up to two seconds or 30 messages of the clients.
@@ -149,8 +149,8 @@ impl Sim {
     }
 
     /// Adds an oracle for the facts that the nodes report.
-    pub fn judge<J: Oracle>(mut self) -> Sim {
-        self.oracles.push(oracle::<J>());
+    pub fn oracle<O: Oracle>(mut self) -> Sim {
+        self.oracles.push(oracle::<O>());
         self
     }
 

@@ -134,7 +134,7 @@ where
     F: Fn() -> R + Copy + 'static,
     R: Future<Output = hosted::Result>,
 {
-    Sim::new().server("shop", server).client("payer", pay).judge::<Once>().with("limits = { safety = \"5s\" }")
+    Sim::new().server("shop", server).client("payer", pay).oracle::<Once>().with("limits = { safety = \"5s\" }")
 }
 
 /// A fault that strikes in most of these short runs.
