@@ -100,7 +100,7 @@ impl Host for Machine<'_, '_> {
     }
 
     fn state(&mut self, fact: duel::Fact) {
-        self.0.state(match fact {
+        self.0.emit(match fact {
             duel::Fact::Recovered { log, .. } => Fact::Recovered { log: log.into_iter().map(packed).collect() },
             duel::Fact::Stored { index, entry, .. } => Fact::Stored { index: index as u64, entry: packed(entry) },
             duel::Fact::Acknowledged(entry) => Fact::Acknowledged { entry: packed(entry) },
