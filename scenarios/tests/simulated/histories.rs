@@ -22,6 +22,7 @@ fn check(line: &str, text: &str, code: i32, expected: &str) {
 #[test]
 fn a_file_passes_only_if_it_was_checked() {
     check("judge a.edn --oracles snapshot_isolation", WRITE_SKEW, 0, "snapshot_isolation 2");
+    check("judge A.EDN --oracles snapshot_isolation", WRITE_SKEW, 0, "snapshot_isolation 2");
     check("judge a.edn --oracles serializable", WRITE_SKEW, 1, "lines: 1, 2, 3, 4");
     check("judge a.edn --oracles cycles --json", WRITE_SKEW, 1, r#""signature":"cycles/G2-item"#);
     check("judge a.edn --oracles read_committed,set", WRITE_SKEW, 6, "set judged nothing");

@@ -7,7 +7,7 @@ use scenario::Tested;
 use scenario::diagnostic::nearest;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -52,7 +52,11 @@ pub fn judge_command(registry: &Registry, args: &[OsString]) -> ExitCode {
 
 /// Whether the file's name says that it holds a history.
 pub fn is_history(file: &Path) -> bool {
-    matches!(file.extension().and_then(OsStr::to_str), Some("edn" | "jsonl" | "ndjson" | "json"))
+    ["edn", "jsonl", "ndjson", "json"].iter().any(|extension| has_extension(file, extension))
+}
+
+fn has_extension(file: &Path, extension: &str) -> bool {
+    file.extension().is_some_and(|it| it.eq_ignore_ascii_case(extension))
 }
 
 /// Judges a complete history, and prints the verdict. The caller must end with [`textio::output::finish`].
@@ -98,7 +102,7 @@ impl Judgement {
         }
         let mut panel = Panel::new(&oracles_named(registry, oracles)?);
         let text = input::Text::open(file)?.bytes_max(HISTORY_BYTES_MAX).whole()?;
-        let is_edn = file.extension().is_some_and(|extension| extension == "edn");
+        let is_edn = has_extension(file, "edn");
         let facts = if is_edn { read_edn(&text, &panel.names()) } else { read_facts(&text) };
         let facts = facts.map_err(|error| input::Error::at(&name, error.line, error.problem))?;
         let observed =
