@@ -38,8 +38,9 @@ fn writing_out_the_draws_of_a_run_keeps_its_verdict_and_fingerprint() {
                 let known = known_verdict(file, seed).cloned();
                 let before = known.unwrap_or_else(|| scenario.run_drawn(&registry, &drawn).verdict);
                 let after = run::memoizing(seed, || written.run_drawn(&registry, &again)).verdict;
-                // A file that spares a crash no longer asks for one, and so counts other promises as exposed.
-                assert_eq!(Verdict { hash: before.hash, tested: before.tested.clone(), ..after }, before, "{text}");
+                // These describe the file, which now spares the faults that this seed left out.
+                let (hash, tested, idle_faults) = (before.hash, before.tested.clone(), before.idle_faults.clone());
+                assert_eq!(Verdict { hash, tested, idle_faults, ..after }, before, "{text}");
                 failures += u32::from(before.failed());
             }
         }
