@@ -1,6 +1,6 @@
 //! The workspace core: files that survive crashes and are shared by the processes of one machine.
 //!
-//! Every operation is straight-line code over system calls, written once and run in two ways (see [`shared`]): programs
+//! Every operation is straight-line code over system calls, written once and run in two ways (see `component::shared`): programs
 //! run it to completion, actors make one call per turn, so that the simulator can crash and interleave it anywhere.
 //!
 //! Invariants, by the ids that oracles report:

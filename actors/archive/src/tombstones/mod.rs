@@ -9,7 +9,7 @@
 //! that, and is still being sent, may contain it. So look at the bits last, just before sending, and look again for
 //! each reply that was kept.
 //!
-//! **Durability.** The truth is an append-only log ([`journal`]) of words and the bits set in them. The bits themselves
+//! **Durability.** The truth is an append-only log ([`log`]) of words and the bits set in them. The bits themselves
 //! live in memory alone, and a restart sets them again. No bit is ever cleared, so it does not matter in which order
 //! the log's entries are read, or how often.
 //!

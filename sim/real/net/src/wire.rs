@@ -84,7 +84,7 @@ impl Greeting {
     }
 }
 
-/// The first frame of a node that knows its peers [by name](crate::names).
+/// The first frame of a node that knows its peers by name.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NamedGreeting {
     pub(crate) cluster: u64,
