@@ -34,8 +34,7 @@ fn reaches(imports: &Imports, from: &str, to: &str) -> bool {
 
 fn imports(files: &[TextFile], folder: &str) -> Imports {
     let (mut imports, mut root) = (Imports::new(), Vec::new());
-    let sources = files.iter().filter(|file| !file.is_test());
-    for (path, file) in sources.filter_map(|file| Some((file.path.strip_prefix(folder)?, file))) {
+    for (path, file) in files.iter().filter_map(|file| Some((file.path.strip_prefix(folder)?, file))) {
         let parts: Vec<&str> = path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
         match parts[0] {
             "lib" => root = tokens(file),
