@@ -1,6 +1,6 @@
 //! What instrumented code calls: counters for coverage, and the switch of a mutant.
 //!
-//! The crate `cover` inserts these calls into a copy of a project. Nothing here is for use in source code, and all of it may
+//! `cover` and `mutants` insert these calls into a copy of a project. Nothing here is for use in source code, and all of it may
 //! change in any release.
 
 mod counters;
