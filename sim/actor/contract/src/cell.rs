@@ -8,6 +8,7 @@ use crate::machine::Notice;
 use crate::message::{Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;
 use crate::report::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
+use crate::time::Duration;
 use crate::timer::{Alarm, Timers};
 use std::sync::Arc;
 
@@ -56,9 +57,11 @@ pub trait Cell: Send {
     fn notify(&mut self, _notice: Notice, _host: &mut dyn Host) -> Result<(), Stop> {
         Ok(())
     }
-    /// What its machine sends when the process is killed, as an operating system closes a process's connections.
-    fn on_kill(&mut self) -> Vec<Farewell> {
-        Vec::new()
+    /// The connections that its machine carries on now that the process ends. A crash has cut off the last `undone`
+    /// calls of [`Machine::note_socket_change`](crate::machine::Machine::note_socket_change).
+    #[doc(hidden)]
+    fn take_orphans(&mut self, _undone: usize) -> Option<Box<dyn Orphans>> {
+        None
     }
 }
 
@@ -74,12 +77,23 @@ pub struct Glimpse {
     pub handlers: Handlers,
 }
 
-/// A message that a machine sends for a process that was killed.
-pub struct Farewell {
-    /// The receiver.
-    pub to: ProcessId,
-    /// The message.
-    pub payload: Box<dyn Payload>,
+/// The connections of a program that has ended.
+#[doc(hidden)]
+pub trait Orphans: Send {
+    /// Whether a message belongs to one of them.
+    fn owns(&self, from: ProcessId, message: &dyn Payload) -> bool;
+    /// Lets time pass, and takes a message that they own. Returns the messages to send, with their receivers.
+    fn run(&mut self, elapsed: Duration, arrived: Option<Box<dyn Payload>>) -> Vec<(ProcessId, Box<dyn Payload>)>;
+    /// How soon they must run again; `None` once all have ended.
+    fn next_timer(&self) -> Option<Duration>;
+    /// A clone, for clones of the simulated world.
+    fn clone_orphans(&self) -> Box<dyn Orphans>;
+}
+
+impl Clone for Box<dyn Orphans> {
+    fn clone(&self) -> Self {
+        self.clone_orphans()
+    }
 }
 
 impl Clone for Box<dyn Cell> {

@@ -9,6 +9,8 @@ const V6: u128 = Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 1).to_bits();
 
 /// All nodes share the network `10.0.0.0/8`.
 pub const BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
+/// Where a node's name server listens.
+pub const NAME_SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
 /// The indices of a node's two interfaces.
 pub const LOOPBACK_INDEX: u32 = 1;
 pub const ETHERNET_INDEX: u32 = 2;

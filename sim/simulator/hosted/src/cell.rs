@@ -1,12 +1,13 @@
 //! A hosted program as a process of a plan.
 
 use crate::backend::{Backend, executable, function};
+use crate::linux::net::Orphans;
 use crate::linux::tasks::Tasks;
 use crate::linux::{End, Os};
 use crate::outside::{DIVERGED, Input, Outside, Tape, diverge};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
-use contract::cell::{Blueprint, Cell, Farewell, Stop};
+use contract::cell::{self, Blueprint, Cell, Stop};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
 use contract::report::{PacketKind, TcpSegment, Wait};
@@ -22,6 +23,10 @@ use std::sync::Arc;
 const OVERDUE: Duration = Duration::from_secs(60);
 
 contract::inbox! { enum Inbox { Packet(Packet) } }
+
+fn packet_in(message: Box<dyn Payload>) -> Option<Packet> {
+    Inbox::from_payload(message).ok().map(|Inbox::Packet(packet)| packet)
+}
 
 pub struct Program(pub Arc<Setup>);
 
@@ -54,18 +59,15 @@ impl Blueprint for Program {
     }
 
     fn packet_kind(&self, message: &dyn Payload) -> Option<PacketKind> {
-        let Inbox::Packet(packet) = Inbox::from_payload(message.clone_box()).ok()?;
-        packet.kind()
+        packet_in(message.clone_box())?.kind()
     }
 
     fn tcp_segment(&self, message: &dyn Payload) -> Option<TcpSegment> {
-        let Inbox::Packet(packet) = Inbox::from_payload(message.clone_box()).ok()?;
-        packet.tcp_segment()
+        packet_in(message.clone_box())?.tcp_segment()
     }
 
     fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
-        let Inbox::Packet(packet) = Inbox::from_payload(message).ok()?;
-        Some(Box::new(packet.refusal()?))
+        Some(Box::new(packet_in(message)?.refusal()?))
     }
 }
 
@@ -244,12 +246,10 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Ok(unwound) => panic!("{}", unwound.caught),
             Err(payload) => resume_unwind(payload),
         },
-        (End::Succeeded | End::Failed(_), _) if os.is_terminating() => {
-            return halt("stopped by SIGTERM".to_owned(), os, host);
-        }
+        (End::Succeeded | End::Failed(_), _) if os.is_terminating() => return Err(Halt::new("stopped by SIGTERM")),
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
-        (End::Failed(why), RoleKind::System) => return halt(why, os, host),
+        (End::Failed(why), RoleKind::System) => return Err(Halt::new(why)),
         (End::Failed(why), RoleKind::Workload) => {
             let caught =
                 Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
@@ -257,13 +257,6 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         }
     }
     Ok(())
-}
-
-fn halt(why: String, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
-    for Farewell { to, payload } in os.farewells() {
-        host.send(to, payload);
-    }
-    Err(Halt::new(why))
 }
 
 impl Cell for Hosted {
@@ -321,7 +314,26 @@ impl Cell for Hosted {
         Ok(self.turn(Input::Notice(notice), host)?)
     }
 
-    fn on_kill(&mut self) -> Vec<Farewell> {
-        self.state.get_mut().process(&self.boot).os().farewells()
+    fn take_orphans(&mut self, undone: usize) -> Option<Box<dyn cell::Orphans>> {
+        Some(Box::new(self.state.get_mut().process(&self.boot).os().orphans(undone)?))
+    }
+}
+
+impl cell::Orphans for Orphans {
+    fn owns(&self, from: ProcessId, message: &dyn Payload) -> bool {
+        packet_in(message.clone_box()).is_some_and(|packet| self.has_connection_for(from, &packet))
+    }
+
+    fn run(&mut self, elapsed: Duration, arrived: Option<Box<dyn Payload>>) -> Vec<(ProcessId, Box<dyn Payload>)> {
+        let packets = self.advance(elapsed, arrived.and_then(packet_in));
+        packets.into_iter().map(|(to, packet)| (to, Box::new(packet) as Box<dyn Payload>)).collect()
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.time_to_timer()
+    }
+
+    fn clone_orphans(&self) -> Box<dyn cell::Orphans> {
+        Box::new(self.clone())
     }
 }

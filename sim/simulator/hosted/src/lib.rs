@@ -57,6 +57,7 @@ mod shortage;
 mod sim;
 pub mod store;
 mod volume;
+mod zone;
 
 pub use backend::function::runtime::handle::{choose, mark, node, nodes, report};
 pub use backend::function::runtime::steps::{Step, Steps, steps};

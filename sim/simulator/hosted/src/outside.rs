@@ -178,6 +178,8 @@ pub struct Outside {
     pub timing: DiskTiming,
     /// The time of deferred disk calls, for which the running thread has yet to wait.
     pub owed: Duration,
+    /// How many packets the incarnation has sent.
+    pub sent: u64,
     /// What the running call has tried to change, while any file is mapped.
     pub touched: Option<Vec<Touched>>,
 }
@@ -214,6 +216,7 @@ impl Outside {
             has_tmpfs: false,
             timing: DiskTiming::Blocking,
             owed: Duration::ZERO,
+            sent: 0,
             touched: None,
         }
     }
@@ -274,12 +277,21 @@ impl Outside {
     #[inline]
     pub fn send(&mut self, to: ProcessId, packet: Packet) {
         packet.hash(&mut self.tape.digest);
+        self.sent += 1;
         if let Some(host) = self.host.get() {
             // No window limits how many of these are on their way.
             if let Body::Datagram { data, .. } = &packet.body {
                 self.tape.bytes += size_of::<Entry>() + data.len();
             }
             host.send(to, Box::new(packet));
+        }
+    }
+
+    /// See [`Machine::note_socket_change`].
+    #[inline]
+    pub fn note_socket_change(&mut self, sent: u64) {
+        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
+            machine.note_socket_change(sent);
         }
     }
 

@@ -152,9 +152,6 @@ impl Packet {
     pub fn refusal(self) -> Option<Packet> {
         let body = match self.body {
             Body::Reset(_) | Body::Unreachable(_) => return None,
-            // Linux keeps the socket of a dead process, which takes late acknowledgements silently. The one that
-            // ends a handshake acknowledges nothing, and is refused.
-            Body::Segment(Segment { content: Content::Nothing, flag: Flag::Plain, ack: 1.., .. }) => return None,
             Body::Syn { name, .. } => Body::Reset(Names { from: NAMELESS, to: name }),
             Body::SynAck { names, .. } | Body::Segment(Segment { names, .. }) => Body::Reset(names.reversed()),
             Body::Datagram { hosts, .. } | Body::Classed { hosts, .. } if is_group(hosts.to) => return None,

@@ -77,6 +77,8 @@ pub(crate) enum Event {
     Notice { process: ProcessId, notice: Notice },
     /// An incarnation that was asked to stop is killed, if it still runs.
     GraceOver { process: ProcessId, incarnation: u32 },
+    /// A timer of the connections that an incarnation has left behind fires.
+    OrphanTimer { process: ProcessId, incarnation: u32 },
     /// The operator looks at the cluster.
     Poll,
     /// A pending crash of this process has waited long enough for an effect.

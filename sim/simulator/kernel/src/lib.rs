@@ -39,6 +39,7 @@ mod net;
 pub mod note;
 pub mod operator;
 mod origin;
+mod orphans;
 mod oversize;
 mod peek;
 mod process;

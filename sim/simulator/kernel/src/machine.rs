@@ -186,6 +186,16 @@ impl Machine for ProcessHost<'_> {
         self.world.work.is_healed
     }
 
+    fn note_socket_change(&mut self, sent: u64) {
+        // Each message has taken a nanosecond.
+        self.local += u64::from(sent == 0);
+        let stamps = &mut self.world.lifecycles[self.process].socket_changes;
+        if stamps.last().is_some_and(|last| *last <= self.world.now) {
+            stamps.clear();
+        }
+        stamps.push(self.local - sent.saturating_sub(1));
+    }
+
     fn true_time(&self) -> Option<Time> {
         Some(Time(self.local))
     }

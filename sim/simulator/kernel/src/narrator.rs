@@ -253,6 +253,9 @@ impl Machine for Narrator<'_, '_> {
     fn is_healed(&self) -> bool {
         self.host.is_healed()
     }
+    fn note_socket_change(&mut self, sent: u64) {
+        self.host.note_socket_change(sent);
+    }
     fn true_time(&self) -> Option<Time> {
         self.host.true_time()
     }

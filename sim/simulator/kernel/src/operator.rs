@@ -105,6 +105,7 @@ impl World {
                 let at = state.busy_until.max(self.now);
                 let event = self.trace.push(self.now, Record::of_process(What::Halt, process, state.incarnation));
                 self.mark_exit(process, at, event, Mark::new("system.exit").with("reason", "stop"));
+                self.adopt_orphans(process, 0, event);
                 self.release(process);
                 self.faults.fired(task.slot);
             }

@@ -6,7 +6,7 @@ use crate::disk_fault::DiskFaults;
 use crate::event::{DeferredCrash, Event};
 use crate::settings::DiskSettings;
 use crate::tmpfs::Tmpfs;
-use contract::cell::{Blueprint, Cell};
+use contract::cell::{Blueprint, Cell, Orphans};
 use contract::{NodeId, Pid, ProcessId};
 use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
@@ -108,6 +108,24 @@ pub(crate) struct Lifecycle {
     pub pending_crashes: Vec<PendingCrash>,
     /// When the crash that has ended it is over.
     pub down_until: u64,
+    /// When the latest handler that has changed any sockets made each change.
+    pub socket_changes: Vec<u64>,
+}
+
+/// The orphans of one incarnation. Times are true times in nanoseconds.
+#[derive(Clone)]
+pub(crate) struct Adopted {
+    pub process: ProcessId,
+    pub incarnation: u32,
+    pub orphans: Box<dyn Orphans>,
+    /// The event that ended the incarnation.
+    pub cause: u64,
+    /// When they last ran. It lies in the future until the last handler of the incarnation is over.
+    pub ran_at: u64,
+    /// When the valid timer is due. Other timers are ignored.
+    pub wake_at: Option<u64>,
+    /// Tells the identities of their packets apart.
+    pub sent: u32,
 }
 
 /// A crash that waits for an effect of its victim. Times are in nanoseconds.

@@ -16,7 +16,7 @@ use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
-use crate::process::{Lifecycle, Node, Process, Table};
+use crate::process::{Adopted, Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
 use crate::servers::Servers;
 use crate::settings::Settings;
@@ -70,6 +70,7 @@ pub struct World {
     pub(crate) varies_threads: bool,
     pub(crate) conditions: Conditions,
     pub(crate) lifecycles: Table<Lifecycle>,
+    pub(crate) orphans: Vec<Adopted>,
     pub(crate) work: Work,
     pub(crate) servers: Option<Box<Servers>>,
     pub(crate) steps: StepState,
@@ -106,6 +107,7 @@ impl World {
             varies_threads: true,
             conditions: Conditions::default(),
             lifecycles: Table(vec![Lifecycle::default(); plan.processes.len()]),
+            orphans: Vec::new(),
             work: Work::default(),
             servers: None,
             steps: StepState::default(),
@@ -241,6 +243,7 @@ impl World {
             Event::EndOccurrence(slot) => self.end_occurrence(slot as usize),
             Event::Notice { process, notice } => self.notify(process, notice),
             Event::GraceOver { process, incarnation } => self.end_grace(process, incarnation),
+            Event::OrphanTimer { process, incarnation } => self.fire_orphans(process, incarnation),
             Event::CrashDeadline(process) => self.run_overdue_crashes(process),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
@@ -274,6 +277,11 @@ impl World {
         }
         if let Some(slot) = message.copied_by {
             self.faults.fired(slot as usize);
+        }
+        if !self.orphans.is_empty()
+            && let Some(nth) = self.orphans_for(&message)
+        {
+            return self.deliver_to_orphans(nth, message);
         }
         if !self.processes[to].is_up() {
             return self.bounce(message);
@@ -427,6 +435,7 @@ impl World {
                 }
             }
             Stop::Halt(halt) => {
+                self.adopt_orphans(process, 0, self.trace.events());
                 self.processes[process].cell = None;
                 self.halt(process, local, &halt);
             }

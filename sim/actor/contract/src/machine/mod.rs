@@ -34,6 +34,9 @@ pub trait Machine {
     fn room_left(&self) -> u64;
     /// How long ago the previous incarnation ended. `None` if there was none since the machine booted.
     fn since_last_exit(&self) -> Option<Duration>;
+    /// Makes a change of a socket an effect that a crash can cut off. It happens with the first of the `sent` messages
+    /// that it has just sent, or else now.
+    fn note_socket_change(&mut self, _sent: u64) {}
     /// The true time of the run, which no reboot or clock fault changes. It is for reports: a program must not see it.
     fn true_time(&self) -> Option<Time> {
         None

@@ -176,7 +176,7 @@ fn is_only_stored(level: i32, name: i32) -> bool {
         (SOL_SOCKET, SO_RXQ_OVFL | SO_MAX_PACING_RATE)
             | (IPPROTO_IP, IP_TTL)
             | (IPPROTO_IPV6, IPV6_UNICAST_HOPS)
-            | (IPPROTO_TCP, TCP_CORK | TCP_DEFER_ACCEPT | TCP_NOTSENT_LOWAT | TCP_SYNCNT)
+            | (IPPROTO_TCP, TCP_CORK | TCP_NOTSENT_LOWAT | TCP_SYNCNT)
             | (IPPROTO_TCP, TCP_WINDOW_CLAMP | TCP_MAXSEG | TCP_LINGER2)
     )
 }

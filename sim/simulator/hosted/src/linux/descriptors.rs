@@ -182,6 +182,11 @@ impl Descriptors {
         std::mem::take(&mut self.awaiting_healing)
     }
 
+    /// Whether it would stay open without one of its references.
+    pub(super) fn is_shared(&self, handle: Handle) -> bool {
+        self[handle].references > 1
+    }
+
     /// Adds a reference to each.
     pub(super) fn retain(&mut self, handles: &[Handle]) {
         for handle in handles {
@@ -262,7 +267,10 @@ impl Os {
                 self.write_error(call, handle, from?)
             }
             DescriptorCall::Write { from } => self.write(call, handle, from?),
-            DescriptorCall::Close => self.close(descriptor),
+            DescriptorCall::Close => match description.object {
+                Object::Socket(id) => self.close_socket(call, descriptor, handle, id),
+                _ => self.close(descriptor),
+            },
             DescriptorCall::Duplicate => self.duplicate(handle, 0),
             DescriptorCall::DuplicateTo { new, must_differ: true } if new == descriptor => errno(libc::EINVAL),
             DescriptorCall::DuplicateTo { new, .. } if new == descriptor => Ok(new as usize),

@@ -149,6 +149,9 @@ impl Os {
             tasks: tasks::Tasks::default(),
             outside,
         };
+        if os.outside.conditions.has_quirks && os.quirks.has_slow_lookups {
+            os.net.lookup_time = net::LookupTime::Slow;
+        }
         os.open_standard_streams();
         os
     }
@@ -163,6 +166,7 @@ impl Os {
     #[inline]
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
+        self.net.begin_turn();
         self.diagnostics.begin_turn(&self.setup.name);
         self.pace.begin_turn(now, matches!(input, Input::Packet { .. }), self.outside.is_simulated);
         match input {

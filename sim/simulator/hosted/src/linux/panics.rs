@@ -16,7 +16,7 @@ const OUTSIDE_ERRORS: &str = "no space left|input/output error|read-only file sy
     disk is full|disk i/o error|connection re|connection closed|connection timed out|broken pipe|no route to host|\
     network is unreachable|name resolution|failed to lookup|no such host|i/o timeout|deadline exceeded|: eof|\
     unexpected eof|unexpectedeof|timedout|wouldblock|elapsed(())|enospc|econnre|misconf |loading the dataset|\
-    out of memory";
+    out of memory|server misbehaving|eai_again|eservfail";
 
 /// A runtime's report.
 #[derive(Debug, PartialEq, Eq)]

@@ -14,8 +14,6 @@ pub const READ_MAX: usize = (32 << 20) - 1;
 /// The memory that a node reports.
 pub const MEMORY_BYTES: u64 = 4 << 30;
 pub const FREE_BYTES: u64 = 2 << 30;
-/// Under quirks a name lookup takes up to this long.
-const LOOKUP_MICROS_MAX: usize = 2_000;
 
 impl Os {
     pub fn entropy(&mut self, len: usize) -> Vec<u8> {
@@ -28,10 +26,7 @@ impl Os {
             LibraryCall::LookUp if self.outside.ask_machine(|machine| machine.fails_lookup().into()) != 0 => {
                 -libc::EAGAIN as isize
             }
-            LibraryCall::LookUp if self.outside.conditions.has_quirks && self.quirks.has_slow_lookups => {
-                1 + self.outside.random.below(LOOKUP_MICROS_MAX) as isize
-            }
-            LibraryCall::LookUp => 0,
+            LibraryCall::LookUp => self.net.lookup_time.draw(&mut self.outside).as_micros() as isize,
         }
     }
 

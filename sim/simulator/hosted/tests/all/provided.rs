@@ -43,8 +43,8 @@ fn proc_has_the_formats_of_linux(folder: &Path, notes: &mut Notes) {
 #[test]
 fn etc_describes_the_node() {
     let program = || {
-        let address = ("idle-0", 0).to_socket_addrs().unwrap().next().unwrap().ip();
-        assert!(read("/etc/hosts").contains(&format!("\n{address} idle-0 idle\n")));
+        let address = ("program-0", 0).to_socket_addrs().unwrap().next().unwrap().ip();
+        assert!(read("/etc/hosts").contains(&format!("\n{address} program-0\n")));
         assert!(fs::read("/etc/localtime").unwrap().ends_with(b"\nUTC0\n"));
         assert_eq!(number(fs::remove_file("/etc/passwd")), libc::EACCES);
         say((read("/etc/hostname"), read("/etc/machine-id").len()));

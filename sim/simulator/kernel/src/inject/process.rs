@@ -9,7 +9,6 @@ use crate::queue::Revision;
 use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
-use contract::cell::Farewell;
 use contract::machine::Notice;
 use contract::time::nanos;
 use contract::timer::Alarm;
@@ -53,7 +52,7 @@ impl World {
         let Some(victim) = occurrence.pick(&spare) else { return };
         self.faults.fired(slot);
         self.processes[victim].lost = true;
-        self.end(victim, "lost", 0);
+        self.end_silently(victim, "lost", 0);
     }
 
     /// Makes a child fail in one of the target's processes that has any. The process itself chooses which.
@@ -85,7 +84,7 @@ impl World {
         for &process in Arc::clone(self.topology.on(target)).iter() {
             if !std::mem::replace(&mut self.processes[process].lost, true) {
                 self.faults.fired(slot);
-                self.end(process, "lost", 0);
+                self.end_silently(process, "lost", 0);
             }
         }
     }
@@ -146,24 +145,30 @@ impl World {
         self.steps.crashed(victim, Identity::crash(victim.0, self.fault_key(slot), self.faults.occurrence(slot)));
     }
 
-    /// Ends an incarnation now. The effects later in its span never happen.
+    /// Ends an incarnation now. The effects later in its span never happen, and its node carries its connections on.
     pub(crate) fn end(&mut self, victim: ProcessId, reason: &'static str, down_for: u64) {
+        let undone = self.cut_socket_changes(victim);
+        self.cut(victim);
+        // The cause is the event that `record_end` records.
+        self.adopt_orphans(victim, undone, self.trace.events() + 1);
+        self.record_end(victim, reason, down_for);
+    }
+
+    /// Ends an incarnation together with its machine, so that its peers hear nothing more.
+    fn end_silently(&mut self, victim: ProcessId, reason: &'static str, down_for: u64) {
+        self.cut_socket_changes(victim);
+        self.cut(victim);
+        self.drop_orphans(victim);
+        self.record_end(victim, reason, down_for);
+    }
+
+    fn record_end(&mut self, victim: ProcessId, reason: &'static str, down_for: u64) {
         let incarnation = self.processes[victim].incarnation;
         let was_up = self.processes[victim].is_up();
-        self.cut(victim);
-        // An operating system closes the connections of a killed process. Without power it cannot.
-        let farewells = match &mut self.processes[victim].cell {
-            Some(cell) if reason == KILLED => cell.on_kill(),
-            _ => Vec::new(),
-        };
         self.release(victim);
         if was_up {
             let event = self.trace.push(self.now, Record::of_process(What::Crash, victim, incarnation));
             self.mark_exit(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
-            for (nth, Farewell { to, payload }) in (0..).zip(farewells) {
-                let identity = Identity::boot(victim.0, incarnation).then(Step::Copy, to.0, nth);
-                self.send_as(victim, to, event, identity, payload);
-            }
         }
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
     }
@@ -183,7 +188,14 @@ impl World {
     }
 
     /// Sends a message now, in the name of a process that is down.
-    fn send_as(&mut self, from: ProcessId, to: ProcessId, cause: u64, identity: Identity, payload: Box<dyn Payload>) {
+    pub(crate) fn send_as(
+        &mut self,
+        from: ProcessId,
+        to: ProcessId,
+        cause: u64,
+        identity: Identity,
+        payload: Box<dyn Payload>,
+    ) {
         self.send(Message { from, to, sent: self.now, cause, identity, copied_by: None, bytes: None, payload });
     }
 
@@ -250,7 +262,7 @@ impl World {
         let anyone_up = all.iter().any(|process| self.processes[*process].is_up());
         for &process in all.iter() {
             let still_down_for = self.lifecycles[process].down_until.saturating_sub(self.now);
-            self.end(process, "power", lasts.max(still_down_for));
+            self.end_silently(process, "power", lasts.max(still_down_for));
         }
         let node = &mut self.nodes[target];
         node.off = true;
@@ -336,6 +348,7 @@ impl World {
                 self.shift_effects(process, -(rest as i64));
             }
             self.schedule_wake(process);
+            self.wake_orphans(process);
         }
     }
 
@@ -357,5 +370,6 @@ impl World {
             _ => Revision::Keep,
         });
         self.marks.shift(process, now, moved);
+        self.shift_socket_changes(process, moved);
     }
 }

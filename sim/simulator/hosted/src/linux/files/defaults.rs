@@ -11,8 +11,6 @@ pub const FILES: &[(&str, &str)] = &[
         "etc/protocols",
         "ip 0 IP\nicmp 1 ICMP\nigmp 2 IGMP\ntcp 6 TCP\nudp 17 UDP\nipv6 41 IPv6\nipv6-icmp 58 IPv6-ICMP\nsctp 132 SCTP",
     ),
-    // Nothing answers there. A library with its own resolver finds all names in `/etc/hosts`.
-    ("etc/resolv.conf", "nameserver 127.0.0.53"),
     ("etc/services", SERVICES),
     ("etc/shells", "/bin/sh\n/bin/bash"),
     ("proc/cmdline", "root=/dev/sda rw"),

@@ -1,14 +1,13 @@
-//! The files with which a C library resolves the names of nodes and roles.
-//!
-//! Like a DNS server that rotates its answers, they give the replicas of a role in a new order at each lookup.
+//! The files that configure name lookups. All names but the node's own come from its name server.
 
 use super::provided::Tree;
-use crate::addresses;
+use crate::addresses::{self, NAME_SERVER};
 use crate::linux::Os;
 use crate::outside::Random;
 
-/// A resolver reads these again only if their times have changed.
-const SHUFFLED: [&str; 2] = ["etc/gai.conf", "etc/hosts"];
+/// glibc sorts the addresses of an answer by their precedence in this file, and then by how similar they are to the
+/// node's own. Without a precedence for each node, a client would always pick the same replica.
+const PRECEDENCES: &str = "etc/gai.conf";
 /// Precedences above those of glibc's table. IPv4 comes first, because most servers listen on 0.0.0.0.
 const V4_PRECEDENCE: usize = 2_000_000;
 const V6_PRECEDENCE: usize = 1_000_000;
@@ -18,31 +17,31 @@ impl Os {
         self.setup.processes.iter().any(|process| process.index > 0)
     }
 
-    /// Whether this is a file that has other contents at each read.
+    /// Whether this is a file that has other contents at each read. glibc reads it again only if its time has changed.
     pub(super) fn changes_constantly(&self, inode: u64) -> bool {
-        self.provided_path(inode).is_some_and(|path| SHUFFLED.contains(&path)) && self.has_replicas()
+        self.provided_path(inode) == Some(PRECEDENCES) && self.has_replicas()
     }
 
     pub(super) fn add_hosts(&self, tree: &mut Tree) {
-        let mut processes = Vec::from_iter(&self.setup.processes);
-        // Otherwise a name has one address that matters, and a lookup is cheaper without these files.
-        if self.has_replicas() {
-            let mut random = Random(self.files.read_seed);
-            processes.sort_by_cached_key(|_| random.bits());
-            tree.line("etc/host.conf", "multi on");
-            // glibc sorts addresses by their precedence, and only then by how similar they are to the node's own.
-            tree.line("etc/gai.conf", format!("reload yes\nprecedence ::ffff:0:0/96 {V4_PRECEDENCE}"));
-            for (rank, id) in processes.iter().rev().map(|process| process.id).enumerate() {
-                let (v4, v6) = (addresses::v4(id), addresses::v6(id));
-                tree.line("etc/gai.conf", format!("precedence ::ffff:{v4}/128 {}", V4_PRECEDENCE + rank));
-                tree.line("etc/gai.conf", format!("precedence {v6}/128 {}", V6_PRECEDENCE + rank));
-            }
-        }
+        let (me, name) = (self.setup.me, &self.setup.name);
         tree.line("etc/hosts", "127.0.0.1 localhost\n::1 localhost");
-        for process in processes {
-            let names = format!("{0}-{1} {0}", process.role, process.index);
-            tree.line("etc/hosts", format!("{} {names}", addresses::v4(process.id)));
-            tree.line("etc/hosts", format!("{} {names}", addresses::v6(process.id)));
+        tree.line("etc/hosts", format!("{} {name}\n{} {name}", addresses::v4(me), addresses::v6(me)));
+        tree.line("etc/resolv.conf", format!("nameserver {}", NAME_SERVER.ip()));
+        tree.line(PRECEDENCES, format!("precedence ::ffff:0:0/96 {V4_PRECEDENCE}"));
+        if self.has_replicas() {
+            self.add_precedences(tree);
+        }
+    }
+
+    fn add_precedences(&self, tree: &mut Tree) {
+        let mut nodes = Vec::from_iter(self.setup.processes.iter().map(|process| process.id));
+        let mut random = Random(self.files.read_seed);
+        nodes.sort_by_cached_key(|_| random.bits());
+        tree.line(PRECEDENCES, "reload yes");
+        for (rank, id) in nodes.into_iter().enumerate() {
+            let (v4, v6) = (addresses::v4(id), addresses::v6(id));
+            tree.line(PRECEDENCES, format!("precedence ::ffff:{v4}/128 {}", V4_PRECEDENCE + rank));
+            tree.line(PRECEDENCES, format!("precedence {v6}/128 {}", V6_PRECEDENCE + rank));
         }
     }
 }

@@ -204,6 +204,8 @@ impl Os {
             peer.store(&self.encoded(accepted, remote))?;
         }
         self.net.listener(id).queue.pop_front();
+        // A crash before this call would have reset the connection.
+        self.net.change(accepted, &mut self.outside, |_, _| {});
         Ok(self.adopt(accepted, libc::O_RDWR | flags))
     }
 
@@ -250,11 +252,8 @@ impl Os {
         self.changed.push(handle);
         match &mut self.net[id].kind {
             Kind::Connection(connection) if connection.state == State::Established => {
-                connection.is_read_shut |= reading;
-                if writing {
-                    connection.sender.shut();
-                    connection.transmit(&mut self.outside);
-                }
+                self.net
+                    .change(id, &mut self.outside, |connection, outside| connection.shut(reading, writing, outside));
                 self.net.settle(id);
             }
             Kind::Connection(connection) if connection.state == State::SynSent => {

@@ -3,9 +3,9 @@
 use super::receiver::{Arrival, Receiver};
 use super::sender::{Piece, Sender};
 use super::tuning::Tuning;
+use super::wire::Wire;
 use super::{ERROR, HUNG_UP, READ_CLOSED, when};
 use crate::linux::descriptors::{READABLE, WRITABLE};
-use crate::outside::Outside;
 use crate::packet::{Body, Content, Flag, Hosts, NAMELESS, Names, Packet, Ports, Segment};
 use contract::{Duration, ProcessId, Time};
 use libc::tcp_info;
@@ -22,6 +22,10 @@ const RETRY_MAX: Duration = Duration::from_secs(3);
 const SYN_TIMEOUT: Duration = Duration::from_secs(127);
 const SYN_ACK_TIMEOUT: Duration = Duration::from_secs(63);
 const DATA_TIMEOUT: Duration = Duration::from_secs(924);
+/// How long Linux tries for a closed socket with its default for `tcp_orphan_retries`: if its data is not acknowledged,
+/// and if the peer keeps its window closed.
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(102);
+const ORPHAN_WINDOW_TIMEOUT: Duration = Duration::from_secs(325);
 /// `tcp_fin_timeout`: how long a closed socket waits for the peer's FIN.
 const FIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// By this retry of a SYN, after about three seconds, Linux has given up on a neighbour that does not answer ARP.
@@ -56,6 +60,7 @@ struct Retry {
     count: u32,
 }
 
+#[derive(Clone)]
 pub struct Connection {
     pub path: Path,
     /// As in the packets that it sends.
@@ -71,7 +76,6 @@ pub struct Connection {
     pub is_orphan: bool,
     /// Whether `connect` has yet to report the outcome of the handshake.
     pub is_unreported: bool,
-    has_sent_reset: bool,
     /// Whether every retry of its SYN has met a partition that is reported.
     is_cut_off: bool,
     retry: Option<Retry>,
@@ -84,8 +88,8 @@ pub struct Connection {
 
 impl Connection {
     /// Sends the SYN, or answers one if the peer has a name.
-    pub fn open(path: Path, names: Names, tuning: Tuning, outside: &mut Outside) -> Connection {
-        let now = outside.now;
+    pub fn open(path: Path, names: Names, tuning: Tuning, wire: &mut impl Wire) -> Connection {
+        let now = wire.now();
         let is_active = names.to == NAMELESS;
         let first_retry = if is_active { FIRST_SYN_RETRY } else { RETRY_MIN };
         let mut connection = Connection {
@@ -99,7 +103,6 @@ impl Connection {
             is_read_shut: false,
             is_orphan: false,
             is_unreported: is_active,
-            has_sent_reset: false,
             is_cut_off: is_active,
             retry: Some(Retry { at: now + first_retry, since: now, count: 0 }),
             ack_at: None,
@@ -107,7 +110,7 @@ impl Connection {
             keepalives: 0,
             gap_reports: 0,
         };
-        connection.repeat(outside);
+        connection.repeat(wire);
         connection
     }
 
@@ -127,7 +130,7 @@ impl Connection {
 
     /// Returns whether the program has something new to see.
     #[inline]
-    pub fn on_segment(&mut self, segment: Segment, outside: &mut Outside) -> bool {
+    pub fn on_segment(&mut self, segment: Segment, wire: &mut impl Wire) -> bool {
         assert_eq!(self.state, State::Established, "segments follow the handshake");
         let Segment { seq, ack, limit, flag, content, .. } = segment;
         if ack > self.sender.next {
@@ -135,55 +138,57 @@ impl Connection {
         }
         let is_new_data = matches!(content, Content::Data(_)) && seq >= self.receiver.expected;
         if is_new_data && self.is_read_shut && self.sender.is_shut() {
-            self.abort(libc::ECONNRESET, outside);
+            self.abort(libc::ECONNRESET, wire);
             return true;
         }
-        (self.quiet_since, self.keepalives) = (outside.now, 0);
-        let was_writable = self.is_writable();
+        (self.quiet_since, self.keepalives) = (wire.now(), 0);
+        let (was_writable, was_finished) = (self.is_writable(), self.sender.is_finished());
         let arrival = (content.span() > 0).then(|| self.receiver.accept(seq, content));
         let has_arrived = matches!(arrival, Some(Arrival::InOrder | Arrival::FilledGap));
         let is_last = self.receiver.has_fin && self.sender.is_shut();
         match arrival {
             None if flag != Flag::Prompt => {}
             Some(Arrival::InOrder) if flag != Flag::Prompt && !is_last => {
-                self.ack_at.get_or_insert(outside.now + ACK_DELAY);
+                self.ack_at.get_or_insert(wire.now() + ACK_DELAY);
             }
-            _ => self.acknowledge(outside),
+            _ => self.acknowledge(wire),
         }
-        self.on_ack(ack, limit, flag, outside);
+        self.on_ack(ack, limit, flag, wire);
         if self.receiver.has_fin && self.sender.is_finished() {
             if self.ack_at.is_some() {
-                self.acknowledge(outside);
+                self.acknowledge(wire);
             }
             self.end(None);
             return true;
         }
-        has_arrived || !was_writable && self.is_writable()
+        let ends_linger = self.is_read_shut && !was_finished && self.sender.is_finished();
+        has_arrived || ends_linger || !was_writable && self.is_writable()
     }
 
     #[inline]
-    fn on_ack(&mut self, ack: u64, limit: u64, flag: Flag, outside: &mut Outside) {
-        if self.sender.acknowledge(ack, limit, outside.now) {
+    fn on_ack(&mut self, ack: u64, limit: u64, flag: Flag, wire: &mut impl Wire) {
+        if self.sender.acknowledge(ack, limit, wire.now()) {
             self.gap_reports = 0;
             // After a timeout only the first segment was repeated. Now that the peer answers, the others follow.
             if self.retry.take().is_some_and(|retry| retry.count > 0) {
                 for nth in 0..self.sender.flight.len() {
-                    self.resend(nth, outside);
+                    self.resend(nth, wire);
                 }
             } else if flag == Flag::Gap {
-                self.resend(0, outside);
+                self.resend(0, wire);
             }
         } else if flag == Flag::Gap && ack == self.sender.acked {
             self.gap_reports = self.gap_reports.saturating_add(1);
             if self.gap_reports == GAP_REPORTS {
-                self.resend(0, outside);
+                self.resend(0, wire);
             }
         }
-        // A peer may keep its window closed for as long as it answers the probes.
-        if let Some(retry) = self.retry.as_mut().filter(|_| self.sender.flight.is_empty() && !self.is_orphan) {
-            retry.since = outside.now;
+        // A peer may keep its window closed for as long as it answers the probes, unless something limits the wait.
+        let is_limited = self.is_orphan || self.tuning.user_timeout.is_some();
+        if let Some(retry) = self.retry.as_mut().filter(|_| self.sender.flight.is_empty() && !is_limited) {
+            retry.since = wire.now();
         }
-        self.transmit(outside);
+        self.transmit(wire);
     }
 
     pub fn on_reset(&mut self) {
@@ -198,11 +203,11 @@ impl Connection {
 
     /// Sends what the windows allow.
     #[inline]
-    pub fn transmit(&mut self, outside: &mut Outside) {
-        let now = outside.now;
+    pub fn transmit(&mut self, wire: &mut impl Wire) {
+        let now = wire.now();
         while let Some(Piece { seq, content, .. }) = self.sender.cut(&self.tuning, now) {
             let flag = self.sender.flag(&self.tuning);
-            self.send(seq, content, flag, outside);
+            self.send(seq, content, flag, wire);
         }
         if self.retry.is_none() && !self.sender.is_idle() {
             self.retry = Some(Retry { at: now + self.retry_delay(0), since: now, count: 0 });
@@ -211,27 +216,45 @@ impl Connection {
 
     /// The program has read `count` bytes.
     #[inline]
-    pub fn consume(&mut self, count: usize, outside: &mut Outside) {
+    pub fn consume(&mut self, count: usize, wire: &mut impl Wire) {
         self.receiver.input.consume(count);
         if self.state == State::Established && self.receiver.owes_update(&self.tuning) {
-            self.acknowledge(outside);
+            self.acknowledge(wire);
         }
     }
 
-    /// The program has closed it.
-    pub fn close(&mut self, is_abortive: bool, outside: &mut Outside) {
-        (self.is_orphan, self.is_read_shut, self.quiet_since) = (true, true, outside.now);
-        if is_abortive || self.state != State::Established || !self.receiver.input.is_empty() {
-            return self.abort(libc::ECONNRESET, outside);
+    /// The program has closed it, or has ended.
+    pub fn close(&mut self, is_abortive: bool, wire: &mut impl Wire) {
+        if !std::mem::replace(&mut self.is_orphan, true) {
+            self.quiet_since = wire.now();
         }
-        self.sender.shut();
-        self.transmit(outside);
+        if is_abortive || !self.closes_in_order() {
+            return self.abort(libc::ECONNRESET, wire);
+        }
+        self.shut(true, true, wire);
     }
 
-    pub fn abort(&mut self, error: i32, outside: &mut Outside) {
+    /// Whether a plain `close` delivers what has been written, instead of resetting the connection.
+    pub fn closes_in_order(&self) -> bool {
+        self.state == State::Established && self.receiver.input.is_empty()
+    }
+
+    pub fn shut(&mut self, reading: bool, writing: bool, wire: &mut impl Wire) {
+        self.is_read_shut |= reading;
+        if writing {
+            self.sender.shut();
+            self.transmit(wire);
+        }
+    }
+
+    /// Whether `TCP_DEFER_ACCEPT` keeps this segment from ending the handshake.
+    pub fn defers(&self, segment: &Segment, longest: Duration, now: Time) -> bool {
+        segment.content.span() == 0 && now < self.quiet_since + longest.min(SYN_ACK_TIMEOUT - RETRY_MAX * 2)
+    }
+
+    pub fn abort(&mut self, error: i32, wire: &mut impl Wire) {
         if matches!(self.state, State::SynReceived | State::Established) {
-            outside.send(self.path.peer, self.packet(Body::Reset(self.names)));
-            self.has_sent_reset = true;
+            wire.send(self.path.peer, self.packet(Body::Reset(self.names)));
         }
         self.end(Some(error));
     }
@@ -239,25 +262,6 @@ impl Connection {
     fn end(&mut self, error: Option<i32>) {
         (self.state, self.error, self.retry, self.ack_at) = (State::Closed, error, None, None);
         self.sender.purge();
-    }
-
-    /// The one packet that it can still send if its process dies now.
-    ///
-    /// A crash undoes the later sends of its turn. So a FIN or reset is repeated, and a peer that lacks data before
-    /// the FIN reports the gap, and is reset in answer.
-    pub fn farewell(&self, is_abortive: bool) -> Option<Packet> {
-        let is_orderly = !is_abortive && self.receiver.input.is_empty() && !self.sender.has_unsent();
-        let names = self.names;
-        let seq = self.sender.end();
-        let ack = self.receiver.expected;
-        Some(self.packet(match self.state {
-            State::Closed if self.has_sent_reset => Body::Reset(names),
-            State::SynSent | State::Closed => return None,
-            State::Established if is_orderly => {
-                Body::Segment(Segment { names, seq, ack, limit: 0, flag: Flag::Plain, content: Content::Fin })
-            }
-            State::SynReceived | State::Established => Body::Reset(names),
-        }))
     }
 
     /// When `expire` has something to do.
@@ -279,11 +283,9 @@ impl Connection {
         }
     }
 
-    pub fn expire(&mut self, outside: &mut Outside) {
-        let now = outside.now;
-        self.is_cut_off = self.is_cut_off
-            && self.state == State::SynSent
-            && outside.ask_machine(|machine| machine.is_cut_off(self.path.peer).into()) != 0;
+    pub fn expire(&mut self, wire: &mut impl Wire) {
+        let now = wire.now();
+        self.is_cut_off = self.is_cut_off && self.state == State::SynSent && wire.is_cut_off(self.path.peer);
         match self.retry {
             Some(Retry { at, .. }) if at > now => {}
             Some(Retry { since, .. }) if now >= since + self.timeout() => self.end(Some(libc::ETIMEDOUT)),
@@ -293,20 +295,20 @@ impl Connection {
             Some(Retry { since, count, .. }) => {
                 let at = (now + self.retry_delay(count + 1)).min(since + self.timeout());
                 self.retry = Some(Retry { at, since, count: count + 1 });
-                self.repeat(outside);
+                self.repeat(wire);
             }
             None if self.idle_due().is_none_or(|due| due > now) => {}
             None if self.is_orphan => self.end(None),
-            None if self.has_probed_enough(now) => self.abort(libc::ETIMEDOUT, outside),
+            None if self.has_probed_enough(now) => self.abort(libc::ETIMEDOUT, wire),
             None => {
                 // Probes that are overdue, as after a pause, are not sent in a burst.
                 let overdue = self.idle_due().map_or(Duration::ZERO, |due| now.since(due));
                 (self.quiet_since, self.keepalives) = (self.quiet_since + overdue, self.keepalives + 1);
-                self.repeat(outside);
+                self.repeat(wire);
             }
         }
         if self.ack_at.is_some_and(|at| at <= now) {
-            self.acknowledge(outside);
+            self.acknowledge(wire);
         }
     }
 
@@ -345,7 +347,9 @@ impl Connection {
         match self.state {
             State::SynReceived => SYN_ACK_TIMEOUT,
             State::SynSent => self.tuning.user_timeout.unwrap_or(SYN_TIMEOUT),
-            _ => self.tuning.user_timeout.unwrap_or(DATA_TIMEOUT),
+            _ if !self.is_orphan => self.tuning.user_timeout.unwrap_or(DATA_TIMEOUT),
+            _ if self.sender.flight.is_empty() => self.tuning.user_timeout.unwrap_or(ORPHAN_WINDOW_TIMEOUT),
+            _ => self.tuning.user_timeout.unwrap_or(ORPHAN_TIMEOUT),
         }
     }
 
@@ -356,7 +360,7 @@ impl Connection {
     }
 
     /// Sends what the peer has not answered, or else a probe.
-    fn repeat(&mut self, outside: &mut Outside) {
+    fn repeat(&mut self, wire: &mut impl Wire) {
         let Path { local, remote, .. } = self.path;
         let limit = self.receiver.offer(&self.tuning);
         let hosts = Hosts { from: local.ip(), to: remote.ip() };
@@ -364,27 +368,27 @@ impl Connection {
             State::SynSent => Body::Syn { hosts, name: self.names.from, limit },
             State::SynReceived => Body::SynAck { names: self.names, limit },
             _ if self.sender.flight.is_empty() => {
-                return self.send(self.sender.next, Content::Nothing, Flag::Prompt, outside);
+                return self.send(self.sender.next, Content::Nothing, Flag::Prompt, wire);
             }
-            _ => return self.resend(0, outside),
+            _ => return self.resend(0, wire),
         };
-        outside.send(self.path.peer, self.packet(body));
+        wire.send(self.path.peer, self.packet(body));
     }
 
-    fn resend(&mut self, nth: usize, outside: &mut Outside) {
+    fn resend(&mut self, nth: usize, wire: &mut impl Wire) {
         if let Some(Piece { seq, content, .. }) = self.sender.flight.get(nth).cloned() {
-            self.send(seq, content, Flag::Prompt, outside);
+            self.send(seq, content, Flag::Prompt, wire);
         }
     }
 
-    fn acknowledge(&mut self, outside: &mut Outside) {
+    fn acknowledge(&mut self, wire: &mut impl Wire) {
         let flag = if self.receiver.has_gap() { Flag::Gap } else { Flag::Plain };
-        self.send(self.sender.next, Content::Nothing, flag, outside);
+        self.send(self.sender.next, Content::Nothing, flag, wire);
     }
 
     #[inline]
-    fn send(&mut self, seq: u64, content: Content, flag: Flag, outside: &mut Outside) {
-        outside.send(self.path.peer, self.segment(seq, content, flag));
+    fn send(&mut self, seq: u64, content: Content, flag: Flag, wire: &mut impl Wire) {
+        wire.send(self.path.peer, self.segment(seq, content, flag));
     }
 
     /// Every segment carries the acknowledgement and the window.
@@ -424,7 +428,7 @@ impl Connection {
 
     #[inline]
     pub fn readiness(&self) -> u32 {
-        when(!self.receiver.input.is_empty(), READABLE)
+        when(self.receiver.input.len() >= self.tuning.low_water, READABLE)
             | when(self.is_read_closed(), READ_CLOSED)
             | when(self.is_write_closed() || self.state == State::Established && self.is_writable(), WRITABLE)
             | when(self.is_read_closed() && self.is_write_closed(), HUNG_UP)

@@ -3,7 +3,7 @@
 use super::connection::State;
 use super::options::Options;
 use super::udp::Udp;
-use super::{Kind, Net, Socket, rtnetlink};
+use super::{Kind, Net, Socket, dns, rtnetlink};
 use crate::linux::ids::SocketId;
 use crate::outside::{Outside, Tape};
 use crate::packet::{Body, HEADER_BYTES, Names, Packet, Segment};
@@ -15,8 +15,8 @@ const PEER: ProcessId = ProcessId(1);
 const PORT: u16 = 1;
 const MESSAGE_BYTES: usize = HEADER_BYTES + 4;
 
-/// Decodes packets from `bytes` and delivers them, while a program reads, writes and closes. Returns the number of
-/// bytes that the program has read from connections.
+/// Decodes packets from `bytes` and delivers them, while a program reads, writes and closes. Netlink and the name
+/// server get the same bytes. Returns the number of bytes that the program has read from connections.
 ///
 /// # Panics
 /// If an invariant breaks, or a packet changes when it is encoded and decoded again.
@@ -24,6 +24,7 @@ pub fn fuzz_packets(mut bytes: &[u8]) -> usize {
     let mut outside = Outside::new(bytes.len() as u64, MESSAGE_BYTES, Tape::default());
     let mut net = sockets(&mut outside);
     answer_netlink(bytes, &net);
+    dns::answer(&net.zone, bytes, dns::Channel::Udp, &mut outside);
     let mut read = 0;
     while let Ok((mut packet, used)) = codec::decode_front::<Packet>(bytes) {
         bytes = &bytes[used..];

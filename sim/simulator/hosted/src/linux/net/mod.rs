@@ -3,17 +3,21 @@
 //! `calls`, `transfer` and `options` answer the system calls. `tcp`, `udp` and `pair` are the three kinds of socket,
 //! and `ports` gives the first two their addresses. TCP makes a reliable stream of the simulator's messages in
 //! `connection`, with a `sender` and a `receiver`.
+//! `orphans` carries connections on after the program has ended, and `dns` is the node's name server.
 //! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages.
 //! `rights` passes descriptors, and `netlink` lists the `interfaces`.
 
 mod calls;
 mod connection;
 mod control;
+mod dns;
 pub mod fuzz;
 mod groups;
 pub mod interfaces;
+mod linger;
 mod netlink;
 mod options;
+mod orphans;
 mod pair;
 mod ports;
 mod queue;
@@ -27,6 +31,7 @@ mod transfer;
 mod tuning;
 mod udp;
 mod unix;
+mod wire;
 
 use super::Os;
 use super::call::{Stop, errno};
@@ -35,14 +40,17 @@ use super::ids::{Handle, SocketId};
 use crate::outside::Outside;
 use crate::packet::{Body, Packet};
 use crate::setup::Setup;
+use crate::zone::Zone;
 use connection::{Connection, State};
-use contract::cell::Farewell;
 use contract::{ProcessId, Time};
 use options::Options;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use tuning::Profile;
+
+pub use dns::LookupTime;
+pub use orphans::Orphans;
 
 /// The most sockets of a process, with those that are half open, not yet accepted, or closing.
 const SOCKETS_MAX: usize = 1 << 16;
@@ -90,23 +98,21 @@ pub struct Net {
     bindings: BTreeSet<ports::Binding>,
     /// No timer of a connection expires before this. It is not moved when a timer is cancelled.
     due: Option<Time>,
-    /// The resets of the connections that were removed since the last packet arrived. A crash may yet undo them.
-    resets: Vec<Addressed>,
+    /// The connections as they were before each change of this turn.
+    journal: Vec<orphans::Snapshot>,
+    zone: Zone,
+    pub(super) lookup_time: LookupTime,
+    /// Whether the running call has asked the name server in vain.
+    has_failed_lookup: bool,
     time_wait: time_wait::TimeWait,
     /// The descriptions that were on their way to sockets that have been closed, until they are released.
     pub(super) undelivered: Vec<Handle>,
     pub(super) netlinks: BTreeMap<Handle, netlink::Netlink>,
 }
 
-#[derive(Clone)]
-struct Addressed {
-    to: ProcessId,
-    packet: Packet,
-}
-
 impl Net {
     pub fn new(setup: &Setup, outside: &mut Outside) -> Net {
-        Net::of(setup.me, setup.processes.len() as u32, outside)
+        Net { zone: Zone::of(&setup.processes), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
     }
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
@@ -119,11 +125,20 @@ impl Net {
             vacant: vec![],
             bindings: BTreeSet::new(),
             due: None,
-            resets: vec![],
+            journal: vec![],
+            zone: Zone::default(),
+            lookup_time: LookupTime::default(),
+            has_failed_lookup: false,
             time_wait: time_wait::TimeWait::default(),
             undelivered: vec![],
             netlinks: BTreeMap::new(),
         }
+    }
+
+    /// No crash can undo the changes of earlier turns.
+    #[inline]
+    pub fn begin_turn(&mut self) {
+        self.journal.clear();
     }
 
     /// When `Os::expire_sockets` has something to do. Called after every turn.
@@ -194,7 +209,6 @@ impl Net {
     fn settle(&mut self, id: SocketId) {
         let Kind::Connection(connection) = &self[id].kind else { return };
         if connection.state == State::Closed && connection.is_orphan {
-            self.resets.extend(self[id].farewell());
             self.remove(id);
         } else if let Some(due) = connection.due().filter(|due| self.due.is_none_or(|known| *due < known)) {
             self.due = Some(Time(due.0.div_ceil(TICK_NANOS).saturating_mul(TICK_NANOS)));
@@ -203,7 +217,6 @@ impl Net {
 
     #[inline]
     fn receive(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside, changed: &mut Changed) {
-        self.resets.clear();
         match packet.body {
             Body::Datagram { .. } | Body::Classed { .. } | Body::Unreachable(_) => {
                 self.receive_udp(from, packet, outside, changed);
@@ -229,13 +242,13 @@ impl Net {
     }
 
     fn close(&mut self, id: SocketId, outside: &mut Outside, changed: &mut Changed) {
-        let socket = &mut self[id];
-        socket.handle = None;
-        match &mut socket.kind {
-            Kind::Connection(connection) => {
-                connection.close(socket.options.is_abortive(), outside);
-                return self.settle(id);
-            }
+        if let Kind::Connection(_) = self[id].kind {
+            let is_abortive = self[id].options.is_abortive();
+            self.change(id, outside, |connection, outside| connection.close(is_abortive, outside));
+        }
+        self[id].handle = None;
+        match self[id].kind {
+            Kind::Connection(_) => return self.settle(id),
             Kind::Listener(_) => self.stop_listening(id, outside),
             Kind::Pair(_) => self.close_end(id, false, changed),
             Kind::Unconnected | Kind::Udp(_) => {}
@@ -280,21 +293,6 @@ impl Os {
 
     pub(super) fn expire_sockets(&mut self) {
         self.net.expire(&mut self.outside, &mut self.changed);
-    }
-
-    /// The packets that the machine sends when the process is killed or exits with an error.
-    pub fn farewells(&self) -> Vec<Farewell> {
-        let all = self.net.sockets.iter().flatten().filter_map(Socket::farewell).chain(self.net.resets.iter().cloned());
-        all.filter(|it| it.to != self.net.me).map(|it| Farewell { to: it.to, payload: Box::new(it.packet) }).collect()
-    }
-}
-
-impl Socket {
-    fn farewell(&self) -> Option<Addressed> {
-        let Kind::Connection(connection) = &self.kind else { return None };
-        let is_unaccepted = self.handle.is_none() && !connection.is_orphan;
-        let packet = connection.farewell(is_unaccepted || self.options.is_abortive())?;
-        Some(Addressed { to: connection.path.peer, packet })
     }
 }
 

@@ -27,6 +27,7 @@ const fn key(level: i32, name: i32) -> Key {
 
 const SEND_BYTES: Key = key(SOL_SOCKET, libc::SO_SNDBUF);
 const RECEIVE_BYTES: Key = key(SOL_SOCKET, libc::SO_RCVBUF);
+const LOW_WATER: Key = key(SOL_SOCKET, libc::SO_RCVLOWAT);
 const KEEPALIVE: Key = key(SOL_SOCKET, libc::SO_KEEPALIVE);
 const KEEP_IDLE: Key = key(IPPROTO_TCP, libc::TCP_KEEPIDLE);
 const KEEP_INTERVAL: Key = key(IPPROTO_TCP, libc::TCP_KEEPINTVL);
@@ -53,6 +54,7 @@ fn rule(Key { level, name }: Key) -> Result<Rule, Stop> {
     let number = |default, least, most| Rule::Number { default, least, most };
     Ok(match (level, name) {
         (SOL_SOCKET, libc::SO_KEEPALIVE | libc::SO_BROADCAST) => Rule::Flag { default: false },
+        (SOL_SOCKET, libc::SO_RCVLOWAT) => number(1, 1, i32::MAX),
         (SOL_SOCKET, libc::SO_PRIORITY) => number(0, 0, 6),
         (IPPROTO_TCP, libc::TCP_NODELAY | libc::TCP_CORK) => Rule::Flag { default: false },
         (IPPROTO_TCP, libc::TCP_QUICKACK) => Rule::Flag { default: true },
@@ -118,6 +120,22 @@ impl Options {
     /// Whether closing resets the connection.
     pub fn is_abortive(&self) -> bool {
         self.linger_seconds == Some(0)
+    }
+
+    /// How long `close` waits for the peer. A negative time has no limit.
+    pub fn linger(&self) -> Option<Duration> {
+        self.linger_seconds.filter(|it| *it != 0).map(|it| Duration::from_secs(it.cast_unsigned().into()))
+    }
+
+    /// How long a listener keeps a connection without data out of its queue.
+    pub fn accept_deferral(&self) -> Duration {
+        Duration::from_secs(self.value(IPPROTO_TCP, libc::TCP_DEFER_ACCEPT) as u64)
+    }
+
+    /// The least number of bytes for which a read from a stream waits.
+    #[inline]
+    pub fn low_water(&self) -> usize {
+        self.bytes(LOW_WATER, 1)
     }
 
     pub fn is_on(&self, level: i32, name: i32) -> bool {
@@ -241,9 +259,11 @@ impl Net {
         let seconds = |key| Duration::from_secs(number(key).into());
         let keepalive =
             || Keepalive { idle: seconds(KEEP_IDLE), interval: seconds(KEEP_INTERVAL), probes: number(KEEP_PROBES) };
+        let receive_bytes = options.bytes(RECEIVE_BYTES, sizes.receive_bytes);
         Tuning {
             send_bytes: options.bytes(SEND_BYTES, sizes.send_bytes),
-            receive_bytes: options.bytes(RECEIVE_BYTES, sizes.receive_bytes),
+            receive_bytes,
+            low_water: options.low_water().min(receive_bytes / 2),
             segment_bytes: sizes.segment_bytes.min(self.profile.payload_bytes),
             keepalive: (number(KEEPALIVE) != 0).then(keepalive),
             user_timeout: Some(Duration::from_millis(number(USER_TIMEOUT).into())).filter(|span| !span.is_zero()),
@@ -286,6 +306,9 @@ impl Net {
             (SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => {
                 let least = if key == SEND_BYTES { 4_608 } else { 2_304 };
                 options.numbers.insert(key, (2 * BUFFER_BYTES.min(number as usize)).max(least) as i32);
+            }
+            (SOL_SOCKET, libc::SO_RCVLOWAT) => {
+                options.numbers.insert(key, if number < 0 { i32::MAX } else { number.max(1) });
             }
             (IPPROTO_IPV6, libc::IPV6_V6ONLY) if bound.is_some() => return errno(libc::EINVAL),
             (IPPROTO_IPV6, libc::IPV6_V6ONLY) => options.is_v6_only = number != 0,

@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 const DATAGRAM_OVERHEAD: usize = 768;
 
 /// Bytes, in the pieces in which they arrived.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Queue {
     pieces: VecDeque<Blob>,
     /// The bytes already read of the first piece.

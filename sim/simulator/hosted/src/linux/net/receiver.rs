@@ -6,7 +6,7 @@ use super::tuning::Tuning;
 use crate::packet::Content;
 use std::collections::BTreeMap;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Receiver {
     pub input: Queue,
     /// The first position that has not arrived.

@@ -27,7 +27,7 @@ enum Ending {
     FinSent,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Sender {
     unsent: VecDeque<u8>,
     pub flight: VecDeque<Piece>,
@@ -78,11 +78,6 @@ impl Sender {
         self.ending != Ending::Open
     }
 
-    #[inline]
-    pub fn has_unsent(&self) -> bool {
-        !self.unsent.is_empty()
-    }
-
     /// Whether it waits for nothing from the peer.
     #[inline]
     pub fn is_idle(&self) -> bool {
@@ -95,9 +90,23 @@ impl Sender {
         self.ending == Ending::FinSent && self.flight.is_empty()
     }
 
-    /// The position of the FIN, if nothing more is sent.
-    pub fn end(&self) -> u64 {
-        self.next - u64::from(self.ending == Ending::FinSent)
+    /// The length of the stream so far; `None` if it has been shut.
+    #[inline]
+    pub fn written(&self) -> Option<u64> {
+        (!self.is_shut()).then(|| self.next + self.unsent.len() as u64)
+    }
+
+    /// Goes back to when the stream had this length. The peer has seen no segment that reaches beyond it.
+    pub fn truncate(&mut self, written: u64) {
+        while let Some(piece) = self.flight.pop_back_if(|piece| piece.seq + piece.content.span() > written) {
+            self.next = piece.seq;
+            if let Content::Data(data) = piece.content {
+                self.unsent.extend(data.iter());
+                self.unsent.rotate_right(data.len());
+            }
+        }
+        self.unsent.truncate((written - self.next) as usize);
+        (self.prompted, self.ending) = (self.prompted.min(self.next), Ending::Open);
     }
 
     /// Cuts the next segment, if the windows allow one.

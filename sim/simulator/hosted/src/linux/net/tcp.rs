@@ -1,8 +1,10 @@
 //! TCP sockets: listening, connecting, and finding the connection that a packet belongs to.
 
 use super::connection::{Connection, Path, State};
+use super::options::Options;
 use super::ports::Transport;
 use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, reject};
+use crate::addresses::NAME_SERVER;
 use crate::linux::call::{Stop, errno};
 use crate::linux::ids::{Handle, SocketId};
 use crate::outside::{Outside, Random};
@@ -50,7 +52,7 @@ impl Net {
     /// Resets the connections that were not accepted.
     pub(super) fn stop_listening(&mut self, id: SocketId, outside: &mut Outside) {
         for waiting in std::mem::take(&mut self.listener(id).queue) {
-            self.connection(waiting).close(true, outside);
+            self.change(waiting, outside, |connection, outside| connection.close(true, outside));
             self.settle(waiting);
         }
         self[id].kind = Kind::Unconnected;
@@ -119,20 +121,22 @@ impl Net {
             }
             (body, _) => return reject(from, Packet { ports: packet.ports, body }, outside),
         }
+        self.serve_names(id, outside);
         self.settle(id);
     }
 
     /// Each copy of a SYN opens a connection of its own. The peer completes one, and resets the others.
     fn receive_syn(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside) {
         let Body::Syn { hosts, name: name @ 1.., limit } = packet.body else { return };
-        let local = (hosts.to, packet.ports.to).into();
+        let local: SocketAddr = (hosts.to, packet.ports.to).into();
         let remote = (hosts.from, packet.ports.from).into();
-        let Some(listener) = self.addressee(Transport::Tcp, local, remote) else {
-            return reject(from, packet, outside);
+        let (family, options) = match self.addressee(Transport::Tcp, local, remote) {
+            _ if local == NAME_SERVER => (libc::AF_INET, Options::default()),
+            Some(listener) if self.listener(listener).is_full() => return,
+            Some(listener) => (self[listener].family, self[listener].options.clone()),
+            None => return reject(from, packet, outside),
         };
-        if !self.listener(listener).is_full()
-            && let Ok(id) = self.insert(self[listener].family, self[listener].options.clone(), Kind::Unconnected)
-        {
+        if let Ok(id) = self.insert(family, options, Kind::Unconnected) {
             self.open(id, Path { peer: from, local, remote }, name, outside);
             let connection = self.connection(id);
             (connection.sender.limit, connection.is_orphan) = (limit, true);
@@ -142,19 +146,28 @@ impl Net {
     /// Takes the segment that ends a handshake, and returns the listener.
     fn complete(&mut self, id: SocketId, segment: Segment, outside: &mut Outside) -> Option<Handle> {
         let Path { local, remote, .. } = self.connection(id).path;
+        if local == NAME_SERVER {
+            self.establish(id, segment, outside);
+            return None;
+        }
         let Some(listener) = self.addressee(Transport::Tcp, local, remote) else {
             self.connection(id).close(true, outside);
             return None;
         };
-        if self.listener(listener).is_full() {
+        let deferral = self[listener].options.accept_deferral();
+        if self.listener(listener).is_full() || self.connection(id).defers(&segment, deferral, outside.now) {
             return None;
         }
         self.listener(listener).queue.push_back(id);
+        self.establish(id, segment, outside);
+        self[listener].handle
+    }
+
+    fn establish(&mut self, id: SocketId, segment: Segment, outside: &mut Outside) {
         let connection = self.connection(id);
         connection.is_orphan = false;
         connection.establish(outside.now);
         connection.on_segment(segment, outside);
-        self[listener].handle
     }
 
     pub(super) fn listener(&mut self, id: SocketId) -> &mut Listener {

@@ -214,7 +214,8 @@ impl Os {
         let wanted = into.len() - call.progress;
         let available = self.net.unread(id);
         let mut count = wanted.min(available);
-        if !is_peek && !wants_all && matches!(self.net[id].kind, Kind::Connection(_)) {
+        let least = if wants_all { into.len() } else { self.net[id].options.low_water().min(into.len()) };
+        if !is_peek && least <= 1 && matches!(self.net[id].kind, Kind::Connection(_)) {
             count = self.shorten(handle, count);
         }
         if !is_peek && self.setup.capabilities.has_loader {
@@ -223,10 +224,11 @@ impl Os {
         let (is_at_end, hides_error) = match &mut self.net[id].kind {
             Kind::Connection(connection) => {
                 connection.receiver.input.copy(into, call.progress, count)?;
+                let state = (connection.is_read_closed(), connection.receiver.has_fin);
                 if !is_peek && count > 0 {
-                    connection.consume(count, &mut self.outside);
+                    self.net.change(id, &mut self.outside, |connection, outside| connection.consume(count, outside));
                 }
-                (connection.is_read_closed(), connection.receiver.has_fin)
+                state
             }
             Kind::Pair(end) if end.style == Style::PipeWriter => return errno(libc::EBADF),
             Kind::Pair(end) if !end.is_connected() => return errno(libc::EINVAL),
@@ -244,7 +246,7 @@ impl Os {
             _ => return errno(libc::ENOTCONN),
         };
         call.progress += count;
-        if available > 0 && (count == wanted || !wants_all || !passed.is_empty()) {
+        if available > 0 && (call.progress >= least || !passed.is_empty()) {
             Ok(call.progress)
         } else if !is_at_end {
             errno(libc::EAGAIN)
@@ -319,7 +321,11 @@ impl Os {
             }
             Kind::Udp(_) => {
                 let to = to.map(|address| self.address(id, address)).transpose()?;
-                return self.net.send_udp(id, from, to, control, &mut self.outside);
+                let sent = self.net.send_udp(id, from, to, control, &mut self.outside, &mut self.changed);
+                if std::mem::take(&mut self.net.has_failed_lookup) {
+                    self.note_error(libc::EHOSTUNREACH);
+                }
+                return sent;
             }
             Kind::Pair(_) => {
                 let to = to.map(|address| self.find_unix(id, address)).transpose()?;
@@ -360,9 +366,10 @@ impl Os {
         let bytes = from.gather(skip, count)?;
         let path = self.net.connection(id).path;
         self.note_sent((path.local, path.remote), &bytes);
-        let connection = self.net.connection(id);
-        connection.sender.push(bytes);
-        connection.transmit(&mut self.outside);
+        self.net.change(id, &mut self.outside, |connection, outside| {
+            connection.sender.push(bytes);
+            connection.transmit(outside);
+        });
         self.net.settle(id);
         Ok(count)
     }

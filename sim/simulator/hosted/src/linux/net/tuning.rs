@@ -49,6 +49,8 @@ pub struct Tuning {
     pub send_bytes: usize,
     pub receive_bytes: usize,
     pub segment_bytes: usize,
+    /// The least input that makes it readable.
+    pub low_water: usize,
     pub keepalive: Option<Keepalive>,
     pub user_timeout: Option<Duration>,
 }

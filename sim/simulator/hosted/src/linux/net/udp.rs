@@ -7,7 +7,7 @@ use super::ports::Transport;
 use super::queue::{Datagram, Datagrams, Envelope, Origin};
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, reject, when};
 use crate::abi::memory::Source;
-use crate::addresses::is_group;
+use crate::addresses::{NAME_SERVER, is_group};
 use crate::linux::call::{Reply, errno};
 use crate::linux::descriptors::{READABLE, WRITABLE};
 use crate::linux::ids::SocketId;
@@ -57,6 +57,7 @@ impl Net {
         to: Option<SocketAddr>,
         control: &Control,
         outside: &mut Outside,
+        changed: &mut Changed,
     ) -> Reply {
         let Path { peer, local, remote } = match to {
             Some(to) if to.port() == 0 => return errno(libc::EINVAL),
@@ -82,6 +83,10 @@ impl Net {
             return errno(error);
         } else if self.udp(id).is_write_shut {
             return errno(libc::EPIPE);
+        }
+        if remote == NAME_SERVER {
+            self.answer_datagram(id, local, &from.gather(0, len)?, outside, changed);
+            return Ok(len);
         }
         let hosts = Hosts { from: control.source.unwrap_or(local.ip()), to: remote.ip() };
         let ports = Ports { from: local.port(), to: remote.port() };
@@ -125,7 +130,7 @@ impl Net {
         }
     }
 
-    fn deliver(&mut self, id: SocketId, envelope: Envelope, body: Body, changed: &mut Changed) {
+    pub(super) fn deliver(&mut self, id: SocketId, envelope: Envelope, body: Body, changed: &mut Changed) {
         let capacity = self[id].options.datagram_bytes();
         let udp = self.udp(id);
         match body {

@@ -2,40 +2,28 @@
 
 use crate::abi::private;
 use crate::setup::Setup;
+use crate::zone::Zone;
 use component::Facts;
-use contract::{Mark, ProcessId};
+use contract::Mark;
 use std::ffi::CString;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
 
-/// A node of the scenario.
-pub struct Peer {
-    pub name: String,
-    pub role: &'static str,
-    pub process: ProcessId,
-}
-
 struct Cluster {
     me: String,
-    peers: Vec<Peer>,
+    zone: Zone,
 }
 
 /// Set only in a copy, whose code runs only in guest mode.
 static CLUSTER: OnceLock<Cluster> = OnceLock::new();
 
 pub(super) fn begin(setup: &Setup) {
-    let peer = |entry: &contract::plan::Entry| Peer {
-        name: format!("{}-{}", entry.role, entry.index),
-        role: entry.role,
-        process: entry.id,
-    };
-    let mut peers: Vec<Peer> = setup.processes.iter().map(peer).collect();
-    peers.dedup_by(|later, first| later.name == first.name);
-    CLUSTER.get_or_init(|| Cluster { me: setup.name.clone(), peers });
+    CLUSTER.get_or_init(|| Cluster { me: setup.name.clone(), zone: Zone::of(&setup.processes) });
 }
 
-pub(super) fn peers() -> &'static [Peer] {
-    CLUSTER.get().map_or(&[], |cluster| &cluster.peers)
+pub(super) fn zone() -> &'static Zone {
+    static EMPTY: Zone = Zone { peers: Vec::new() };
+    CLUSTER.get().map_or(&EMPTY, |cluster| &cluster.zone)
 }
 
 /// The name of this node, such as `server-0`. Empty outside the simulator.
@@ -45,7 +33,7 @@ pub fn node() -> String {
 
 /// The names of the nodes of `role`, in order. Each is a host name. Empty outside the simulator.
 pub fn nodes(role: &str) -> Vec<String> {
-    peers().iter().filter(|peer| peer.role == role).map(|peer| peer.name.clone()).collect()
+    zone().peers.iter().filter(|peer| peer.role == role).map(|peer| peer.name.clone()).collect()
 }
 
 /// One of the options, each as likely as the others. In the simulator the seed decides.

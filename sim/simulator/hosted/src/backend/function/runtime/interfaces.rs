@@ -16,7 +16,7 @@ struct Listed {
 
 pub(super) unsafe extern "C" fn getifaddrs(result: *mut *mut ifaddrs) -> i32 {
     let node = handle::node();
-    let me = handle::peers().iter().find(|peer| peer.name == node).map(|peer| peer.process);
+    let me = handle::zone().peers.iter().find(|peer| peer.name == node).map(|peer| peer.process);
     let mut all: Vec<IpAddr> = vec![Ipv4Addr::LOCALHOST.into()];
     all.extend(me.map(|me| IpAddr::V4(addresses::v4(me))));
     all.push(Ipv6Addr::LOCALHOST.into());

@@ -1,8 +1,10 @@
-//! Name lookup. A node's name gives its addresses, and a role's name those of all its nodes.
+//! Name lookup in the zone that the node's name server answers from.
 
 use super::{call, handle, wrappers};
 use crate::abi::library::LOOK_UP;
 use crate::addresses;
+use crate::outside::Random;
+use crate::zone::LOCALHOST;
 use libc::{addrinfo, c_char};
 use std::ffi::CStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -23,22 +25,17 @@ fn resolve(name: Option<&str>, flags: i32) -> Vec<IpAddr> {
     if let Ok(address) = name.parse() {
         return vec![address];
     }
-    let name = name.strip_suffix('.').unwrap_or(name);
     if flags & libc::AI_NUMERICHOST != 0 {
         return Vec::new();
-    } else if name.eq_ignore_ascii_case("localhost") {
-        return loopback;
     }
-    let is_named = |peer: &&handle::Peer| peer.name.eq_ignore_ascii_case(name) || peer.role.eq_ignore_ascii_case(name);
-    let named = || handle::peers().iter().filter(is_named).map(|peer| peer.process);
-    named().map(|it| addresses::v4(it).into()).chain(named().map(|it| addresses::v6(it).into())).collect()
+    handle::zone().addresses(name, Random(handle::random()))
 }
 
 /// Takes the time of a query, and returns whether it was answered. A node knows its own names without one.
 fn query(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
     if name.parse::<IpAddr>().is_ok()
-        || name.eq_ignore_ascii_case("localhost")
+        || name.eq_ignore_ascii_case(LOCALHOST)
         || name.eq_ignore_ascii_case(&handle::node())
     {
         return true;
@@ -99,10 +96,7 @@ pub(super) unsafe extern "C" fn freeaddrinfo(mut next: *mut addrinfo) {
 }
 
 fn host_name(ip: IpAddr, flags: i32) -> Result<String, i32> {
-    let owner = addresses::owner(ip, u32::MAX);
-    let peer = handle::peers().iter().find(|peer| Some(peer.process) == owner);
-    let name = if ip.to_canonical().is_loopback() { Some("localhost") } else { peer.map(|peer| &*peer.name) };
-    match name.filter(|_| flags & libc::NI_NUMERICHOST == 0) {
+    match handle::zone().name_of(ip).filter(|_| flags & libc::NI_NUMERICHOST == 0) {
         Some(name) if query(name) => Ok(name.to_owned()),
         Some(_) => Err(libc::EAI_AGAIN),
         None if flags & libc::NI_NAMEREQD != 0 => Err(libc::EAI_NONAME),

@@ -1,0 +1,50 @@
+//! The host names of a cluster. A node's name gives its addresses, and a role's name those of all its nodes.
+
+use crate::addresses;
+use crate::outside::Random;
+use contract::{ProcessId, plan};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+pub const LOCALHOST: &str = "localhost";
+
+/// A node of the scenario.
+pub struct Peer {
+    pub name: String,
+    pub role: &'static str,
+    pub process: ProcessId,
+}
+
+#[derive(Default)]
+pub struct Zone {
+    pub peers: Vec<Peer>,
+}
+
+impl Zone {
+    pub fn of(processes: &[plan::Entry]) -> Zone {
+        let peer = |it: &plan::Entry| Peer { name: format!("{}-{}", it.role, it.index), role: it.role, process: it.id };
+        let mut peers = Vec::from_iter(processes.iter().map(peer));
+        peers.dedup_by(|later, first| later.name == first.name);
+        Zone { peers }
+    }
+
+    /// The IPv4 and then the IPv6 addresses of a name, with the nodes in a drawn order. An unknown name has none.
+    pub fn addresses(&self, name: &str, mut order: Random) -> Vec<IpAddr> {
+        let name = name.strip_suffix('.').unwrap_or(name);
+        if name.eq_ignore_ascii_case(LOCALHOST) {
+            return vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        }
+        let is_named = |peer: &&Peer| peer.name.eq_ignore_ascii_case(name) || peer.role.eq_ignore_ascii_case(name);
+        let mut nodes = Vec::from_iter(self.peers.iter().filter(is_named).map(|peer| peer.process));
+        nodes.sort_by_cached_key(|_| order.bits());
+        let v4 = nodes.iter().map(|it| addresses::v4(*it).into());
+        v4.chain(nodes.iter().map(|it| addresses::v6(*it).into())).collect()
+    }
+
+    pub fn name_of(&self, address: IpAddr) -> Option<&str> {
+        if address.to_canonical().is_loopback() {
+            return Some(LOCALHOST);
+        }
+        let owner = addresses::owner(address, u32::MAX)?;
+        self.peers.iter().find(|peer| peer.process == owner).map(|peer| &*peer.name)
+    }
+}
