@@ -1,5 +1,6 @@
 //! Packets for a hosted program: neither decoding nor delivering them panics, and re-encoding preserves them.
-//! Nor does decoding the same bytes as machine code, as an executable, as a fact, as a shell command or as a known protocol.
+//! Nor does decoding the same bytes as machine code, as an executable, as a fact, as a shell command,
+//! as a DNS query or as a known protocol.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -246,10 +246,12 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Ok(unwound) => panic!("{}", unwound.caught),
             Err(payload) => resume_unwind(payload),
         },
-        (End::Succeeded | End::Failed(_), _) if os.is_terminating() => return Err(Halt::new("stopped by SIGTERM")),
+        (End::Succeeded | End::Failed(_), _) if os.is_terminating() => {
+            return halt("stopped by SIGTERM".to_owned(), os, host);
+        }
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
-        (End::Failed(why), RoleKind::System) => return Err(Halt::new(why)),
+        (End::Failed(why), RoleKind::System) => return halt(why, os, host),
         (End::Failed(why), RoleKind::Workload) => {
             let caught =
                 Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
@@ -257,6 +259,16 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         }
     }
     Ok(())
+}
+
+fn halt(why: String, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
+    // A real host carries no connections on, so their peers must not wait for the rest.
+    if !os.outside.is_simulated {
+        for (to, packet) in os.orphans(0).map(Orphans::reset_unfinished).unwrap_or_default() {
+            host.send(to, Box::new(packet));
+        }
+    }
+    Err(Halt::new(why))
 }
 
 impl Cell for Hosted {

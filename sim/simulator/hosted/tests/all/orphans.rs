@@ -106,7 +106,9 @@ fn a_reply_arrives_after_a_partition_or_a_pause() {
 fn each_incarnation_leaves_its_own_connections() {
     let client = || {
         let streams = [0, 1].map(|_| (connect(), sleep(2 * SECOND)).0);
-        streams.into_iter().for_each(say_how_it_ends);
+        for stream in streams {
+            say_how_it_ends(stream);
+        }
     };
     let crashes = ["1s", "3s"].map(|at| ("process_crash", at, "100ms"));
     check(&struck(replies, client, crashes), &["Ok(true)", "Ok(true)"]);

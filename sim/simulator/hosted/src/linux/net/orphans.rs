@@ -147,6 +147,14 @@ impl Orphans {
         self.connections.values().filter_map(Connection::due).min().map(|due| due.since(self.outbox.now))
     }
 
+    /// Resets the connections that have more to send, and returns those packets.
+    pub fn reset_unfinished(mut self) -> Vec<(ProcessId, Packet)> {
+        for connection in self.connections.values_mut().filter(|it| !it.sender.has_sent_fin()) {
+            connection.abort(libc::ECONNRESET, &mut self.outbox);
+        }
+        self.outbox.packets
+    }
+
     fn receive(&mut self, body: Body) {
         let (Body::Segment(Segment { names, .. }) | Body::SynAck { names, .. } | Body::Reset(names)) = body else {
             return;

@@ -78,6 +78,10 @@ impl Sender {
         self.ending != Ending::Open
     }
 
+    pub fn has_sent_fin(&self) -> bool {
+        self.ending == Ending::FinSent
+    }
+
     /// Whether it waits for nothing from the peer.
     #[inline]
     pub fn is_idle(&self) -> bool {
