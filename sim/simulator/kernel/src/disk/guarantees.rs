@@ -33,10 +33,16 @@ impl FileSystem {
         lied
     }
 
-    /// Makes the new names of one file or directory durable, and nothing else, whatever the profile.
+    /// Makes one file or directory durable, with its new names in the directory of `path`, and nothing else, whatever
+    /// the profile. It looks only at these two inodes, because removing a tree of a project calls it for each file.
     pub(crate) fn keep_names(&mut self, path: &str, sync: Doer) -> Result<(), DiskError> {
-        let ino = self.resolve(path)?;
-        self.cover(|_, change| adds(change, ino), sync);
+        let (ino, (directory, _)) = (self.resolve(path)?, self.parent(path)?);
+        for change in self.inode_mut(directory)?.pending.iter_mut().filter(|it| it.is_dirty() && adds(it, ino)) {
+            change.cover(sync);
+        }
+        for change in self.inode_mut(ino)?.pending.iter_mut().rev().take_while(|it| it.is_dirty()) {
+            change.cover(sync);
+        }
         Ok(())
     }
 }
