@@ -20,6 +20,8 @@ pub(crate) struct Mounts {
     sources: BTreeMap<String, PathBuf>,
     /// The real paths of the folders that have another path on the node, each with that path.
     moved: Vec<(String, String)>,
+    /// The folder that nodes may change, each in its own overlay.
+    writable: Option<&'static str>,
     leftovers: Option<Leftovers>,
     /// A program asks about the same directories many times.
     known: Mutex<BTreeMap<String, Option<Mounted>>>,
@@ -40,7 +42,7 @@ pub(crate) struct HostFile {
 impl Mounts {
     pub fn new() -> Mounts {
         let sources = SYSTEM.iter().map(|path| ((*path).to_owned(), Path::new("/").join(path))).collect();
-        Mounts { sources, moved: Vec::new(), leftovers: None, known: Mutex::default() }
+        Mounts { sources, moved: Vec::new(), writable: None, leftovers: None, known: Mutex::default() }
     }
 
     pub fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
@@ -55,9 +57,15 @@ impl Mounts {
         Ok(())
     }
 
-    /// Hides the old databases in the folder that is mounted as the project.
-    pub fn hide_leftovers(&mut self) {
+    /// Lets nodes change the folder that is mounted as the project, and hides its old databases.
+    pub fn mark_project(&mut self) {
+        self.writable = Some(PROJECT);
         self.leftovers = self.sources.get(PROJECT).map(|project| Leftovers::of(project));
+    }
+
+    pub fn is_writable(&self, path: &str) -> bool {
+        let below = self.writable.and_then(|folder| path.strip_prefix(folder));
+        below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// Where the node has the file with this absolute path of this machine, if it has nothing at that path itself.
@@ -107,11 +115,14 @@ impl Mounts {
 
     /// `path` has no links but its last name. Devices, pipes and sockets do not show.
     pub fn look_up(&self, path: &str) -> Option<Mounted> {
-        let Some(source) = self.source(path) else {
+        if self.target(path).is_none() {
             return (EMPTY.contains(&path) || self.leads(path).next().is_some()).then_some(Mounted::Directory);
-        };
+        }
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        known.entry(path.to_owned()).or_insert_with(|| self.examine(path, source)).clone()
+        if let Some(mounted) = known.get(path) {
+            return mounted.clone();
+        }
+        known.entry(path.to_owned()).or_insert(self.examine(path, self.source(path)?)).clone()
     }
 
     fn examine(&self, path: &str, source: PathBuf) -> Option<Mounted> {
@@ -120,8 +131,10 @@ impl Mounts {
             return self.leads(path).next().map(|_| Mounted::Directory);
         };
         if metadata.is_symlink() {
-            metadata = source.metadata().ok()?;
             let target = source.read_link().ok()?.to_str()?.to_owned();
+            // The node may yet create the target of a dangling link.
+            let Ok(found) = source.metadata() else { return self.is_writable(path).then_some(Mounted::Link(target)) };
+            metadata = found;
             // A link that would lead elsewhere on the node stands for its target.
             let there = self.source(&followed(path, &target)).and_then(|there| there.metadata().ok());
             if there.is_some_and(|there| (there.dev(), there.ino()) == (metadata.dev(), metadata.ino())) {

@@ -463,6 +463,17 @@ impl Outside {
         self.with_machine(|machine| machine.sync_range(file, bytes)).unwrap_or_else(|| self.sync(file))
     }
 
+    /// Makes a new file or directory of the simulator's own durable, with its names in the directory of `path`.
+    ///
+    /// A sync would also cover changes of the program, and so hide a sync that it lacks.
+    pub fn keep_names(&mut self, path: &str) -> Result<(), DiskError> {
+        if self.volume(path) == Volume::Memory {
+            return Ok(());
+        }
+        let simulated = self.with_machine(|machine| machine.keep_names(path));
+        simulated.unwrap_or_else(|| self.sync_dir(path.rsplit_once('/').map_or("", |(directory, _)| directory)))
+    }
+
     /// Calls the file system that has `path`.
     fn done(
         &mut self,

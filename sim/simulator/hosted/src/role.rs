@@ -59,7 +59,7 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     chosen.path.clone_from(source);
     let mut program = Executable::new(chosen, role).map_err(|error| refusal(&error))?;
     if spec.application.project.is_some() {
-        program.mounts.hide_leftovers();
+        program.mounts.mark_project();
     }
     let code = Code::Executable(Box::new(program));
     Ok(Arc::new(Program(Arc::new(Setup::new(site, spec.kind, code, executable::CAPABILITIES)?))))

@@ -98,7 +98,7 @@ impl Aspect {
         });
     }
 
-    /// All errors have the same digest.
+    /// All errors have the same digest, except that a dangling link is an entry.
     fn digest(self, path: &Path) -> u64 {
         let digest = path.metadata().and_then(|metadata| match self {
             Aspect::Entry => {
@@ -114,7 +114,8 @@ impl Aspect {
                 .read_dir()?
                 .try_fold(0_u64, |sum, entry| Ok(sum.wrapping_add(xxh3_64(entry?.file_name().as_encoded_bytes())))),
         });
-        digest.unwrap_or(u64::MAX)
+        let link = || path.read_link().ok().filter(|_| matches!(self, Aspect::Entry));
+        digest.ok().or_else(|| Some(xxh3_64(link()?.as_os_str().as_encoded_bytes()))).unwrap_or(u64::MAX)
     }
 }
 

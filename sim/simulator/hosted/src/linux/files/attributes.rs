@@ -4,11 +4,13 @@
 //! there is only that cache, and a restart resets them.
 
 use super::paths::parent;
+use super::provided::Provided;
 use crate::linux::Os;
 use contract::Duration;
 use contract::machine::{Attributes, Update};
 use contract::time::nanos;
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 
 pub(super) const PERMISSIONS: u32 = 0o7777;
 
@@ -30,9 +32,32 @@ impl Os {
         if let Some(known) = self.files.inodes.known.get(&inode) {
             return *known;
         }
-        let inherited = self.inherited_time();
+        let inherited = created_at(self.inherited_time());
         let stored = self.inode_id(inode).and_then(|id| self.outside.inode_metadata(id).attributes);
-        *self.files.inodes.known.entry(inode).or_insert(stored.unwrap_or(created_at(inherited)))
+        let attributes = stored.unwrap_or_else(|| match self.source_time(inode) {
+            Some(time) => Attributes { modified: time, changed: time, ..inherited },
+            None => inherited,
+        });
+        *self.files.inodes.known.entry(inode).or_insert(attributes)
+    }
+
+    /// Python uses its compiled modules only if they have the time of their source. Without any, that time must not
+    /// reach the program, because it differs between two checkouts.
+    fn source_time(&self, inode: u64) -> Option<Duration> {
+        let Provided::Mounted(file) = self.provided_inode(inode)? else { return None };
+        let is_compiled =
+            file.source.extension() == Some("py".as_ref()) && file.source.with_file_name("__pycache__").exists();
+        is_compiled.then(|| Duration::from_secs(file.metadata.mtime().max(0) as u64))
+    }
+
+    /// What a program has set, or else what a mounted file has on this machine.
+    pub(super) fn permissions(&mut self, inode: u64) -> Option<u32> {
+        let set = self.attributes(inode).permissions;
+        match self.provided_inode(inode) {
+            Some(Provided::Mounted(file)) if self.is_read_only(inode) => Some(file.metadata.mode() & 0o555),
+            Some(Provided::Mounted(file)) => set.or(Some(file.metadata.mode() & 0o755)),
+            _ => set,
+        }
     }
 
     /// Reports an access that Linux would deny, because the mode lacks one of the bits `needed`.
@@ -43,8 +68,9 @@ impl Os {
     }
 
     pub(super) fn links(&mut self, inode: u64) -> u32 {
+        let hidden = self.files.specials.hidden_names(inode) + self.files.overlay.hidden_names(inode);
         match self.inode_id(inode) {
-            Some(id) => self.outside.inode_metadata(id).links.saturating_sub(self.files.specials.hidden_names(inode)),
+            Some(id) => self.outside.inode_metadata(id).links.saturating_sub(hidden),
             None => self.files.inodes.links.get(&inode).copied().unwrap_or(1),
         }
     }

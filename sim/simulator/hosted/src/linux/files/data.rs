@@ -1,5 +1,6 @@
 //! The contents of an open file: reading, writing, seeking, resizing and syncing.
 
+use super::overlay::RECORDS_FOLDER;
 use super::paths::{TEMPORARY, join};
 use super::provided::Provided;
 use super::{Descriptor, Kind};
@@ -279,7 +280,8 @@ impl Os {
         while let Some(path) = paths.pop() {
             let synced = if self.outside.stat(&path)?.directory {
                 let listed = self.outside.list(&path);
-                paths.extend(listed.iter().flatten().map(|name| join(&path, name)));
+                // The records of the overlay are always durable, and there may be many.
+                paths.extend(listed.iter().flatten().map(|name| join(&path, name)).filter(|it| it != RECORDS_FOLDER));
                 listed.and(self.outside.sync_dir(&path))
             } else {
                 self.outside.open(&path, Open::Write).and_then(|file| {
@@ -297,6 +299,8 @@ impl Os {
         let open = &self.files[self.file_at(descriptor, libc::EINVAL)?.id];
         if let Kind::Regular { file, .. } = open.kind {
             self.outside.sync(file)?;
+        } else if let Kind::Mounted(_) = open.kind {
+            self.sync_stand_in(open.inode)?;
         } else if !open.location.is_removed {
             let path = open.location.path.clone();
             if !self.is_unmade(&path) {

@@ -133,19 +133,6 @@ impl Os {
         }
     }
 
-    /// Keeps the watches of a provided directory, which has just got an inode on the disk.
-    pub(super) fn move_watches(&mut self, directory: &str) {
-        if self.is_watching()
-            && let (Some(old), Ok(new)) = (self.stat_provided(directory), self.stat_stored(directory))
-        {
-            for Watcher { watches, .. } in self.files.watchers.all.values_mut() {
-                if let Some(watch) = watches.remove(&old.inode) {
-                    watches.insert(new.inode, watch);
-                }
-            }
-        }
-    }
-
     fn notify_parent(&mut self, path: &str, event: Event<'_>) {
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
         if self.is_watching()

@@ -2,8 +2,8 @@
 
 use super::Kind;
 use super::encoding::to_bytes;
+use super::overlay::RECORDS_FOLDER;
 use super::paths::{Location, join, parent};
-use super::provided::Provided;
 use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
 use crate::linux::Os;
@@ -52,11 +52,10 @@ impl Os {
         }
         let is_unmade = self.is_unmade(&path);
         let mut names = if is_unmade { Vec::new() } else { self.outside.list(&path)? };
-        names.retain(|name| !path.is_empty() || name != REGISTER);
-        if let Some(Provided::Directory(provided)) = self.provided(&path) {
-            names.extend(provided);
-            let mounted = self.setup.mounts().into_iter().flat_map(|mounts| mounts.names(&path));
-            names.extend(mounted.filter(|name| !self.was_copied(&join(&path, name))));
+        names.retain(|name| !path.is_empty() || name != REGISTER && name != RECORDS_FOLDER);
+        let lower = self.lower_names(&path);
+        if !lower.is_empty() {
+            names.extend(lower);
             names.sort();
             names.dedup();
         }

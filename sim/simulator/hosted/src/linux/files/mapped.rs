@@ -98,7 +98,8 @@ impl Os {
         }
     }
 
-    fn cached<T>(&mut self, work: impl FnOnce(&mut Os) -> T) -> T {
+    /// Runs disk calls that take no time and meet no fault, so that a crash undoes all of them or none.
+    pub(super) fn cached<T>(&mut self, work: impl FnOnce(&mut Os) -> T) -> T {
         let (timing, touched) = (self.outside.timing, self.outside.touched.take());
         self.outside.timing = DiskTiming::Cached;
         let result = work(self);

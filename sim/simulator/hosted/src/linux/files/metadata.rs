@@ -5,7 +5,7 @@
 use super::attributes::{PERMISSIONS, created_at};
 use super::encoding::to_bytes;
 use super::paths::{Lookup, NAME_MAX, device};
-use super::provided::Provided;
+use super::provided::{Provided, is_provided};
 use super::special::Special;
 use crate::abi::USER;
 use crate::abi::plain::zeroed;
@@ -17,7 +17,6 @@ use crate::volume::Volume;
 use contract::Duration;
 use contract::disk::{Space, Stat, Storage};
 use contract::machine::{Attributes, LinuxFs, Update};
-use std::os::unix::fs::MetadataExt;
 
 const BLOCK_BYTES: u64 = 4096;
 /// The unit of `st_blocks`.
@@ -53,6 +52,12 @@ impl Os {
             FileRef::Path { path, flags } => self.subject(path, flags)?,
             FileRef::Descriptor(descriptor) => self.open_subject(descriptor)?,
         };
+        if let (MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. }, Subject::Stored { stat, is_named: true }) =
+            (operation, subject)
+            && is_provided(stat.inode)
+        {
+            self.copy_up_subject(file)?;
+        }
         let is_in_memory =
             matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory);
         match operation {
@@ -82,6 +87,22 @@ impl Os {
             _ => {}
         }
         Ok(0)
+    }
+
+    /// Lets the disk keep the attributes of an entry of the lower layer.
+    fn copy_up_subject(&mut self, file: FileRef<'_>) -> Result<(), Stop> {
+        let path = match file {
+            FileRef::Path { path, flags } if !path.text.is_null_or_empty() => {
+                self.look_up(path, Lookup::of_flags(flags))?.path
+            }
+            FileRef::Path { path: PathAt { start: descriptor, .. }, .. } | FileRef::Descriptor(descriptor) => {
+                match self.handle(descriptor).map(|handle| &self.descriptors[handle].object) {
+                    Ok(&Object::File(id)) => self.files[id].location.path.clone(),
+                    _ => self.directory_at(descriptor)?.path,
+                }
+            }
+        };
+        Ok(self.copy_up_name(&path)?)
     }
 
     /// The space of the disk, less what the fault `disk_full` takes away.
@@ -143,18 +164,9 @@ impl Os {
                 attributes: created_at(Duration::ZERO),
             },
             Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
-                let mut attributes = self.attributes(inode);
+                let mut attributes = Attributes { permissions: self.permissions(inode), ..self.attributes(inode) };
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
-                    attributes.permissions = Some(file.metadata.mode() & self.mounted_permissions(inode));
-                    scenario::Aspect::Size.note_as(&file.source, || len);
-                    // Python uses its compiled modules only if they have the time of their source. Without any,
-                    // that time must not reach the program, because it differs between two checkouts.
-                    if file.source.extension() == Some("py".as_ref())
-                        && file.source.with_file_name("__pycache__").exists()
-                    {
-                        attributes.modified = Duration::from_secs(file.metadata.mtime().max(0) as u64);
-                        attributes.changed = attributes.modified;
-                    }
+                    scenario::Aspect::Size.note_as(&file.source, || file.metadata.len());
                 }
                 if self.changes_constantly(inode) {
                     attributes.modified = self.clock(libc::CLOCK_REALTIME);

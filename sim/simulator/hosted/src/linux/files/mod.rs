@@ -21,6 +21,7 @@ pub mod mounted;
 mod names;
 mod network;
 mod open;
+mod overlay;
 mod paths;
 mod processes;
 mod project;
@@ -55,9 +56,10 @@ pub struct Files {
     mutexes: robust::Mutexes,
     specials: special::Specials,
     layer: provided::Layer,
+    overlay: overlay::Overlay,
     pub(super) watchers: watches::Watchers,
-    /// The files of this machine that have been reported.
-    inputs: BTreeSet<String>,
+    /// The files of this machine that have been reported, by inode.
+    inputs: BTreeSet<u64>,
     /// When a provided file was first read. `/proc` gives that as the start of the process.
     first_read: Option<contract::Time>,
     /// The wall-clock time of the boot, as of the latest such read.

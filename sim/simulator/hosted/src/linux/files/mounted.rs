@@ -4,14 +4,14 @@
 
 use super::Kind;
 use super::paths::Lookup;
-use super::provided::{Provided, is_provided};
+use super::provided::Provided;
 use crate::abi::memory::Sink;
 use crate::linux::Os;
 use crate::linux::call::{Reply, Stop, errno};
 use crate::mounts::HostFile;
 use contract::Open;
 use contract::disk::Storage;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 /// What `execve` has found.
@@ -43,12 +43,13 @@ pub(super) fn read(file: &HostFile, offset: u64, into: Sink<'_>) -> Reply {
 
 impl Os {
     /// Opens a provided file. One of this machine becomes an input of the run.
-    pub(super) fn open_provided(&mut self, path: &str) -> Result<Kind, Stop> {
-        let Some(Provided::Mounted(file)) = self.provided(path) else { return Ok(Kind::Provided(Vec::new())) };
-        if !self.files.inputs.contains(path) {
+    pub(super) fn open_provided(&mut self, inode: u64) -> Result<Kind, Stop> {
+        let Some(Provided::Mounted(file)) = self.provided_inode(inode) else { return Ok(Kind::Provided(Vec::new())) };
+        if !self.files.inputs.contains(&inode) {
             let hash = file.hash().map_err(|error| unreadable(&error))?;
-            self.outside.mark(scenario::host_files::mark(&format!("/{path}"), hash));
-            self.files.inputs.insert(path.to_owned());
+            let path = format!("/{}", self.provided_path(inode).unwrap_or_default());
+            self.outside.mark(scenario::host_files::mark(&path, hash));
+            self.files.inputs.insert(inode);
         }
         Ok(Kind::Mounted(file))
     }
@@ -67,9 +68,10 @@ impl Os {
         let stat = target.stat()?;
         let contents = if stat.directory {
             return errno(libc::EACCES);
-        } else if is_provided(stat.inode) {
-            match self.open_provided(&target.path)? {
-                Kind::Mounted(file) if file.metadata.mode() & 0o111 != 0 => Contents::Mounted(file),
+        } else if self.has_lower_contents(stat.inode) {
+            let is_executable = self.permissions(stat.inode).is_some_and(|mode| mode & 0o111 != 0);
+            match self.open_provided(stat.inode)? {
+                Kind::Mounted(file) if is_executable => Contents::Mounted(file),
                 _ => return errno(libc::EACCES),
             }
         } else {

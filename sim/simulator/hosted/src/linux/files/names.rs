@@ -7,6 +7,7 @@ use crate::abi::syscall::PathAt;
 use crate::linux::Os;
 use crate::linux::call::{Reply, errno};
 use contract::disk::{Stat, Storage};
+use std::sync::Arc;
 
 impl Os {
     pub(super) fn make_directory(&mut self, path: PathAt<'_>, mode: i32) -> Reply {
@@ -18,6 +19,7 @@ impl Os {
         self.check_not_bytecode(&target.path)?;
         self.prepare_parent(&target.path)?;
         let result = self.outside.mkdir(&target.path);
+        let result = result.and(self.end_stale_redirect(&target.path));
         self.note_created(&target.path, mode);
         Ok(result.map(|()| 0)?)
     }
@@ -30,9 +32,11 @@ impl Os {
             Last::Dots => return errno(libc::ENOTEMPTY),
             _ if !stat.directory => return errno(libc::ENOTDIR),
             _ if target.is_fixed() => return errno(libc::EBUSY),
-            _ => {}
+            _ if !self.lower_names(&target.path).is_empty() => return errno(libc::ENOTEMPTY),
+            _ => self.copy_up_name(&target.path)?,
         }
         let result = self.outside.rmdir(&target.path);
+        self.files.overlay.forget_directories();
         if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
             self.notify_entry(&target.path, stat, libc::IN_DELETE);
@@ -42,7 +46,6 @@ impl Os {
 
     pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
         let target = self.look_up(path, Lookup::Entry)?;
-        let target = self.copy_up(target)?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
@@ -51,6 +54,7 @@ impl Os {
         } else if target.is_fixed() {
             return errno(libc::EACCES);
         }
+        self.copy_up_name(&target.path)?;
         let result = self.outside.unlink(&target.path);
         if result.is_ok() || self.stat_stored(&target.path).is_err() {
             self.forget_name(&target.path, stat);
@@ -62,7 +66,6 @@ impl Os {
     pub(super) fn link_file(&mut self, existing: PathAt<'_>, new: PathAt<'_>, flags: i32) -> Reply {
         let lookup = if flags & libc::AT_SYMLINK_FOLLOW == 0 { Lookup::NoFollow } else { Lookup::Follow };
         let from = self.look_up(existing, lookup)?;
-        let from = self.copy_up(from)?;
         let stat = from.stat()?;
         let to = self.look_up(new, Lookup::Entry)?.for_creation();
         if to.found.is_some() {
@@ -74,6 +77,7 @@ impl Os {
         } else if from.is_fixed() || from.volume != to.volume {
             return errno(libc::EXDEV);
         }
+        self.copy_up_name(&from.path)?;
         self.prepare_parent(&to.path)?;
         let result = self.outside.link(&from.path, &to.path);
         if result.is_ok() || self.stat_stored(&to.path).is_ok() {
@@ -92,9 +96,7 @@ impl Os {
             return errno(libc::EINVAL);
         }
         let from = self.look_up(old, Lookup::Entry)?;
-        let from = self.copy_up(from)?;
-        let to = self.look_up(new, Lookup::Entry)?;
-        let to = self.copy_up(to)?.for_creation();
+        let to = self.look_up(new, Lookup::Entry)?.for_creation();
         if from.is_fixed() {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {
@@ -112,9 +114,15 @@ impl Os {
             Some(replaced) if replaced.inode == moved.inode => return Ok(0),
             Some(replaced) if moved.directory && !replaced.directory => return errno(libc::ENOTDIR),
             Some(replaced) if !moved.directory && replaced.directory => return errno(libc::EISDIR),
-            _ => self.prepare_parent(&to.path)?,
+            Some(_) if moved.directory && !self.lower_names(&to.path).is_empty() => return errno(libc::ENOTEMPTY),
+            Some(_) => self.copy_up_name(&to.path)?,
+            None => self.prepare_parent(&to.path)?,
         }
+        self.copy_up_name(&from.path)?;
         let result = self.outside.rename(&from.path, &to.path);
+        if moved.directory {
+            self.files.overlay.forget_directories();
+        }
         if result.is_ok() || self.stat_stored(&from.path).is_err() {
             self.notify_renamed(&from.path, &to.path, moved);
             if let Some(replaced) = to.found {
@@ -138,6 +146,13 @@ impl Os {
         for location in self.locations() {
             if let Some(rest) = below(&location.path, from) {
                 location.path = [to, rest].concat();
+            }
+        }
+        // A program may start itself again through `/proc/self/exe`.
+        for process in self.processes.iter_mut() {
+            if let Some(rest) = process.command.path.strip_prefix('/').and_then(|path| below(path, from)) {
+                let path = format!("/{to}{rest}");
+                Arc::make_mut(&mut process.command).path = path;
             }
         }
         self.note_entry(from);

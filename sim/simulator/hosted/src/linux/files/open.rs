@@ -31,7 +31,6 @@ impl Os {
         let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
         let changes = flags & O_ACCMODE != O_RDONLY || has(O_TRUNC);
         let target = self.look_up(path, lookup)?;
-        let target = if changes { self.copy_up(target)? } else { target };
         if has(O_CREAT) && belongs_to_kernel(&target.path) && is_provided(target.stat()?.inode) {
             return errno(libc::EACCES);
         }
@@ -57,6 +56,7 @@ impl Os {
             return self.open_device(object, flags);
         }
         let special = self.special(stat.inode);
+        let target = if changes && special.is_none() && !stat.directory { self.copy_up(target)? } else { target };
         let kind = match stat.directory {
             is_directory if has(O_PATH) => Kind::Path { is_directory },
             true if changes || has(O_CREAT) => return errno(libc::EISDIR),
@@ -66,8 +66,8 @@ impl Os {
                 return self.open_fifo(call, stat.inode, target.path, flags);
             }
             false if special.is_some() => return errno(libc::ENXIO),
-            false if is_provided(stat.inode) && changes => return errno(libc::EACCES),
-            false if is_provided(stat.inode) => self.open_provided(&target.path)?,
+            false if target.is_read_only && changes => return errno(libc::EACCES),
+            false if self.has_lower_contents(stat.inode) => self.open_provided(stat.inode)?,
             false => {
                 self.note_if_forbidden(stat.inode, if changes { libc::S_IWUSR } else { libc::S_IRUSR });
                 let file = self.outside.open(&target.path, if changes { Open::Write } else { Open::Read })?;

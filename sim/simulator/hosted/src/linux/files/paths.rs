@@ -1,7 +1,8 @@
 //! From the paths of a program to those of the disk, which have no leading slash and no dots.
 
 use super::encoding::{to_bytes, to_text};
-use super::provided::{Provided, is_provided};
+use super::overlay::RECORDS_FOLDER;
+use super::provided::Provided;
 use super::special::{REGISTER, Special};
 use crate::abi::memory::Out;
 use crate::abi::syscall::PathAt;
@@ -10,19 +11,18 @@ use crate::linux::call::{Reply, Stop, errno};
 use crate::linux::descriptors::{Dialect, Object};
 use crate::volume::{RECORDS, Volume};
 use contract::DiskError;
-use contract::disk::{Stat, Storage};
-use contract::machine::{InodeId, SHARED_MEMORY};
+use contract::disk::Stat;
+use contract::machine::SHARED_MEMORY;
 
 pub const NAME_MAX: usize = 255;
 /// The longest path, with its final zero.
 const PATH_MAX: usize = libc::PATH_MAX as usize;
 /// `/tmp` always seems to exist, and is made on the disk when it gets its first entry.
 pub const TEMPORARY: &str = "tmp";
-/// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
-const FIRST_INODE: u64 = 2;
-const TEMPORARY_INODE: u64 = 1;
 /// Linux follows no more symbolic links in one path.
 const LINKS_MAX: usize = 40;
+
+type StatPath = fn(&mut Os, &str) -> Result<Stat, DiskError>;
 
 /// What a path means if its last component is a symbolic link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,6 +57,8 @@ pub struct Target {
     pub has_slash: bool,
     pub found: Option<Stat>,
     pub volume: Volume,
+    /// Whether it has found something of the lower layer that programs cannot change.
+    pub is_read_only: bool,
 }
 
 /// The last component of a path.
@@ -86,16 +88,15 @@ impl Target {
     /// Whether it can be neither removed nor replaced, like a mount point.
     pub fn is_fixed(&self) -> bool {
         let is_mount = self.path == TEMPORARY || self.volume == Volume::Memory && self.path == SHARED_MEMORY;
-        self.last != Last::Name || is_mount || device(&self.path).is_some() || self.is_provided()
+        self.last != Last::Name || is_mount || device(&self.path).is_some() || self.is_read_only
     }
 
-    fn is_provided(&self) -> bool {
-        self.found.is_some_and(|stat| is_provided(stat.inode))
-    }
-
-    /// A provided file is not in the way of a new one.
+    /// A read-only file is not in the way of a new one.
     pub fn for_creation(self) -> Target {
-        Target { found: self.found.filter(|stat| stat.directory || !is_provided(stat.inode)), ..self }
+        match self.found {
+            Some(stat) if self.is_read_only && !stat.directory => Target { found: None, is_read_only: false, ..self },
+            _ => self,
+        }
     }
 }
 
@@ -113,6 +114,7 @@ impl Os {
         let mut text = self.relocate(&text).unwrap_or(text);
         let start = if text.starts_with('/') { Location::default() } else { self.directory_at(start)? };
         let Location { mut path, is_removed: false } = start else { return errno(libc::ENOENT) };
+        self.load_overlay()?;
         self.load_specials(Volume::Disk)?;
         let stat = if lookup == Lookup::StoredEntry { Os::stat_stored } else { Os::stat_path };
         let mut last = Last::Root;
@@ -129,13 +131,7 @@ impl Os {
                 Lookup::NoFollow => !rest.is_empty(),
                 Lookup::Entry | Lookup::StoredEntry => rest.contains(|letter| letter != '/'),
             };
-            let may_be_link =
-                !self.files.specials.by_inode.is_empty() || matches!(self.provided(&path), Some(Provided::Link(_)));
-            if follows
-                && may_be_link
-                && let Ok(found) = stat(self, &path)
-                && let Some(Special::Link(target)) = self.special(found.inode)
-            {
+            if follows && let Some(target) = self.link_at(&path, rest, stat)? {
                 links += 1;
                 if links > LINKS_MAX {
                     return errno(libc::ELOOP);
@@ -150,7 +146,33 @@ impl Os {
             Err(DiskError::NotFound) => return errno(libc::ENOTDIR),
             other => Some(other?),
         };
-        Ok(Target { found, volume: self.outside.volume(&path), path, last, has_slash: text.ends_with('/') })
+        let is_read_only = found.is_some_and(|stat| self.is_read_only(stat.inode));
+        Ok(Target {
+            found,
+            volume: self.outside.volume(&path),
+            path,
+            last,
+            has_slash: text.ends_with('/'),
+            is_read_only,
+        })
+    }
+
+    /// The target of the symbolic link at `path`, if there is one. Most lookups need not ask the disk for that.
+    fn link_at(&mut self, path: &str, rest: &str, stat: StatPath) -> Result<Option<String>, Stop> {
+        let goes_on = rest.contains(|letter| letter != '/');
+        let needs_disk = !self.files.specials.by_inode.is_empty()
+            || self.has_moved_links()
+            || match self.lower_entry(path) {
+                Some(Provided::Link(_)) => true,
+                Some(Provided::Mounted(_)) => goes_on,
+                _ => false,
+            };
+        let Some(found) = needs_disk.then(|| stat(self, path).ok()).flatten() else { return Ok(None) };
+        match self.special(found.inode) {
+            Some(Special::Link(target)) => Ok(Some(target)),
+            _ if goes_on && !found.directory => errno(libc::ENOTDIR),
+            _ => Ok(None),
+        }
     }
 
     /// Whether a path is in `/dev/shm` by its text. Looking it up could itself wait for the disk.
@@ -169,7 +191,7 @@ impl Os {
                 path.truncate(parent(path).len());
                 Ok(Last::Dots)
             }
-            REGISTER if path.is_empty() => errno(libc::EACCES),
+            REGISTER | RECORDS_FOLDER if path.is_empty() => errno(libc::EACCES),
             _ if path.is_empty() && name.starts_with(RECORDS) => errno(libc::EACCES),
             _ if name.len() > NAME_MAX && to_bytes(name).len() > NAME_MAX => errno(libc::ENAMETOOLONG),
             _ => {
@@ -185,55 +207,6 @@ impl Os {
             Some(Provided::Link(target)) => Some(Special::Link(target)),
             _ => self.files.specials.by_inode.get(&inode).cloned(),
         }
-    }
-
-    /// Looks up a path that has no links, with the inode number that the program sees.
-    pub(super) fn stat_path(&mut self, path: &str) -> Result<Stat, DiskError> {
-        match self.stat_stored(path) {
-            Err(DiskError::NotFound) => self.stat_provided(path).ok_or(DiskError::NotFound),
-            other => other,
-        }
-    }
-
-    /// The same, without the provided files.
-    pub(super) fn stat_stored(&mut self, path: &str) -> Result<Stat, DiskError> {
-        if path == TEMPORARY {
-            return Ok(Stat { len: 0, directory: true, inode: TEMPORARY_INODE });
-        } else if device(path).is_some() {
-            return Ok(Stat { len: 0, directory: false, inode: 0 });
-        }
-        self.outside.stat(path).map(|stat| Stat { inode: stat.inode + FIRST_INODE, ..stat })
-    }
-
-    /// The stored inode behind a number that the program sees, if there is one.
-    pub(super) fn inode_id(&mut self, inode: u64) -> Option<InodeId> {
-        let stored = if inode == TEMPORARY_INODE {
-            self.outside.stat(TEMPORARY).ok()?.inode
-        } else {
-            inode.checked_sub(FIRST_INODE)?
-        };
-        let volume = self.volume_of(stored);
-        // The number of a provided file does not fit.
-        let number = u32::try_from(stored).ok()? - volume.base();
-        Some(InodeId { number, is_in_memory: volume == Volume::Memory })
-    }
-
-    /// Whether this is `/tmp` or a provided directory, and the disk does not have it yet.
-    pub(super) fn is_unmade(&mut self, directory: &str) -> bool {
-        (directory == TEMPORARY || self.provided(directory).is_some()) && self.outside.stat(directory).is_err()
-    }
-
-    /// Creates such a directory if `path` is about to become its first entry on the disk.
-    pub(super) fn prepare_parent(&mut self, path: &str) -> Result<(), DiskError> {
-        let directory = parent(path);
-        if !self.is_unmade(directory) {
-            return Ok(());
-        }
-        self.prepare_parent(directory)?;
-        self.outside.mkdir(directory)?;
-        self.move_watches(directory);
-        // The program would not sync a name that has always been there. That of `/tmp` is synced along with its entries.
-        if directory == TEMPORARY { Ok(()) } else { self.outside.sync_dir(parent(directory)) }
     }
 
     pub(super) fn directory_at(&self, descriptor: i32) -> Result<Location, Stop> {

@@ -1,6 +1,6 @@
-//! A read-only layer of files beneath the node's disk. It takes no time and meets no fault.
+//! The lower layer of the overlay: the mounted folders and the system files. It takes no time and meets no fault.
 //!
-//! Whatever the disk has at a path hides this layer. Its directories follow from the paths of its files.
+//! All paths here are lower paths, which no rename changes. Its directories follow from the paths of its files.
 
 use crate::linux::Os;
 use crate::mounts::{HostFile, Mounted};
@@ -58,11 +58,24 @@ pub fn is_provided(inode: u64) -> bool {
     inode >= FIRST_INODE
 }
 
+/// It does not depend on what else this machine has.
+pub fn inode_of(path: &str) -> u64 {
+    FIRST_INODE + xxhash_rust::xxh3::xxh3_64(path.as_bytes()) % FIRST_INODE
+}
+
+impl Layer {
+    /// Returns the inode number of a path, and remembers the way back.
+    pub fn number(&mut self, path: &str) -> u64 {
+        let inode = inode_of(path);
+        self.paths.entry(inode).or_insert_with(|| path.to_owned());
+        inode
+    }
+}
+
 impl Os {
     /// The contents of a system file may be out of date.
     pub(super) fn provided(&self, path: &str) -> Option<Provided> {
         match self.setup.mounts().and_then(|mounts| mounts.look_up(path)) {
-            Some(Mounted::File(_)) if self.was_copied(path) => None,
             Some(Mounted::File(file)) => Some(Provided::Mounted(file)),
             Some(Mounted::Link(target)) => Some(Provided::Link(target)),
             Some(Mounted::Directory) if path != "etc" => Some(Provided::Directory(Vec::new())),
@@ -111,19 +124,9 @@ impl Os {
         self.provided(self.provided_path(inode)?)
     }
 
-    /// The permissions that a mounted file may show. Only those of the project can be changed.
-    pub(super) fn mounted_permissions(&self, inode: u64) -> u32 {
-        if self.provided_path(inode).is_some_and(|path| self.is_in_project(path)) { 0o755 } else { 0o555 }
-    }
-
     pub(super) fn stat_provided(&mut self, path: &str) -> Option<Stat> {
-        let Some(provided) = self.provided(path) else {
-            self.note_if_hidden(path);
-            return None;
-        };
-        // It does not depend on what else this machine has.
-        let inode = FIRST_INODE + xxhash_rust::xxh3::xxh3_64(path.as_bytes()) % FIRST_INODE;
-        self.files.layer.paths.entry(inode).or_insert_with(|| path.to_owned());
+        let provided = self.provided(path)?;
+        let inode = self.files.layer.number(path);
         let len = match &provided {
             Provided::Mounted(file) => file.metadata.len(),
             Provided::File(bytes) if !path.starts_with("proc/") => bytes.len() as u64,

@@ -7,9 +7,9 @@
 use crate::linux::Os;
 use crate::linux::call::{Stop, exceed};
 use crate::volume::{RECORDS, Volume};
+use contract::Open;
 use contract::disk::Storage;
-use contract::{DiskError, Open};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Its entries are named `serial.part.text`. The parts of a link's target are in order; a socket has one empty part.
 pub const REGISTER: &str = ".stormproof-links";
@@ -30,8 +30,6 @@ pub(crate) enum Special {
 #[derive(Default)]
 pub struct Specials {
     pub by_inode: BTreeMap<u64, Special>,
-    /// The records of the project's files that were copied to the disk.
-    pub copied: BTreeSet<String>,
     hidden_names: BTreeMap<u64, u32>,
     /// By volume.
     is_loaded: [bool; 2],
@@ -62,10 +60,7 @@ impl Os {
             let mut names = self.outside.list(register)?;
             names.sort();
             for name in names {
-                let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else {
-                    self.files.specials.copied.insert(name);
-                    continue;
-                };
+                let [serial, _, part] = name.splitn(3, '.').collect::<Vec<_>>()[..] else { continue };
                 let Ok(serial @ ..SERIALS_MAX) = serial.parse::<u32>() else { continue };
                 self.files.specials.next_serial = self.files.specials.next_serial.max(serial + 1);
                 let inode = self.stat_stored(&format!("{register}/{name}"))?.inode;
@@ -110,7 +105,7 @@ impl Os {
         for name in &names[1..] {
             self.outside.link(&names[0], name)?;
         }
-        self.keep_names(&names[0], register)?;
+        self.outside.keep_names(&names[0])?;
         let inode = self.stat_stored(&names[0])?.inode;
         self.files.specials.by_inode.insert(inode, special);
         self.files.specials.hidden_names.insert(inode, names.len() as u32);
@@ -120,16 +115,7 @@ impl Os {
         Ok(linked.map(|()| inode)?)
     }
 
-    /// A sync of the directory would also cover changes of the program, and so hide a sync that it lacks.
-    fn keep_names(&mut self, path: &str, directory: &str) -> Result<(), DiskError> {
-        if self.outside.volume(path) == Volume::Memory {
-            return Ok(());
-        }
-        let simulated = self.outside.with_machine(|machine| machine.keep_names(path));
-        simulated.unwrap_or_else(|| self.outside.sync_dir(directory))
-    }
-
-    pub(super) fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
+    fn take_serial(&mut self, register: &str) -> Result<u32, Stop> {
         let serial = self.files.specials.next_serial;
         if serial == SERIALS_MAX {
             let what =
@@ -139,7 +125,7 @@ impl Os {
             if self.outside.stat(register).is_err() {
                 self.outside.mkdir(register)?;
             }
-            self.keep_names(register, "")?;
+            self.outside.keep_names(register)?;
         }
         self.files.specials.next_serial += 1;
         Ok(serial)

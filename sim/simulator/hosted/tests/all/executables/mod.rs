@@ -8,6 +8,7 @@ mod ipc;
 pub mod linux;
 mod loops;
 mod messages;
+mod overlay;
 mod races;
 mod servers;
 mod slips;
