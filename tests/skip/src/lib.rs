@@ -22,6 +22,11 @@ pub fn because(reason: impl Display) {
     report(&reason.to_string().replace(['\t', '\n'], " "), "");
 }
 
+/// Like [`because`], for a privilege that a container of CI may lack, if a fixture stands in for it.
+pub fn optional(reason: impl Display) {
+    record(&reason.to_string().replace(['\t', '\n'], " "), "");
+}
+
 /// `make test` prints one line for each reason, so what differs from test to test belongs in `detail`.
 #[track_caller]
 fn report(reason: &str, detail: &str) {

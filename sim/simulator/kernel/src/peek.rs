@@ -118,6 +118,7 @@ fn in_words(change: &Change) -> (String, Option<(u64, u64)>) {
             (format!("write {len} bytes at {offset}"), Some((*offset as u64, (offset + len) as u64)))
         }
         Change::Resize { len, old_len, .. } => (format!("length {old_len} -> {len}"), None),
+        Change::Attributes(_) => (change.to_string(), None),
         Change::Entries(entries) => {
             let words = entries.iter().map(|(name, before, now)| match (before, now) {
                 (None, Some(_)) => format!("name {name} made"),

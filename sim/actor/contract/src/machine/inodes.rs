@@ -29,6 +29,9 @@ impl LinuxFs {
     }
 }
 
+/// The range with which [`Machine::sync_range`](super::Machine::sync_range) does what `fdatasync` does.
+pub const ALL_BYTES: std::ops::Range<u64> = 0..u64::MAX;
+
 /// An inode of a node's disk or of its tmpfs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct InodeId {

@@ -2,7 +2,7 @@
 
 mod inodes;
 
-pub use inodes::{Attributes, InodeId, InodeMetadata, LinuxFs, Update};
+pub use inodes::{ALL_BYTES, Attributes, InodeId, InodeMetadata, LinuxFs, Update};
 
 use crate::address::ProcessId;
 use crate::disk::{DiskError, File, Storage};

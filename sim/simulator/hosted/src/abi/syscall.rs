@@ -284,7 +284,7 @@ pub(crate) enum DataCall<'c> {
     Seek { by: i64, whence: i32 },
     Truncate { len: i64 },
     Allocate { mode: i32, offset: i64, len: i64 },
-    Sync,
+    Sync { is_data_only: bool },
     SyncDisk,
     Hint,
     Lock { operation: i32 },

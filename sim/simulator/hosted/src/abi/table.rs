@@ -174,7 +174,8 @@ system_calls! {
     SYS_ftruncate: Simulated => data(a, DataCall::Truncate { len: b as i64 });
     SYS_fallocate: Simulated => data(a, DataCall::Allocate { mode: b as i32, offset: c as i64, len: d as i64 });
     SYS_flock: Simulated => data(a, DataCall::Lock { operation: b as i32 });
-    SYS_fsync | SYS_fdatasync: Simulated => data(a, DataCall::Sync);
+    SYS_fsync: Simulated => data(a, DataCall::Sync { is_data_only: false });
+    SYS_fdatasync: Simulated => data(a, DataCall::Sync { is_data_only: true });
     SYS_syncfs: Simulated => data(a, DataCall::SyncDisk);
     SYS_sync: Simulated => System(SystemCall::Sync);
     SYS_fadvise64 | SYS_readahead | SYS_sync_file_range: Ignored => data(a, DataCall::Hint);

@@ -121,7 +121,7 @@ impl Os {
             {
                 return false;
             }
-            Syscall::Data { operation: DataCall::Sync, .. } => true,
+            Syscall::Data { operation: DataCall::Sync { .. }, .. } => true,
             Syscall::Data { operation: DataCall::WriteAt { .. } | DataCall::Truncate { .. }, .. }
             | Syscall::Name(NameCall::Rename { .. } | NameCall::Remove { .. }) => false,
             Syscall::Descriptor { descriptor, operation: DescriptorCall::Write { .. } } if is_file(descriptor) => false,

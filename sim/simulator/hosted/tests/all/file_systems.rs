@@ -99,7 +99,7 @@ fn shrink_moves_a_failure_to_the_strongest_disk_that_has_it() {
         serde_json::from_slice::<serde_json::Value>(&out).unwrap()["disk"]["profile"].take()
     };
     assert_eq!(shrunk(on_disk(server::<0>, "power_loss", "posix-min")), "ext4");
-    assert_eq!(shrunk(on_disk(server::<0>, "power_loss", "btrfs-like")), "btrfs");
+    assert_eq!(shrunk(on_disk(server::<0>, "power_loss", "btrfs-like")), "btrfs-like");
     assert_eq!(shrunk(on_disk(server::<1>, "power_loss", "posix-min")), "btrfs");
     assert_eq!(shrunk(on_disk(server::<2>, "power_loss", "posix-min")), "posix-min");
 }
@@ -121,7 +121,7 @@ fn a_missing_sync_is_not_blamed_on_the_weak_disk_that_showed_it() {
 fn a_failure_names_the_file_systems_that_allow_it() {
     fn replaces() {
         if has_restarted() {
-            return assert!(!fs::read("data").unwrap().is_empty());
+            return assert!(["old", "new"].contains(&&*fs::read_to_string("data").unwrap()));
         }
         fs::write("data", "old").unwrap();
         sync("data");
@@ -137,8 +137,30 @@ fn a_failure_names_the_file_systems_that_allow_it() {
         sync("data");
         File::options().write(true).open("data").unwrap().write_all_at(&[2; 4_096], 0).unwrap();
     }
-    assert_eq!(needs(replaces, "btrfs"), ["rename-before-data (xfs, btrfs)"]);
+    for profile in ["ext4", "xfs", "btrfs"] {
+        assert_eq!(needs(replaces, profile), ["rename-before-data (ext4, xfs, btrfs)"]);
+    }
     assert_eq!(needs(overwrites, "ext4"), ["torn-page (ext4, xfs)"]);
+}
+
+#[test]
+fn only_fsync_saves_a_rename_after_an_overwrite() {
+    fn server<const IS_DATA_ONLY: bool>() {
+        if has_restarted() {
+            return assert!(fs::exists("second").unwrap());
+        }
+        fs::write("log", [1; 8_192]).and_then(|()| fs::write("first", "")).unwrap();
+        rustix::fs::sync();
+        sleep(Duration::from_millis(20));
+        fs::rename("first", "second").unwrap();
+        let log = File::options().write(true).open("log").unwrap();
+        log.write_all_at(b"renamed", 0).unwrap();
+        if IS_DATA_ONLY { log.sync_data() } else { log.sync_all() }.unwrap();
+    }
+    for profile in ["ext4", "xfs"] {
+        assert_eq!(needs(server::<true>, profile), ["unsynced-name (ext4, xfs, btrfs)"]);
+        assert_eq!(needs(server::<false>, profile), [""; 0]);
+    }
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! The modes and times that hosted programs give their files.
 //!
-//! Their changes become durable in order, as in a journal: with the next sync of anything, with any later change that
-//! survives a power loss, or by age on a Linux file system. A power loss undoes the rest. It draws nothing for them, so
-//! they do not affect what else survives.
+//! What a program sets is a pending change of its inode, with a fate of its own. The times that follow from other changes
+//! are too many for that. They become durable in order: with the next sync of anything, with any later change that
+//! survives a power loss, or by age on a Linux file system.
 
+use super::change::{Change, Pending};
 use super::fates::{Fate, Fates};
-use super::linux::{Commits, FAST_COMMIT_AGE, SLOW_COMMIT_AGE, commit_age};
-use super::weakness::Weakness;
-use super::{Doer, FileSystem, Ino};
+use super::linux::{Commits, commit_age};
+use super::{Doer, FileSystem, Ino, UNDO_BYTES_MAX};
 use contract::Duration;
 use contract::machine::{Attributes, InodeMetadata, Update};
 
@@ -28,7 +28,6 @@ struct AttributeChange {
     ino: Ino,
     /// An implied update shares the order of the change that caused it.
     order: u64,
-    update: Update,
     doer: Doer,
     old: Option<Box<Attributes>>,
 }
@@ -46,14 +45,11 @@ impl AttributeLog {
     pub fn write_back(&mut self, now: u64, age: u64) {
         self.changes.retain(|it| it.doer.stamp.saturating_add(age) > now);
     }
-
-    pub fn has_change_of(&self, ino: Ino, after: u64) -> bool {
-        self.changes.iter().any(|it| it.ino == ino && it.order > after)
-    }
 }
 
 impl FileSystem {
-    pub(crate) fn metadata(&self, ino: Ino) -> InodeMetadata {
+    /// The mode, times and link count of an inode.
+    pub fn metadata(&self, ino: Ino) -> InodeMetadata {
         let Ok(inode) = self.inode(ino) else { return InodeMetadata::default() };
         InodeMetadata { attributes: inode.attributes.as_deref().copied(), links: inode.links }
     }
@@ -63,15 +59,30 @@ impl FileSystem {
         *self.attribute_log.first_use.get_or_insert(now)
     }
 
-    pub(crate) fn set_attributes(&mut self, ino: Ino, attributes: Attributes, update: Update, mut doer: Doer) {
+    /// Stores the mode and times of an inode.
+    pub fn set_attributes(&mut self, ino: Ino, attributes: Attributes, update: Update, mut doer: Doer) {
         let Ok(inode) = self.inode_mut(ino) else { return };
         let old = inode.attributes.replace(Box::new(attributes));
-        let order = if update == Update::Explicit { self.next_order(doer) } else { self.changes };
+        let order = if update == Update::Explicit { self.add_pending(ino, old.clone(), doer) } else { self.changes };
         doer.stamp = self.last_stamp.min(doer.stamp);
         if self.attribute_log.changes.len() == CHANGES_MAX {
             self.attribute_log.changes.drain(..CHANGES_MAX / 2);
         }
-        self.attribute_log.changes.push(AttributeChange { ino, order, update, doer, old });
+        self.attribute_log.changes.push(AttributeChange { ino, order, doer, old });
+    }
+
+    /// Returns the order of the change.
+    fn add_pending(&mut self, ino: Ino, old: Option<Box<Attributes>>, doer: Doer) -> u64 {
+        let order = self.next_order(doer);
+        let inode = self.inode_mut(ino).expect("it has just got new attributes");
+        let change = Change::Attributes(old);
+        inode.settle(doer.event);
+        inode.undo_bytes += change.undo_bytes();
+        inode.pending.push(Pending::new(doer, order, change));
+        if inode.undo_bytes > UNDO_BYTES_MAX {
+            self.write_back_if_large(ino, doer).expect("the inode exists");
+        }
+        order
     }
 
     /// Undoes the changes from the first one that `keep` rejects. A program has its disk to itself, so all are its own.
@@ -87,27 +98,24 @@ impl FileSystem {
         if let Some(linux) = self.profile.linux() {
             self.attribute_log.write_back(at, commit_age(linux));
         }
-        let ruled_out = self.experiment.unwrap_or_default().ruled_out;
-        let ages = [
-            (Weakness::NoWriteBack, SLOW_COMMIT_AGE),
-            (Weakness::SlowCommit, FAST_COMMIT_AGE),
-            (Weakness::UnsyncedAttributes, 0),
-        ];
-        for (_, age) in ages.iter().filter(|(weakness, _)| ruled_out.contains(*weakness)) {
-            self.attribute_log.write_back(at, *age);
-        }
         let all = fates.iter().flat_map(|(ino, fates)| self.pending_of(*ino).iter().zip(fates));
         let survivors = all.filter(|(_, fate)| **fate != Fate::Dropped).map(|(pending, _)| pending.order);
         let durable = survivors.fold(self.attribute_log.syncs.reach(at), u64::max);
         self.attribute_log.changes.retain(|it| it.order > durable);
-        let explicit = self.attribute_log.changes.iter().filter(|it| it.update == Update::Explicit);
-        for (ino, stamp) in explicit.map(|it| (it.ino, it.doer.stamp)).collect::<Vec<_>>() {
-            self.has_discarded = true;
-            if let Some((weakness, _)) = ages.iter().find(|(_, age)| at.saturating_sub(stamp) >= *age) {
-                self.note_weakness(*weakness, at, ino, None);
+        self.undo_attributes(0);
+        for (ino, fates) in fates {
+            let Ok(inode) = self.inode_mut(*ino) else { continue };
+            let set = inode.pending.iter().zip(fates).rev().filter_map(|(pending, fate)| match &pending.change {
+                Change::Attributes(old) => Some((pending.order, old, fate)),
+                _ => None,
+            });
+            // The log has already undone a change that is newer than all that it has kept.
+            if let Some((order, old, _)) = set.take_while(|(.., fate)| **fate == Fate::Dropped).last()
+                && order <= durable
+            {
+                inode.attributes = old.clone();
             }
         }
-        self.undo_attributes(0);
     }
 
     fn undo_attributes(&mut self, first: usize) {

@@ -7,7 +7,7 @@
 use super::change::{Change, Pending};
 use super::fates::{ByChance, Fate, Fates, Sector, Tear, is_open, sectors};
 use super::image::PAGE;
-use super::linux::{FAST_COMMIT_AGE, Ledger, SLOW_COMMIT_AGE, WRITE_BACK_AGE};
+use super::linux::{FAST_COMMIT_AGE, Ledger, SLOW_COMMIT_AGE};
 use super::weakness::{Weakness, Weaknesses};
 use super::{FileSystem, Ino, ROOT, SECTOR};
 use contract::Time;
@@ -46,7 +46,7 @@ type Label<'a> = (Weakness, Ino, Option<&'a str>);
 
 impl FileSystem {
     /// Labels and changes all further power losses. The disk must not have unsynced changes yet.
-    pub(crate) fn begin_experiment(&mut self, experiment: DiskExperiment) {
+    pub fn begin_experiment(&mut self, experiment: DiskExperiment) {
         self.experiment = Some(experiment);
         self.ledger.get_or_insert_default();
     }
@@ -109,8 +109,10 @@ impl FileSystem {
 /// What survives on the whole disk. Changes are named by their order.
 #[derive(Default)]
 struct Survivors {
-    /// The newest change of a name or size that survives without a sync, which takes a commit on Linux.
+    /// The newest change of metadata that survives although no sync has needed it.
     newest_metadata: u64,
+    /// The same of those that no sync has followed, which takes a commit on btrfs too.
+    newest_committed: u64,
     /// The newest write that survives without a sync.
     newest_write: u64,
     names: BTreeSet<u64>,
@@ -122,25 +124,31 @@ impl Survivors {
     fn of(disk: &FileSystem, ledger: &Ledger, at: u64, fates: &Fates) -> Survivors {
         let mut all = Survivors::default();
         let mut lost_replacements = BTreeSet::new();
-        for (pending, fate) in fates.iter().flat_map(|(ino, fates)| disk.pending_of(*ino).iter().zip(fates)) {
+        let changes =
+            fates.iter().flat_map(|(ino, fates)| disk.pending_of(*ino).iter().zip(fates).map(|it| (*ino, it)));
+        for (ino, (pending, fate)) in changes {
             if *fate == Fate::Dropped {
                 lost_replacements.extend(pending.change.replaces().map(|_| pending.order));
                 continue;
             }
-            let newest = match pending.change {
-                Change::Write { offset, len, old_len, .. } => match surviving_end(offset, len, fate) {
+            let is_metadata = match (&pending.change, fate) {
+                (&Change::Write { offset, len, old_len, .. }, _) => match surviving_end(offset, len, old_len, fate) {
                     0 => continue,
-                    end if end > old_len => &mut all.newest_metadata,
-                    _ => &mut all.newest_write,
+                    end => end > old_len,
                 },
-                Change::Resize { .. } => &mut all.newest_metadata,
-                Change::Entries(_) => {
+                (Change::Entries(_), _) => {
                     all.names.insert(pending.order);
-                    &mut all.newest_metadata
+                    true
                 }
+                (Change::Resize { .. } | Change::Attributes(_), _) => *fate == Fate::Kept,
             };
-            if !pending.is_durable(at) && !ledger.is_logged(pending.order, at) {
-                *newest = pending.order.max(*newest);
+            if pending.is_durable(at) || ledger.tree_log.has((pending.order, ino), at) {
+                continue;
+            }
+            let newest = if is_metadata { &mut all.newest_metadata } else { &mut all.newest_write };
+            *newest = pending.order.max(*newest);
+            if is_metadata && !ledger.tree_log.may_have(pending.order) {
+                all.newest_committed = pending.order.max(all.newest_committed);
             }
         }
         let kept = ledger.replacements.iter().filter(|(order, _)| !lost_replacements.contains(order));
@@ -150,15 +158,20 @@ impl Survivors {
 }
 
 /// The length that the surviving part of a write gives its file at least.
-fn surviving_end(offset: usize, len: usize, fate: &Fate) -> usize {
+fn surviving_end(offset: usize, len: usize, old_len: usize, fate: &Fate) -> usize {
     match fate {
         Fate::Kept => offset + len,
         Fate::Dropped => 0,
         Fate::Torn(tear) => {
             let there = sectors(offset, len).zip(&tear.sectors).filter(|(_, sector)| **sector != Sector::Lost);
-            there.map(|(piece, _)| piece.end).fold(tear.grown_to, usize::max)
+            there.map(|(piece, sector)| end_of(&piece, *sector, old_len)).fold(tear.grown_to, usize::max)
         }
     }
+}
+
+/// The length that a surviving sector of a write shows its file to have at least.
+fn end_of(piece: &Range<usize>, sector: Sector, old_len: usize) -> usize {
+    if sector == Sector::Clipped { old_len.min(piece.start + 1) } else { piece.end }
 }
 
 /// What survives of a file's newer changes, while its changes are visited from the newest to the oldest.
@@ -173,8 +186,8 @@ struct Newer {
 }
 
 impl Newer {
-    fn keep(&mut self, piece: &Range<usize>) {
-        self.len = self.len.max(piece.end);
+    fn keep(&mut self, piece: &Range<usize>, end: usize) {
+        self.len = self.len.max(end);
         self.sectors.insert(piece.start / SECTOR);
         self.pages.insert(piece.start / PAGE);
     }
@@ -197,8 +210,11 @@ impl<'a> Round<'a> {
             if is_open(one, self.at) {
                 if !one.is_metadata() {
                     self.write(ino, one, fate, &mut newer);
-                } else if *fate == Fate::Dropped && !self.may_lose_metadata(ino, one) {
+                } else if *fate != Fate::Kept && !self.may_lose_metadata(ino, one) {
                     *fate = Fate::Kept;
+                } else if matches!(fate, Fate::Torn(_)) && !self.allows(ino, None, &[(Weakness::TornTruncation, true)])
+                {
+                    *fate = Fate::Dropped;
                 }
             }
             if let (Change::Resize { len, .. }, Fate::Kept) = (&one.change, fate) {
@@ -209,21 +225,26 @@ impl<'a> Round<'a> {
     }
 
     fn may_lose_metadata(&mut self, ino: Ino, pending: &'a Pending) -> bool {
-        let name = match &pending.change {
-            Change::Entries(entries) => entries.last().map(|(name, ..)| &**name),
-            _ => None,
-        };
+        let name = pending.change.entries().last().map(|(name, ..)| &**name);
         let order = pending.order;
+        let (is_logged, is_committed) =
+            (self.ledger.tree_log.has((order, ino), self.at), order <= self.ledger.journal.reach(self.at));
+        let is_half = self.survivors.names.contains(&order);
+        let leaves_two_names = is_half && pending.added().is_none() && self.ledger.tree_log.may_have(order);
         let conditions = [
-            (Weakness::HalfRename, self.survivors.names.contains(&order)),
-            (Weakness::NameOfSyncedFile, self.ledger.is_logged(order, self.at)),
-            (Weakness::NoWriteBack, pending.age(self.at) >= SLOW_COMMIT_AGE),
+            (Weakness::HalfRename, is_half && !leaves_two_names),
+            (Weakness::NameOfSyncedFile, is_logged && is_committed),
+            (Weakness::NoWriteBack, pending.is_written_back(self.at, SLOW_COMMIT_AGE)),
+            (Weakness::ReorderedWithoutSync, order < self.survivors.newest_committed),
+            (Weakness::NameAfterFdatasync, is_logged),
+            (Weakness::TwoNames, leaves_two_names),
             (Weakness::ReorderedNames, order < self.survivors.newest_metadata),
-            (Weakness::NameBeforeSync, order <= self.ledger.journal.reach(self.at)),
-            (Weakness::SlowCommit, pending.age(self.at) >= FAST_COMMIT_AGE),
+            (Weakness::NameBeforeSync, is_committed),
+            (Weakness::SlowCommit, pending.is_written_back(self.at, FAST_COMMIT_AGE)),
             (Weakness::OverwriteBeforeName, order < self.survivors.newest_write),
             (Weakness::UnsyncedName, name.is_some()),
-            (Weakness::UnsyncedData, name.is_none()),
+            (Weakness::UnsyncedData, pending.change.old_len().is_some()),
+            (Weakness::UnsyncedAttributes, matches!(pending.change, Change::Attributes(_))),
         ];
         self.allows(ino, name, &conditions)
     }
@@ -243,7 +264,7 @@ impl<'a> Round<'a> {
             if matches!(sector, Sector::Garbage(_)) && !self.allows(ino, None, &[(Weakness::GarbageSector, true)]) {
                 *sector = Sector::Lost;
             } else if *sector != Sector::Lost {
-                newer.keep(piece);
+                newer.keep(piece, end_of(piece, *sector, old_len));
             }
         }
         let is_renamed = self.survivors.replacements.get(&ino).is_some_and(|rename| pending.order < *rename);
@@ -251,22 +272,30 @@ impl<'a> Round<'a> {
             let leaves_zeros = piece.end > old_len && piece.start.max(old_len) < newer.len;
             let breaks_off = piece.start > offset.max(old_len) && piece.start == newer.len && piece.start % PAGE != 0;
             // Bytes beyond the surviving end of the file cannot show that their sector or page was written.
-            let is_inside = piece.start < old_len;
+            let is_inside = piece.start < old_len.max(newer.len);
             let conditions = [
-                (Weakness::NoWriteBack, pending.age(self.at) >= WRITE_BACK_AGE),
-                (Weakness::TornAppend, leaves_zeros || breaks_off),
+                (Weakness::NoWriteBack, pending.is_written_back(self.at, SLOW_COMMIT_AGE)),
                 (Weakness::MixedSector, is_inside && newer.sectors.contains(&(piece.start / SECTOR))),
+                (Weakness::SlowCommit, pending.is_written_back(self.at, FAST_COMMIT_AGE)),
+                (Weakness::TornAppend, leaves_zeros || breaks_off),
+                (Weakness::TornPage, is_inside && newer.pages.contains(&(piece.start / PAGE))),
                 (Weakness::RenameBeforeData, is_renamed),
-                (Weakness::TornPage, newer.pages.contains(&(piece.start / PAGE))),
                 (Weakness::UnsyncedData, true),
             ];
-            if *sector == Sector::Lost && !self.allows(ino, None, &conditions) {
+            // A clipped sector has lost its end.
+            let conditions = conditions.into_iter().filter(|(weakness, _)| match sector {
+                Sector::Clipped => {
+                    !matches!(weakness, Weakness::MixedSector | Weakness::TornAppend | Weakness::TornPage)
+                }
+                _ => *sector == Sector::Lost,
+            });
+            if !self.allows(ino, None, &Vec::from_iter(conditions)) {
                 *sector = Sector::Kept;
-                newer.keep(piece);
+                newer.keep(piece, piece.end);
             }
         }
         if tear != before {
-            *fate = if tear.sectors.iter().all(|it| *it == Sector::Kept) { Fate::Kept } else { Fate::Torn(tear) };
+            *fate = tear.in_short();
         }
     }
 

@@ -1,6 +1,7 @@
 //! A disk call as reports see it.
 
 use crate::origin::Origin;
+use contract::machine::ALL_BYTES;
 use contract::{DiskError, File, Open, Time};
 use std::fmt;
 use std::ops::Range;
@@ -135,6 +136,7 @@ impl DiskCall {
                 format!("{}{} bytes{}", short.unwrap_or_default(), transfer.wanted, place.unwrap_or_default())
             }
             Operation::Truncate(len) => format!("to {len} bytes"),
+            Operation::SyncRange(bytes) if *bytes == ALL_BYTES => "only data".to_owned(),
             Operation::SyncRange(bytes) => format!("only bytes {bytes:?}"),
             Operation::Rename(to) | Operation::Link(to) => format!("-> {}", show(to)),
             _ => String::new(),

@@ -1,9 +1,11 @@
 //! Changes that are visible but not yet durable, each with the data to undo it.
 
-use super::image::FarPages;
+use super::image::{FarPages, PAGE};
 use super::{Doer, Ino};
 use contract::ProcessId;
+use contract::machine::Attributes;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// One change that a power loss may undo.
@@ -24,6 +26,8 @@ pub struct Pending {
     pub(super) writeback: Writeback,
     /// Its process has been told that it was abandoned.
     pub(super) is_reported: bool,
+    /// It is a write that is sure to give its file another time than the one before.
+    pub(super) changes_time: bool,
     pub(super) change: Change,
     /// What a truncation has cut off beyond the `tail` of its change. Few files are that long.
     pub(super) far_tail: Option<Arc<FarPages>>,
@@ -45,6 +49,9 @@ pub(super) enum Writeback {
     /// Syncs report success, but the device never writes it. Contains the fault slot.
     Phantom(u32),
 }
+
+/// A name, its inode before a change, and its inode now.
+pub type Entry = (Box<str>, Option<Ino>, Option<Ino>);
 
 /// What changed.
 #[derive(Clone, Debug)]
@@ -69,8 +76,10 @@ pub enum Change {
         /// The bytes cut off within the first GiB, without a hole at their end.
         tail: Box<[u8]>,
     },
-    /// Directory entries, changed atomically: name, inode before, inode now.
-    Entries(Vec<(Box<str>, Option<Ino>, Option<Ino>)>),
+    /// Directory entries, changed atomically.
+    Entries(Vec<Entry>),
+    /// A mode or a time that a program has set, with the attributes before. `attributes` undoes it.
+    Attributes(Option<Box<Attributes>>),
 }
 
 impl Pending {
@@ -88,9 +97,15 @@ impl Pending {
             others,
             writeback,
             is_reported: false,
+            changes_time: false,
             far_tail: None,
             change,
         }
+    }
+
+    /// Another part of the same call.
+    pub(super) fn with_change(&self, change: Change) -> Pending {
+        Pending { change, others: self.others.clone(), far_tail: None, ..*self }
     }
 
     /// What it changed.
@@ -114,15 +129,28 @@ impl Pending {
         self.writeback != Writeback::Usual
     }
 
-    /// Whether it changes a name or sets a size, which a file system records in its journal.
+    /// The bytes that it writes. A truncation writes zeros into the rest of its page.
+    pub(super) fn written_bytes(&self) -> Range<usize> {
+        match self.change {
+            Change::Write { offset, len, .. } => offset..offset + len,
+            Change::Resize { len, old_len, .. } => len..len.next_multiple_of(PAGE).min(old_len).max(len),
+            Change::Entries(_) | Change::Attributes(_) => 0..0,
+        }
+    }
+
+    /// Whether it changes a name or a mode or sets a size, which a file system records in its journal.
     pub(super) fn is_metadata(&self) -> bool {
         !matches!(self.change, Change::Write { .. })
     }
 
     /// The inodes that gain or lose a name by it.
     pub(super) fn named_inodes(&self) -> impl Iterator<Item = Ino> {
-        let entries = if let Change::Entries(entries) = &self.change { &entries[..] } else { &[] };
-        entries.iter().flat_map(|(_, before, now)| [*before, *now]).flatten()
+        self.change.entries().iter().flat_map(|(_, before, now)| [*before, *now]).flatten()
+    }
+
+    /// The inode that gains a name by it.
+    pub(super) fn added(&self) -> Option<Ino> {
+        self.change.entries().iter().find_map(|(.., now)| *now)
     }
 
     pub(super) fn age(&self, at: u64) -> u64 {
@@ -194,13 +222,26 @@ impl Change {
         match self {
             Change::Write { old: bytes, .. } | Change::Resize { tail: bytes, .. } => bytes.len(),
             Change::Entries(_) => 0,
+            Change::Attributes(_) => size_of::<Pending>(),
+        }
+    }
+
+    /// The directory entries that it changes.
+    pub(super) fn entries(&self) -> &[Entry] {
+        if let Change::Entries(entries) = self { entries } else { &[] }
+    }
+
+    /// The length of the file before a write or a resize.
+    pub(super) fn old_len(&self) -> Option<usize> {
+        match self {
+            Change::Write { old_len, .. } | Change::Resize { old_len, .. } => Some(*old_len),
+            Change::Entries(_) | Change::Attributes(_) => None,
         }
     }
 
     /// The file that this change put in the place of another one, if it did.
     pub(super) fn replaces(&self) -> Option<Ino> {
-        let Change::Entries(entries) = self else { return None };
-        entries.iter().find_map(|(_, before, now)| before.and(*now))
+        self.entries().iter().find_map(|(_, before, now)| before.and(*now))
     }
 }
 
@@ -209,6 +250,7 @@ impl fmt::Display for Change {
         match self {
             Change::Write { offset, len, .. } => write!(f, "write of bytes {offset}..{}", offset + len),
             Change::Resize { len, old_len, .. } => write!(f, "length from {old_len} to {len}"),
+            Change::Attributes(_) => f.write_str("new mode or time"),
             Change::Entries(entries) => {
                 for (nth, (name, before, now)) in entries.iter().enumerate() {
                     let verb = match (before, now) {

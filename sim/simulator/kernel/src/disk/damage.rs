@@ -110,7 +110,7 @@ impl Inode {
             match one.change {
                 Change::Write { offset, len, .. } => blemishes.retain(|it| !it.lies_in(&(offset..offset + len))),
                 Change::Resize { len, .. } => blemishes.retain(|it| it.place.start < len),
-                Change::Entries(_) => {}
+                Change::Entries(_) | Change::Attributes(_) => {}
             }
         }
     }
@@ -127,7 +127,7 @@ impl Inode {
         self.pending.iter().any(|pending| match &pending.change {
             Change::Write { offset, len, .. } => *offset < place.end && place.start < offset + len,
             Change::Resize { len, old_len, .. } => place.end > *len.min(old_len),
-            Change::Entries(_) => false,
+            Change::Entries(_) | Change::Attributes(_) => false,
         })
     }
 }

@@ -7,11 +7,9 @@
 
 use super::change::{Change, Pending};
 use super::image::PAGE;
-use super::weakness::Weaknesses;
 use super::{FileSystem, Ino, SECTOR};
 use crate::disk::profile::Profile;
 use crate::draw::within;
-use contract::machine::LinuxFs;
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -23,7 +21,7 @@ pub enum Fate {
     Kept,
     /// It is lost.
     Dropped,
-    /// Parts of a write survive.
+    /// Parts of a write survive, or of the zeros that a lost truncation has written into the rest of its page.
     Torn(Tear),
 }
 
@@ -36,11 +34,26 @@ pub struct Tear {
     pub sectors: Vec<Sector>,
 }
 
+impl Tear {
+    /// A write that is not really torn counts as kept or dropped.
+    pub(super) fn in_short(self) -> Fate {
+        if self.sectors.iter().all(|it| *it == Sector::Kept) {
+            Fate::Kept
+        } else if self.grown_to == 0 && self.sectors.iter().all(|it| *it == Sector::Lost) {
+            Fate::Dropped
+        } else {
+            Fate::Torn(self)
+        }
+    }
+}
+
 /// What happens to one sector of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sector {
     /// The new bytes are there.
     Kept,
+    /// The new bytes are there, but only up to the file's end, which they do not move.
+    Clipped,
     /// The old contents are still there.
     Lost,
     /// Garbage, generated from this seed.
@@ -149,21 +162,6 @@ impl FileSystem {
         fates
     }
 
-    /// Chooses how far the last commit got and which data was written back. The audit then enforces the other rules.
-    fn fates_on_linux(&self, linux: LinuxFs, at: u64, chooser: &mut impl Chooser) -> Fates {
-        let metadata = self.undecided(at, Pending::is_metadata);
-        let first_lost = metadata.iter().nth(chooser.prefix(metadata.len())).copied().unwrap_or(u64::MAX);
-        let mut fates = self.each(|_, pending| {
-            if pending.iter().all(Pending::is_metadata) {
-                return whole(pending, at, |order| order < first_lost);
-            }
-            Walk { first_lost: Some(first_lost), ..Walk::new(pending, linux == LinuxFs::Btrfs) }
-                .run(pending, at, 0, chooser)
-        });
-        self.audit(at, &mut fates, Weaknesses::default());
-        fates
-    }
-
     fn fates_by_profile(&self, at: u64, chooser: &mut impl Chooser) -> Fates {
         match self.profile {
             Profile::Linux(linux) => self.fates_on_linux(linux, at, chooser),
@@ -173,7 +171,7 @@ impl FileSystem {
                 self.each(|_, pending| whole(pending, at, |order| kept.contains(&order)))
             }
             Profile::Ext4Ordered | Profile::Ext4Noauto => {
-                let kept = oldest(self.undecided(at, is_entries), chooser);
+                let kept = oldest(self.undecided(at, leaves_contents), chooser);
                 let flushed = match self.profile {
                     Profile::Ext4Ordered => self.flushed(|pending| kept.contains(&pending.order())),
                     _ => BTreeMap::new(),
@@ -181,13 +179,13 @@ impl FileSystem {
                 self.files_and_names(at, &kept, &flushed, false, chooser)
             }
             Profile::BtrfsLike => {
-                let kept = some(self.undecided(at, is_entries), chooser);
+                let kept = some(self.undecided(at, leaves_contents), chooser);
                 self.files_and_names(at, &kept, &BTreeMap::new(), true, chooser)
             }
         }
     }
 
-    fn each(&self, mut fates: impl FnMut(Ino, &[Pending]) -> Vec<Fate>) -> Fates {
+    pub(super) fn each(&self, mut fates: impl FnMut(Ino, &[Pending]) -> Vec<Fate>) -> Fates {
         self.pending().map(|(ino, pending)| (ino, fates(ino, pending))).collect()
     }
 
@@ -201,7 +199,7 @@ impl FileSystem {
         chooser: &mut impl Chooser,
     ) -> Fates {
         self.each(|ino, pending| {
-            if pending.iter().all(is_entries) {
+            if pending.iter().all(leaves_contents) {
                 return whole(pending, at, |order| kept.contains(&order));
             }
             let flushed = flushed.get(&ino).copied().unwrap_or(0);
@@ -210,7 +208,7 @@ impl FileSystem {
     }
 
     /// The orders of those changes selected by `which` that a power loss at `at` may keep or drop.
-    fn undecided(&self, at: u64, which: impl Fn(&Pending) -> bool) -> BTreeSet<u64> {
+    pub(super) fn undecided(&self, at: u64, which: impl Fn(&Pending) -> bool) -> BTreeSet<u64> {
         let all = self.pending().flat_map(|(_, pending)| pending);
         all.filter(|it| which(it) && is_open(it, at)).map(Pending::order).collect()
     }
@@ -237,7 +235,7 @@ impl FileSystem {
 impl std::fmt::Display for Tear {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let letter = |sector: &Sector| match sector {
-            Sector::Kept => 'k',
+            Sector::Kept | Sector::Clipped => 'k',
             Sector::Lost => 'l',
             Sector::Garbage(_) => 'g',
         };
@@ -262,8 +260,9 @@ fn remove_garbage(fates: &mut Fates) {
     }
 }
 
-fn is_entries(pending: &Pending) -> bool {
-    matches!(pending.change(), Change::Entries(_))
+/// Whether it leaves the contents and the length of a file alone.
+fn leaves_contents(pending: &Pending) -> bool {
+    pending.change.old_len().is_none()
 }
 
 /// Whether a power loss at `at` may either keep or drop it.
@@ -272,7 +271,7 @@ pub(super) fn is_open(pending: &Pending, at: u64) -> bool {
 }
 
 /// The fate of a change that leaves no choice: durable changes are kept, doomed ones dropped.
-fn settled(pending: &Pending, at: u64) -> Option<Fate> {
+pub(super) fn settled(pending: &Pending, at: u64) -> Option<Fate> {
     match (pending.is_durable(at), pending.is_doomed()) {
         (true, _) => Some(Fate::Kept),
         (_, true) => Some(Fate::Dropped),
@@ -286,7 +285,7 @@ fn whole(pending: &[Pending], at: u64, survives: impl Fn(u64) -> bool) -> Vec<Fa
     pending.iter().map(fate).collect()
 }
 
-fn kept_if(kept: bool) -> Fate {
+pub(super) fn kept_if(kept: bool) -> Fate {
     if kept { Fate::Kept } else { Fate::Dropped }
 }
 
@@ -307,7 +306,7 @@ fn some(mut orders: BTreeSet<u64>, chooser: &mut impl Chooser) -> BTreeSet<u64> 
 /// The fates of one inode's changes if every subset is legal.
 fn posix(pending: &[Pending], at: u64, chooser: &mut impl Chooser) -> Vec<Fate> {
     use Manner as M;
-    let file = !pending.iter().all(is_entries);
+    let file = !pending.iter().all(leaves_contents);
     let weights = [2, 1, 1, 2, 2];
     let manners = [M::Nothing, M::Everything, M::Prefix, M::Subset, M::Torn];
     let manner = match (chooser.manner(&weights), file) {
@@ -331,8 +330,30 @@ fn posix(pending: &[Pending], at: u64, chooser: &mut impl Chooser) -> Vec<Fate> 
 
 /// Tears a write by sector. Its length survives independently of the data.
 fn torn(pending: &Pending, chooser: &mut impl Chooser) -> Fate {
-    let Change::Write { offset, len, .. } = *pending.change() else { return kept_if(chooser.coin()) };
-    Fate::Torn(chooser.tear(offset, len))
+    let bytes = pending.written_bytes();
+    let Change::Write { old_len, .. } = pending.change else {
+        if bytes.is_empty() {
+            return kept_if(chooser.coin());
+        }
+        return match chooser.pick(&[1, 1, 2]) {
+            0 => Fate::Dropped,
+            1 => Tear {
+                grown_to: 0,
+                sectors: clipped(chooser.sectors(sectors(bytes.start, bytes.len()).count(), false)),
+            }
+            .in_short(),
+            _ => Fate::Kept,
+        };
+    };
+    let mut tear = chooser.tear(bytes.start, bytes.len());
+    if bytes.start < old_len && old_len < bytes.end && tear.grown_to == 0 && chooser.coin() {
+        tear.sectors = clipped(tear.sectors);
+    }
+    Fate::Torn(tear)
+}
+
+fn clipped(sectors: Vec<Sector>) -> Vec<Sector> {
+    sectors.into_iter().map(|it| if it == Sector::Kept { Sector::Clipped } else { it }).collect()
 }
 
 /// Goes through one file's changes, oldest first, for profiles under which a length never
@@ -348,17 +369,12 @@ struct Walk {
     intact: bool,
     /// Pages that are not written any more.
     frozen: BTreeSet<usize>,
-    /// On a Linux file system, the order of the first change of metadata that was not committed.
-    first_lost: Option<u64>,
 }
 
 impl Walk {
     fn new(pending: &[Pending], copy_on_write: bool) -> Walk {
-        let len = match pending.first().map(Pending::change) {
-            Some(Change::Write { old_len, .. } | Change::Resize { old_len, .. }) => *old_len,
-            _ => 0,
-        };
-        Walk { copy_on_write, len, intact: true, frozen: BTreeSet::new(), first_lost: None }
+        let len = pending.iter().find_map(|it| it.change.old_len()).unwrap_or(0);
+        Walk { copy_on_write, len, intact: true, frozen: BTreeSet::new() }
     }
 
     /// The fates of all changes. Those with an order below `flushed` survive.
@@ -366,7 +382,7 @@ impl Walk {
         let manner = [Manner::Nothing, Manner::Everything, Manner::Torn][chooser.manner(&[2, 2, 4])];
         let mut fates = Vec::with_capacity(pending.len());
         for one in pending {
-            let fate = match settled(one, at).or_else(|| self.fate_by_commit(one)) {
+            let fate = match settled(one, at) {
                 Some(fate) => fate,
                 None if one.order() < flushed => Fate::Kept,
                 None if manner != Manner::Torn => kept_if(manner == Manner::Everything),
@@ -376,17 +392,6 @@ impl Walk {
             fates.push(fate);
         }
         fates
-    }
-
-    /// The fate of a change that survives only with a commit, if the last commit decides it.
-    fn fate_by_commit(&mut self, pending: &Pending) -> Option<Fate> {
-        let is_committed = pending.order() < self.first_lost?;
-        let Change::Write { offset, len, old_len, .. } = *pending.change() else {
-            self.intact = is_committed;
-            return Some(kept_if(is_committed));
-        };
-        let is_in_place = !self.copy_on_write && self.intact && offset + len <= old_len.min(self.len);
-        (!is_committed && !is_in_place).then_some(Fate::Dropped)
     }
 
     fn follow(&mut self, pending: &Pending, fate: &Fate) {
@@ -430,13 +435,7 @@ impl Walk {
             true => Sector::Kept,
             false => Sector::Lost,
         }));
-        if fates.iter().all(|it| *it == Sector::Kept) {
-            Fate::Kept
-        } else if fates.iter().all(|it| *it == Sector::Lost) {
-            Fate::Dropped
-        } else {
-            Fate::Torn(Tear { grown_to: 0, sectors: fates })
-        }
+        Tear { grown_to: 0, sectors: fates }.in_short()
     }
 
     /// How far a write beyond the end grows the file: to the end of the write, to the end of a page, or not at all.

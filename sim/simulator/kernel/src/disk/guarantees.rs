@@ -24,8 +24,10 @@ impl FileSystem {
                 changes.iter().find(|change| adds(change, ino)).map(|change| (parent, change.order))
             });
             let Some((parent, order)) = found else { break };
-            lied |= match self.profile.base() {
-                Profile::PosixMin | Profile::BtrfsLike => self.cover(|_, change| change.order == order, sync),
+            lied |= match self.profile {
+                Profile::PosixMin | Profile::BtrfsLike | Profile::Linux(_) => {
+                    self.cover(|_, change| change.order == order, sync)
+                }
                 _ => self.sync_with(parent, order, sync),
             };
             ino = parent;

@@ -125,6 +125,7 @@ impl FileSystem {
                 }
                 Vec::new()
             }
+            (Change::Attributes(_), _) => Vec::new(),
             _ => unreachable!("files have byte changes and directories have entry changes"),
         }
     }
@@ -142,6 +143,7 @@ impl FileSystem {
                     self.set_entry(ino, name, *now);
                 }
             }
+            (Change::Attributes(_), _) => {}
             _ => unreachable!("files have byte changes and directories have entry changes"),
         }
         if let Ok(inode) = self.inode_mut(ino) {
@@ -151,20 +153,27 @@ impl FileSystem {
 
     /// Redoes the surviving sectors of a write. The length may survive without the data.
     fn redo_torn(&mut self, ino: Ino, one: &Undone, tear: &Tear) {
-        let (Change::Write { offset, .. }, Some(inode)) = (&one.pending.change, &mut self.inodes[ino as usize]) else {
-            unreachable!("only writes into files are torn");
+        let Some(Inode { body: Body::File(image), blemishes, .. }) = &mut self.inodes[ino as usize] else {
+            unreachable!("only changes of files are torn");
         };
-        let Body::File(image) = &mut inode.body else { unreachable!("only files are written into") };
+        let written = one.pending.written_bytes();
+        let bytes = if one.pending.is_metadata() { &vec![0; written.len()] } else { &one.bytes };
         if tear.grown_to > image.len() {
             image.resize(tear.grown_to);
         }
-        for (piece, sector) in sectors(*offset, one.bytes.len()).zip(&tear.sectors) {
+        for (mut piece, sector) in sectors(written.start, written.len()).zip(&tear.sectors) {
+            if *sector == Sector::Clipped {
+                piece.end = piece.end.min(image.len());
+            }
             match sector {
                 Sector::Lost => continue,
-                Sector::Kept => image.write(piece.start, &one.bytes[piece.start - offset..piece.end - offset]),
+                Sector::Clipped if piece.is_empty() => continue,
+                Sector::Kept | Sector::Clipped => {
+                    image.write(piece.start, &bytes[piece.start - written.start..][..piece.len()]);
+                }
                 Sector::Garbage(seed) => image.write(piece.start, &garbage(piece.len(), *seed)),
             }
-            inode.blemishes.retain(|it| !it.lies_in(&piece));
+            blemishes.retain(|it| !it.lies_in(&piece));
         }
     }
 

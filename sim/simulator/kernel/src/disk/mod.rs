@@ -20,6 +20,7 @@ pub mod loss;
 pub(crate) mod profile;
 pub(crate) mod quota;
 pub mod states;
+mod sync;
 mod template;
 mod tree;
 pub(crate) mod weakness;
@@ -33,10 +34,10 @@ use contract::machine::{Attributes, DiskGuarantees};
 use contract::program::{InitialFiles, directories_above};
 use contract::{DiskError, Open, ProcessId};
 use damage::Blemish;
-use image::{Image, PAGE};
-use linux::Ledger;
+use image::Image;
+use linux::{Ledger, TICK};
 use quota::Quota;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Index of an inode.
@@ -93,6 +94,10 @@ struct Inode {
     links: u32,
     /// Number of open handles.
     handles: u32,
+    /// The order of the change that created it.
+    created: u64,
+    /// When its contents last changed.
+    written_at: u64,
     pending: Vec<Pending>,
     /// At least the bytes that `pending` keeps to undo its changes, apart from those that are being written back.
     undo_bytes: usize,
@@ -208,7 +213,9 @@ impl FileSystem {
         let grown = image.space() - old_space;
         inode.undo_bytes += old.len();
         let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
-        inode.pending.push(Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len }));
+        let mut pending = Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len });
+        pending.changes_time = doer.stamp >= std::mem::replace(&mut inode.written_at, doer.stamp) + TICK;
+        inode.pending.push(pending);
         inode.touch(doer.process);
         if inode.links > 0 {
             self.used += grown as u64;
@@ -232,6 +239,7 @@ impl FileSystem {
         let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
         let mut pending = Pending::new(doer, order, Change::Resize { len, old_len, tail });
         pending.far_tail = far_tail;
+        inode.written_at = doer.stamp;
         inode.pending.push(pending);
         inode.touch(doer.process);
         if inode.links > 0 {
@@ -281,113 +289,13 @@ impl FileSystem {
         })
     }
 
-    /// Makes the changes of an inode durable when the sync ends, at `sync.stamp`, together with
-    /// the changes that the profile ties to them. Leaves out abandoned ones. Returns whether the
-    /// success it reports is false, because it covers a phantom write.
-    pub fn sync(&mut self, ino: Ino, sync: Doer) -> Result<bool, DiskError> {
-        let profile = self.profile;
-        self.begin_sync(ino, sync);
-        let mut lied = self.guarantees.syncs_new_names && self.sync_new_names(ino, sync);
-        let inode = self.inode_mut(ino)?;
-        inode.settle(sync.event);
-        let Some(last) = inode.pending.last().map(Pending::order) else { return Ok(lied) };
-        lied |= inode.cover(sync);
-        Ok(if profile == Profile::PosixMin { lied } else { lied | self.sync_with(ino, last, sync) })
-    }
-
-    /// Like [`FileSystem::sync`], for the changes that touch the pages with these bytes.
-    pub(crate) fn sync_range(&mut self, ino: Ino, bytes: Range<u64>, sync: Doer) -> Result<bool, DiskError> {
-        if !bytes.is_empty() {
-            self.begin_sync(ino, sync);
-        }
-        let inode = self.inode_mut(ino)?;
-        inode.settle(sync.event);
-        if bytes.is_empty() {
-            return Ok(false);
-        }
-        let page = |offset: usize| (offset / PAGE) as u64;
-        let pages = bytes.start / PAGE as u64..bytes.end.div_ceil(PAGE as u64);
-        let mut lied = false;
-        let mut last = None;
-        for pending in &mut inode.pending {
-            let is_touched = match pending.change {
-                Change::Write { offset, len, .. } => {
-                    len > 0 && page(offset) < pages.end && page(offset + len - 1) >= pages.start
-                }
-                Change::Resize { len, old_len, .. } => page(len.min(old_len)) < pages.end,
-                Change::Entries(_) => false,
-            };
-            if is_touched {
-                lied |= pending.cover(sync);
-                last = Some(pending.order);
-            }
-        }
-        lied |= self.guarantees.syncs_new_names && self.sync_new_names(ino, sync);
-        Ok(lied | last.is_some_and(|last| self.sync_with(ino, last, sync)))
-    }
-
-    /// Covers the attributes and the metadata that go with any sync of `ino`.
-    #[inline(always)]
-    fn begin_sync(&mut self, ino: Ino, sync: Doer) {
-        if self.ledger.is_some() {
-            self.write_back(sync.event);
-            self.sync_metadata(ino, sync);
-        }
-        self.attribute_log.sync(sync);
-    }
-
-    /// Also syncs what the profile makes durable together with `ino`, up to its change `last`.
-    fn sync_with(&mut self, ino: Ino, last: u64, sync: Doer) -> bool {
-        let directory = self.directory(ino).is_ok();
-        let of_names = |pending: &Pending| matches!(pending.change, Change::Entries(_));
-        match self.profile.base() {
-            Profile::Strict => self.cover(|_, pending| pending.order <= last, sync),
-            Profile::Ext4Ordered if directory => {
-                let flushed = self.flushed(|pending| pending.order <= last);
-                let before = |ino| flushed.get(&ino).copied().unwrap_or(0);
-                self.cover(|ino, it| if of_names(it) { it.order <= last } else { it.order < before(ino) }, sync)
-            }
-            Profile::Ext4Noauto if directory => self.cover(|_, it| of_names(it) && it.order <= last, sync),
-            Profile::BtrfsLike if directory => {
-                let renames: BTreeSet<u64> = self.pending_of(ino).iter().map(Pending::order).collect();
-                self.cover(|_, pending| renames.contains(&pending.order), sync)
-            }
-            _ => false,
-        }
-    }
-
-    /// Marks every pending change that `which` selects as covered by the sync.
-    fn cover(&mut self, which: impl Fn(Ino, &Pending) -> bool, sync: Doer) -> bool {
-        let mut lied = false;
-        for (ino, inode) in self.inodes.iter_mut().enumerate() {
-            for pending in inode.iter_mut().flat_map(|inode| &mut inode.pending) {
-                if which(ino as Ino, pending) {
-                    lied |= pending.cover(sync);
-                }
-            }
-        }
-        lied
-    }
-
-    /// The files that the renames selected by `which` put in another file's place, each with the
-    /// order of the last such rename. Data written to them before that is flushed with it.
-    fn flushed(&self, which: impl Fn(&Pending) -> bool) -> BTreeMap<Ino, u64> {
-        let mut flushed = BTreeMap::new();
-        for pending in self.inodes.iter().flatten().flat_map(|inode| &inode.pending).filter(|it| which(it)) {
-            if let Some(ino) = pending.change.replaces() {
-                let before = flushed.entry(ino).or_insert(0);
-                *before = pending.order.max(*before);
-            }
-        }
-        flushed
-    }
-
     /// Fails a sync and marks the data that it had to write as clean: later syncs report success without writing it.
     pub fn abandon(&mut self, ino: Ino, event: u64) -> Result<(), DiskError> {
         self.write_back(event);
         let inode = self.inode_mut(ino)?;
         inode.settle(event);
-        for pending in inode.pending.iter_mut().filter(|pending| pending.durable_at() == u64::MAX) {
+        let is_lost = |it: &&mut Pending| it.durable_at() == u64::MAX && !matches!(it.change, Change::Attributes(_));
+        for pending in inode.pending.iter_mut().filter(is_lost) {
             pending.is_reported &= pending.writeback == Writeback::Abandoned;
             pending.writeback = Writeback::Abandoned;
         }
@@ -471,7 +379,7 @@ impl FileSystem {
         self.attribute_log.write_back(u64::MAX, 0);
         for inode in self.inodes.iter_mut().flatten() {
             inode.pending.clear();
-            inode.owner = None;
+            (inode.owner, inode.written_at) = (None, 0);
         }
     }
 
@@ -529,6 +437,8 @@ impl Inode {
             attributes: None,
             links: 0,
             handles: 0,
+            created: 0,
+            written_at: 0,
             pending: Vec::new(),
             undo_bytes: 0,
             blemishes: Vec::new(),

@@ -12,13 +12,13 @@ pub enum Profile {
     /// survive without data, and directory changes in any order.
     #[default]
     PosixMin,
-    /// ext4 in its default mode. Directory changes of the whole file system survive in order, as a prefix, and
+    /// ext4 with `nodioread_nolock`. Directory changes of the whole file system survive in order, as a prefix, and
     /// syncing one makes the earlier ones durable too; a rename between two directories is one change. A file's
     /// size never survives without its data. Changes of the size survive in order, the last one perhaps only up
     /// to the end of a page. Only data that is overwritten in place is torn, by sector and with garbage. A
     /// rename over an existing file also makes the renamed file's earlier data durable (`auto_da_alloc`).
     Ext4Ordered,
-    /// ext4 with `noauto_da_alloc`: like [`Profile::Ext4Ordered`], but a rename may survive while the renamed
+    /// That with `noauto_da_alloc`: like [`Profile::Ext4Ordered`], but a rename may survive while the renamed
     /// file is still empty.
     Ext4Noauto,
     /// btrfs: copy on write, so that a page of 4,096 bytes survives as it was at one moment and never holds
@@ -58,23 +58,8 @@ impl Profile {
         if let Profile::Linux(linux) = self { Some(linux) } else { None }
     }
 
-    /// The abstract profile to which this one adds guarantees.
-    pub(crate) fn base(self) -> Profile {
-        match self {
-            Profile::Linux(LinuxFs::Ext4) => Profile::Ext4Ordered,
-            Profile::Linux(LinuxFs::Xfs) => Profile::Ext4Noauto,
-            Profile::Linux(LinuxFs::Btrfs) => Profile::BtrfsLike,
-            profile => profile,
-        }
-    }
-
     /// Whether this profile gives every guarantee of `other`, so that code that is correct there is correct here.
     pub fn is_at_least(self, other: Profile) -> bool {
-        let has_base = self.base() == other.base()
-            || matches!(
-                (self.base(), other.base()),
-                (_, Profile::PosixMin) | (Profile::Ext4Ordered, Profile::Ext4Noauto)
-            );
-        has_base && (self.linux().is_some() || other.linux().is_none())
+        self == other || matches!((self, other), (_, Profile::PosixMin) | (Profile::Ext4Ordered, Profile::Ext4Noauto))
     }
 }

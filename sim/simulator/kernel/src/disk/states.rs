@@ -201,8 +201,7 @@ fn tears(count: usize, garbage: bool) -> Vec<Vec<Sector>> {
 /// The same fates in short form: a write that is not really torn counts as kept or dropped.
 pub fn in_short(fates: &Fates) -> Fates {
     let short = |fate: &Fate| match fate {
-        Fate::Torn(tear) if tear.sectors.iter().all(|it| *it == Sector::Kept) => Fate::Kept,
-        Fate::Torn(tear) if tear.grown_to == 0 && tear.sectors.iter().all(|it| *it == Sector::Lost) => Fate::Dropped,
+        Fate::Torn(tear) => tear.clone().in_short(),
         other => other.clone(),
     };
     fates.iter().map(|(ino, fates)| (*ino, fates.iter().map(short).collect())).collect()
@@ -268,7 +267,8 @@ impl Digest {
     fn protection(&mut self, ledger: &Ledger, ino: Ino, pending: &Pending) {
         let order = pending.order();
         self.number(pending.is_durable(LATER).into());
-        self.number(ledger.is_logged(order, LATER).into());
+        self.number(ledger.tree_log.has((order, ino), LATER).into());
+        self.number(ledger.tree_log.may_have(order).into());
         self.number((pending.is_metadata() && order <= ledger.journal.reach(LATER)).into());
         self.number(ledger.replacements.range(order..).filter(|(_, (renamed, _))| *renamed == ino).count() as u64);
     }
@@ -287,6 +287,7 @@ impl Digest {
                 }
                 self.text(tail);
             }
+            Change::Attributes(_) => self.number(u64::MAX),
             Change::Entries(entries) => {
                 for (name, before, now) in entries {
                     self.text(name.as_bytes());

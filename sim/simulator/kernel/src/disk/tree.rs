@@ -1,6 +1,6 @@
 //! Directories: lookups, links, renames and unlinks.
 
-use super::change::{Change, Pending};
+use super::change::{Change, Entry, Pending};
 use super::{Body, Doer, FileSystem, Ino, Inode, ROOT};
 use contract::admission::is_data;
 use contract::disk::Stat;
@@ -199,23 +199,18 @@ impl FileSystem {
         if self.named >= self.named_max {
             return Err(DiskError::NoSpace);
         }
+        let inode = Inode { created: self.upcoming_order(), ..Inode::new(body) };
         if let Some(ino) = self.free.pop() {
             assert!(self.inodes[ino as usize].is_none(), "a number is given to one file at a time");
-            self.inodes[ino as usize] = Some(Inode::new(body));
+            self.inodes[ino as usize] = Some(inode);
             return Ok(ino);
         }
-        self.inodes.push(Some(Inode::new(body)));
+        self.inodes.push(Some(inode));
         Ok(self.inodes.len() as Ino - 1)
     }
 
     /// Changes entries of a directory that exists.
-    fn change_entries(
-        &mut self,
-        directory: Ino,
-        entries: Vec<(Box<str>, Option<Ino>, Option<Ino>)>,
-        order: u64,
-        doer: Doer,
-    ) {
+    fn change_entries(&mut self, directory: Ino, entries: Vec<Entry>, order: u64, doer: Doer) {
         for (name, _, now) in &entries {
             self.set_entry(directory, name, *now);
         }

@@ -1,7 +1,7 @@
 //! The ways in which a power loss can damage files, and the file systems that allow each.
 //!
 //! The models of ext4, XFS and btrfs enforce this table, and reports quote it, so the two cannot disagree.
-//! `book/src/reference/disks.md` gives the source of each row.
+//! `book/src/reference/disks.md` gives the source of each row, and `tests/all/real_disks` checks it against a kernel.
 
 use contract::machine::LinuxFs::{self, Btrfs, Ext4, Xfs};
 
@@ -50,22 +50,30 @@ weaknesses! {
         "the name of a synced file or directory is lost", "sync the directory that holds the name";
     NoWriteBack, "no-write-back", [],
         "a change is lost that Linux would have written back by then", "sync the change instead of waiting";
-    ReorderedNames, "reordered-names", [],
-        "a change of a name or size is lost although a later one survives", "sync between the two changes";
-    TornAppend, "torn-append", [],
-        "an append leaves zeros, or breaks off inside a page", "verify checksums, and discard a damaged tail";
+    ReorderedWithoutSync, "reordered-without-sync", [],
+        "a change of a name or size is lost although a later one survives, which no sync has followed", "sync between the two changes";
     MixedSector, "mixed-sector", [],
         "a sector has a later write without an earlier one", "sync between the two writes";
+    NameAfterFdatasync, "name-after-fdatasync", [Ext4],
+        "a file loses its new name although `fdatasync` was called on it", "call `fsync`, or sync the directory";
+    TwoNames, "two-names", [Btrfs],
+        "a file that was moved between directories also keeps its old name", "sync the file, or both directories";
+    ReorderedNames, "reordered-names", [Btrfs],
+        "a change of a name or size is lost although a later one survives", "sync between the two changes";
     NameBeforeSync, "name-before-sync", [Btrfs],
         "a change of a name or size is lost although something else was synced after it", "sync the directory or file that changed";
-    RenameBeforeData, "rename-before-data", [Xfs, Btrfs],
-        "a rename replaces a file before the new data is durable", "sync the new file before renaming it";
     SlowCommit, "slow-commit", [Xfs, Btrfs],
-        "a change of a name or size is lost after more than 5 s", "sync the directory or file that changed";
+        "a change is lost that ext4 would have committed by then", "sync the change instead of waiting";
+    TornAppend, "torn-append", [Ext4, Btrfs],
+        "an append leaves zeros, or breaks off", "verify checksums, and discard a damaged tail";
+    TornTruncation, "torn-truncation", [Ext4, Xfs],
+        "a truncation is lost, but leaves zeros in the rest of its page", "sync after truncating, and expect zeros there until then";
     OverwriteBeforeName, "overwrite-before-name", [Ext4, Xfs],
         "an overwrite survives without an earlier change of a name or size", "sync that change before overwriting";
     TornPage, "torn-page", [Ext4, Xfs],
         "an overwritten page has both old and new sectors", "verify checksums, and never overwrite the only copy";
+    RenameBeforeData, "rename-before-data", [Ext4, Xfs, Btrfs],
+        "a rename replaces a file before the new data is durable", "sync the new file before renaming it";
     UnsyncedName, "unsynced-name", [Ext4, Xfs, Btrfs],
         "an unsynced creation, rename or removal is lost", "sync the directory before relying on the change";
     UnsyncedData, "unsynced-data", [Ext4, Xfs, Btrfs],
@@ -75,6 +83,11 @@ weaknesses! {
 }
 
 impl Weakness {
+    /// Whether it only says that something unsynced is lost, which holds for every loss.
+    pub const fn is_basic(self) -> bool {
+        matches!(self, Weakness::UnsyncedName | Weakness::UnsyncedData | Weakness::UnsyncedAttributes)
+    }
+
     /// Whether every file system has this weakness.
     pub const fn is_universal(self) -> bool {
         self.file_systems().len() == LinuxFs::ALL.len()

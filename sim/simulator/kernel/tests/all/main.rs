@@ -8,6 +8,7 @@ mod disk_faults;
 mod heal;
 mod probe;
 mod profiles;
+mod real_disks;
 mod requested;
 mod scripted;
 mod send_queue;

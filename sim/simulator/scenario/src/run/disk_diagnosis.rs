@@ -122,13 +122,13 @@ fn needed(
     let mut needed = Vec::new();
     for &weakness in Weakness::ALL {
         // Every loss is that of an unsynced change, which goes without saying once there is a more exact label.
-        if weakness.is_universal() && needed.iter().any(|it| used.contains_key(it)) {
+        if weakness.is_basic() && needed.iter().any(|it| used.contains_key(it)) {
             break;
         }
         let mut without = DiskExperiment { ruled_out: failing.ruled_out.with(weakness), ..failing };
         let mut result = if used.contains_key(&weakness) { rerun(without)? } else { Rerun::Fails(used.clone()) };
         // Keeping all of a torn write hides a missing sync, which losing all of it shows on any file system.
-        if matches!(result, Rerun::FailureIsGone) && !weakness.is_universal() && !without.discards_all {
+        if matches!(result, Rerun::FailureIsGone) && !weakness.is_basic() && !without.discards_all {
             without.discards_all = true;
             result = rerun(without)?;
         }

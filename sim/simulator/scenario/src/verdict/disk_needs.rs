@@ -55,9 +55,10 @@ impl DiskNeeds {
             lines.push(format!("the loss may only have changed the timing, so shrink the run before you {conclusion}"));
             return lines;
         }
-        let way_out = lacking.first().map(|it| format!("; to rule it out, set disk.profile = \"{}\"", it.name()));
+        // What one real file system allows is a bug of the program, and another profile would only hide it.
+        let way_out = if self.file_systems.is_empty() { "; to rule it out, set disk.profile = \"ext4\"" } else { "" };
         let remedy = self.needs.first().map(|need| need.weakness.remedy());
-        lines.extend(remedy.map(|remedy| format!("to withstand it, {remedy}{}", way_out.unwrap_or_default())));
+        lines.extend(remedy.map(|remedy| format!("to withstand it, {remedy}{way_out}")));
         lines
     }
 

@@ -11,6 +11,7 @@ use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
 use contract::disk::Storage;
+use contract::machine::ALL_BYTES;
 use contract::{File, Open};
 use std::ops::Range;
 
@@ -35,7 +36,7 @@ impl Os {
             DataCall::Seek { by, whence } => self.seek_file(descriptor, by, whence),
             DataCall::Truncate { len } => self.truncate_file(descriptor, unsigned(len)?),
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
-            DataCall::Sync => self.sync_file(descriptor),
+            DataCall::Sync { is_data_only } => self.sync_file(descriptor, is_data_only),
             DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
             DataCall::SyncDisk => self.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
@@ -295,10 +296,10 @@ impl Os {
         Ok(outcome.map(|()| 0)?)
     }
 
-    fn sync_file(&mut self, descriptor: i32) -> Reply {
+    fn sync_file(&mut self, descriptor: i32, is_data_only: bool) -> Reply {
         let open = &self.files[self.file_at(descriptor, libc::EINVAL)?.id];
         if let Kind::Regular { file, .. } = open.kind {
-            self.outside.sync(file)?;
+            if is_data_only { self.outside.sync_range(file, ALL_BYTES) } else { self.outside.sync(file) }?;
         } else if let Kind::Mounted(_) = open.kind {
             self.sync_stand_in(open.inode)?;
         } else if !open.location.is_removed {

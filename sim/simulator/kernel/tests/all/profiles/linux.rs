@@ -2,7 +2,7 @@
 
 use super::{Desk, State, act, all_states, drawn, op, state};
 use contract::ProcessId;
-use contract::machine::LinuxFs;
+use contract::machine::{ALL_BYTES, LinuxFs, Update};
 use kernel::Profile;
 use kernel::disk::{Doer, ROOT};
 use proptest::prelude::*;
@@ -18,6 +18,11 @@ fn desk_of(linux: LinuxFs) -> Desk {
 fn after(mut desk: Desk, script: &str) -> Desk {
     desk.durable("old", &[1; 1_024]);
     desk.durable("log", &[1; 1_024]);
+    run(&mut desk, script);
+    desk
+}
+
+fn run(desk: &mut Desk, script: &str) {
     for line in script.split("; ") {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["create", path] => desk.create(path),
@@ -25,14 +30,22 @@ fn after(mut desk: Desk, script: &str) -> Desk {
             ["append", path] => desk.append(path, &[2]),
             ["write", path, offset] => desk.write(path, offset.parse().unwrap(), &[2]),
             ["truncate", path] => desk.resize(path, 0),
+            ["truncate", path, len] => desk.resize(path, len.parse().unwrap()),
             ["rename", from, to] => desk.rename(from, to),
             ["unlink", path] => desk.unlink(path),
             ["sync", path] => desk.sync(desk.ino(path)),
+            ["chmod", path] => {
+                let doer = desk.doer();
+                desk.disk.set_attributes(desk.ino(path), crate::real_disks::PRIVATE, Update::Explicit, doer);
+            }
+            ["datasync", path] => {
+                let doer = desk.doer();
+                desk.disk.sync_range(desk.ino(path), ALL_BYTES, doer).unwrap();
+            }
             ["wait", seconds] => desk.now += seconds.parse::<u64>().unwrap() * SECOND,
             _ => panic!("{line}"),
         }
     }
-    desk
 }
 
 /// Checks on which file systems a power loss after `script` can leave a bad state. `posix-min` always can.
@@ -57,6 +70,9 @@ fn a_sync_covers_the_names_of_its_file() {
     check("create new; append new; sync new", lacks_new, "");
     check("create new; sync new", lacks_new, "");
     check("rename old new; append new; sync new", lacks_new, "");
+    check("rename old new; sync new", lacks_new, "");
+    check("rename old new; datasync new", lacks_new, "ext4");
+    check("create new; datasync new", lacks_new, "");
     check("create tmp; sync tmp; rename tmp new", lacks_new, ALL);
     check("mkdir a; mkdir a/b; create a/b/c; sync a/b/c", |it| !it.contains_key("a/b/c"), "");
     check("rename old new; create old; sync old", lacks_new, "");
@@ -67,6 +83,11 @@ fn a_sync_covers_the_names_of_its_file() {
 fn only_a_journal_commits_other_names_and_only_for_a_changed_file() {
     check("rename old new; append log; sync log", lacks_new, "btrfs");
     check("rename old new; sync log", lacks_new, ALL);
+    check("append log; rename old new; sync log", lacks_new, ALL);
+    check("rename old new; append log; datasync log", lacks_new, "btrfs");
+    check("wait 1; rename old new; write log 0; datasync log", lacks_new, ALL);
+    check("wait 1; rename old new; write log 0; sync log", lacks_new, "btrfs");
+    check("rename old new; write log 0; sync log", lacks_new, ALL);
     check("truncate old; append log; sync log", |it| !it["old"].is_empty(), "btrfs");
     check("append old; append log; sync log", |it| it["old"].len() == 1_024, ALL);
 }
@@ -80,35 +101,59 @@ fn names_and_sizes_survive_in_order() {
     check("rename old new; write log 0", |it| lacks_new(it) && it["log"][0] == 2, "ext4 xfs");
     check("truncate old; append old", |it| it["old"].starts_with(&[2, 1]), "");
     check("truncate old; append old", |it| it["old"].is_empty(), ALL);
+    check("truncate old 600", |it| it["old"].contains(&0), "ext4 xfs");
 }
 
 #[test]
-fn only_ext4_writes_a_file_before_it_replaces_another() {
+fn only_the_log_of_btrfs_reorders_names_and_never_loses_a_file() {
+    let overtakes = |it: &State| !it.contains_key("a/new") && !it.contains_key("old");
+    check("mkdir a; sync .; create a/new; unlink old; append log; sync .", overtakes, "btrfs");
+    check("mkdir a; sync .; create a/new; unlink old", overtakes, "");
+    check("mkdir a; sync .; rename old a/old; sync a", |it| it.len() == 3, "btrfs");
+    check("mkdir a; sync .; rename old a/old; sync .", |it| it.len() != 2, "");
+    check("mkdir a; sync .; rename old a/old; sync a/old", |it| it.len() != 2, "");
+}
+
+#[test]
+fn a_file_that_replaces_another_has_zeros_on_ext4_and_is_empty_elsewhere() {
     for end in ["", "; sync .", "; append log; sync log", "; wait 31; create other"] {
-        check(&format!("create new; append new; rename new old{end}"), |it| it["old"].is_empty(), "xfs btrfs");
+        let script = format!("create new; append new; rename new old{end}");
+        check(&script, |it| it["old"].is_empty(), "xfs btrfs");
+        check(&script, |it| it["old"] == [0], "ext4 btrfs");
     }
 }
 
 #[test]
 fn sectors_are_atomic_and_on_btrfs_so_are_pages() {
     check("write old 0", |it| it["old"][0] > 2, "");
-    check("append old; append old", |it| it["old"].contains(&0), "");
+    check("append old; append old", |it| it["old"].contains(&0), "ext4 btrfs");
+    check("append old; append old", |it| it["old"].ends_with(&[0, 2]), "");
     check("write old 0; write old 1", |it| it["old"].starts_with(&[1, 2]), "");
     check("write old 0; write old 512", |it| it["old"][0] == 1 && it["old"][512] == 2, "ext4 xfs");
 }
 
 #[test]
 fn changes_become_durable_with_time() {
-    check("create new; wait 4", lacks_new, ALL);
-    check("create new; wait 5", lacks_new, "xfs btrfs");
-    check("create new; wait 30", lacks_new, "");
-    check("append old; wait 34", |it| it["old"].len() == 1_024, ALL);
-    check("append old; wait 35", |it| it["old"].len() == 1_024, "");
+    check("create new; wait 6", lacks_new, ALL);
+    check("create new; wait 7", lacks_new, "xfs btrfs");
+    check("create new; wait 35", lacks_new, "");
+    check("append old; wait 43", |it| it["old"].len() == 1_024, ALL);
+    check("append old; wait 44", |it| it["old"].len() == 1_024, "xfs btrfs");
+    check("append old; wait 72", |it| it["old"].len() == 1_024, "");
+}
+
+#[test]
+fn an_unsynced_mode_does_not_keep_the_undo_data_of_synced_writes() {
+    let mut desk = after(Desk::new(Profile::PosixMin), "chmod log");
+    for _ in 0..100 {
+        run(&mut desk, "append log; datasync log");
+    }
+    assert_eq!(desk.disk.pending().map(|(_, changes)| changes.len()).max(), Some(2));
 }
 
 #[test]
 fn a_failed_sync_loses_only_what_was_not_written_back() {
-    let mut desk = after(desk_of(LinuxFs::Ext4), "append old; wait 40; append old");
+    let mut desk = after(desk_of(LinuxFs::Ext4), "append old; wait 45; append old");
     desk.disk.abandon(desk.ino("old"), desk.now).unwrap();
     assert!(all_states(&desk.disk, desk.now + 99 * SECOND).iter().all(|it| it["old"].len() == 1_025));
 }
@@ -126,7 +171,7 @@ fn a_sync_that_a_crash_interrupts_commits_nothing() {
 /// `shrink` relies on this when it moves a failure to a stronger disk.
 #[test]
 fn a_stronger_profile_leaves_no_other_states() {
-    let changes = ["append old", "write old 0", "truncate old", "sync old"];
+    let changes = ["append old", "write old 0", "truncate old", "truncate old 1000", "sync old"];
     let pairs = changes.iter().flat_map(|first| changes.map(|second| format!("create new; {first}; {second}")));
     for script in pairs.map(|start| format!("{start}; rename old log")) {
         let states = |profile: Profile| all_states(&after(Desk::new(profile), &script).disk, SECOND);

@@ -198,7 +198,7 @@ fn each_linux_file_system_has_its_own_weaknesses() {
         Vec::from_iter(Profile::all().filter(|it| it.linux().is_some()).filter(fails).map(Profile::name))
     };
     assert_eq!(failing(Way::Careful), [""; 0]);
-    assert_eq!(failing(Way::NoFileSync), ["xfs", "btrfs"]);
+    assert_eq!(failing(Way::NoFileSync), ["ext4", "xfs", "btrfs"]);
     assert_eq!(failing(Way::InPlace), ["ext4", "xfs"]);
     assert_eq!(failing(Way::NoDirectorySync), ["ext4", "xfs", "btrfs"]);
 }
