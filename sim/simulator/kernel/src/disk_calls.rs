@@ -273,10 +273,9 @@ impl ProcessHost<'_> {
 impl Storage for ProcessHost<'_> {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         self.detail(|| mark!("open", path = path, mode = format!("{mode:?}")));
-        let Process { handles, blueprint, .. } = &self.world.processes[self.process];
+        let process @ Process { handles, .. } = &self.world.processes[self.process];
         let is_full = handles.len() >= self.world.limits.open_files && handles.iter().all(Option::is_some);
-        // Programs have the limit of their own Linux.
-        if is_full && blueprint.initial_files().is_none() {
+        if is_full && process.has_host_limits() {
             return Err(DiskError::TooManyOpen);
         }
         let started = self.begin(Call::Open, mode as u64, path.as_bytes(), self.world.settings.disk.write);

@@ -2,6 +2,7 @@
 
 use crate::event::{Event, Message};
 use crate::lowered::Lowered;
+use crate::process::Process;
 use crate::world::{World, encoded};
 use contract::codec::BODY_MAX;
 use contract::mark;
@@ -9,7 +10,7 @@ use contract::mark;
 /// The send queue of a link holds so many messages of the largest size.
 const QUEUE_LARGEST: usize = 16;
 
-/// The limits of every node. The defaults are those of the real host.
+/// The limits of every node of actors. The defaults are those of the real host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct HostLimits {
@@ -34,6 +35,13 @@ impl HostLimits {
     }
 }
 
+impl Process {
+    /// Whether the limits of the real host apply. A hosted program has those of its own Linux instead.
+    pub(crate) fn has_host_limits(&self) -> bool {
+        self.blueprint.initial_files().is_none()
+    }
+}
+
 impl World {
     /// Lowers the limits, before the first event.
     pub fn set_limits(&mut self, limits: HostLimits) {
@@ -53,7 +61,7 @@ impl World {
     /// Drops a message that is too large, unless it stays within its node, where a real host does not encode it.
     #[cold]
     pub(crate) fn drops_oversized(&mut self, message: &Message) -> bool {
-        if self.is_local(message) {
+        if self.is_local(message) || !self.processes[message.from].has_host_limits() {
             return false;
         }
         self.lose(message);
@@ -67,6 +75,9 @@ impl World {
     /// another node it waits in the send queue of its link, which drops its oldest.
     #[cold]
     pub(crate) fn shed(&mut self, from: contract::ProcessId, to: contract::ProcessId) {
+        if !self.processes[to].has_host_limits() {
+            return;
+        }
         // Each is encoded only once: a link to a paused process holds thousands, and every arrival needs their sum.
         for event in self.processes[to].mailbox.iter_mut().skip(self.limits.mailbox) {
             if let Event::Message(message @ Message { bytes: None, .. }) = event {

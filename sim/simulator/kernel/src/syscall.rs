@@ -295,7 +295,8 @@ impl Host for ProcessHost<'_> {
     }
 
     fn message_bytes_max(&self) -> usize {
-        self.world.limits.message_bytes
+        let is_limited = self.world.processes[self.process].has_host_limits();
+        if is_limited { self.world.limits.message_bytes } else { contract::codec::BODY_MAX }
     }
 
     fn machine(&mut self) -> Option<&mut dyn Machine> {

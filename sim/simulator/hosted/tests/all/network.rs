@@ -90,17 +90,6 @@ fn bytes_arrive_intact_on_any_hardware_and_in_replays() {
 }
 
 #[test]
-fn segments_fit_the_messages_of_the_host() {
-    let sim = Sim::new().with("host = { message_bytes = 1024 }\nnetwork = { codec_sample = 1 }");
-    let sim = sim.server("server", echo).client("client", round_trip).client("other", || async {
-        let socket = UdpSocket::bind("0.0.0.0:0").await?;
-        assert_eq!(socket.send_to(&[0; 1024], "server:9").await.unwrap_err().raw_os_error(), Some(libc::EMSGSIZE));
-        Ok(())
-    });
-    check(&sim, 5, &["true"]);
-}
-
-#[test]
 fn each_connection_is_accepted_once_in_a_storm() {
     let sim = Sim::new().with(STEADY).with(STORM).server("server", || async {
         let listener = TcpListener::bind("0.0.0.0:80").await?;
