@@ -43,6 +43,10 @@ pub const TICKS_PER_SECOND: u32 = 250;
 pub const PROCESSORS: usize = 2;
 /// The heap of a process. It may use as much again in mappings.
 pub const HEAP_BYTES: usize = 2 << 30;
+/// The most mappings of a process. It is well below Linux's usual `vm.max_map_count`, so that it holds everywhere.
+pub const MAPPINGS_MAX: usize = 32_768;
+/// The most threads of a node at a time, in all its processes.
+pub const THREADS_MAX: usize = 4096;
 pub const PAGE: usize = 4096;
 /// The stack of an executable's main thread.
 pub const STACK: std::ops::Range<usize> = 0x5eff_ff80_0000..0x5f00_0000_0000;

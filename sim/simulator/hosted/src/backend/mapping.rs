@@ -1,9 +1,10 @@
 //! The system calls on mappings.
 
 use super::layout::{Backing, Layout};
-use crate::abi::{Errno, PAGE, Registers};
+use crate::abi::{Errno, MAPPINGS_MAX, PAGE, Registers};
 use crate::linux::Os;
 use libc::EINVAL;
+use scenario::Blame;
 
 /// `msync`.
 pub fn sync(layout: &Layout, os: &mut Os, &[_, at, len, flags, ..]: &Registers) -> Result<usize, Errno> {
@@ -27,4 +28,11 @@ pub fn backing(
     let writes = protection as i32 & libc::PROT_WRITE != 0;
     let view = os.map_file(descriptor as i32, flags & libc::MAP_SHARED != 0, writes, super::region::memory_file)?;
     Ok(view.map(|view| Backing { view, offset: offset as u64 }))
+}
+
+/// Ends the run if a call has failed for the number of mappings. Linux allows more, so no program need cope with that.
+pub(super) fn check_count(layout: &Layout, os: &mut Os, result: Result<usize, Errno>) {
+    if result == Err(Errno(libc::ENOMEM)) && layout.len() >= MAPPINGS_MAX {
+        os.fail_as(Blame::Limit, format!("a process has {MAPPINGS_MAX} mappings: map fewer files, or look for a leak"));
+    }
 }

@@ -92,6 +92,8 @@ pub enum Wait {
         address: usize,
         bits: u32,
     },
+    /// The release of a lock on a file.
+    Lock,
     /// The thread sleeps until its deadline or a signal.
     Time,
     /// The thread waits for the disk or a processor, which no signal interrupts.

@@ -38,7 +38,7 @@ impl Os {
             libc::F_ADD_SEALS | libc::F_GET_SEALS => errno(libc::EINVAL),
             libc::F_SETLEASE => decline(libc::EINVAL, "the command F_SETLEASE of `fcntl`"),
             F_SET_RW_HINT => decline(libc::EINVAL, "the command F_SET_RW_HINT of `fcntl`"),
-            _ => lack_fcntl(command),
+            _ => lack(libc::EINVAL, format!("the command {} of `fcntl`", names::fcntl_command(command))),
         }
     }
 
@@ -106,10 +106,6 @@ impl Os {
             _ => self.ioctl(handle, libc::TIOCOUTQ),
         }
     }
-}
-
-pub(super) fn lack_fcntl(command: i32) -> Reply {
-    lack(libc::EINVAL, format!("the command {} of `fcntl`", names::fcntl_command(command)))
 }
 
 /// Finishes a request whose result is an `int` behind its argument.

@@ -2,12 +2,11 @@
 
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, errno};
-use super::commands::{lack_fcntl, store_count};
+use super::commands::store_count;
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
 use crate::abi::memory::{Sink, Source};
-use crate::abi::plain::Flock;
 use crate::abi::syscall::DescriptorCall;
 use crate::addresses;
 use std::collections::BTreeSet;
@@ -260,14 +259,13 @@ impl Os {
     pub(super) fn descriptor_call(&mut self, call: &mut Call, descriptor: i32, operation: DescriptorCall<'_>) -> Reply {
         let handle = self.handle_for(call, descriptor)?;
         let limit = self.process().descriptor_limit();
-        let description = &mut self.descriptors[handle];
         match operation {
             DescriptorCall::Read { into } => self.read(call, handle, into?),
             DescriptorCall::Write { from } if descriptor == libc::STDERR_FILENO => {
                 self.write_error(call, handle, from?)
             }
             DescriptorCall::Write { from } => self.write(call, handle, from?),
-            DescriptorCall::Close => match description.object {
+            DescriptorCall::Close => match self.descriptors[handle].object {
                 Object::Socket(id) => self.close_socket(call, descriptor, handle, id),
                 _ => self.close(descriptor),
             },
@@ -279,17 +277,9 @@ impl Os {
                 let _ = self.close(new);
                 self.duplicate(handle, new as usize)
             }
-            DescriptorCall::Lock { command, request, conflict } => match description.object {
-                Object::File(_) => self.lock_range(descriptor, command, request, conflict),
-                // etcd asks `/dev/null` whether Linux knows this command.
-                _ if matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) => {
-                    conflict.write(Flock { l_type: libc::F_UNLCK as i16, ..request.read()? })?;
-                    Ok(0)
-                }
-                // Each description collects its own lines, so its writer needs no lock.
-                Object::Facts(..) => Ok(0),
-                _ => lack_fcntl(command),
-            },
+            DescriptorCall::Lock { command, request, conflict } => {
+                self.lock_range(descriptor, command, request, conflict)
+            }
             DescriptorCall::Fcntl { command: libc::F_GETFD, .. } => {
                 Ok((!self.process().descriptors.inheritable.contains(&(descriptor as usize))).into())
             }
@@ -399,9 +389,7 @@ impl Os {
         let table = &mut self.process_mut().descriptors;
         table.numbers[descriptor as usize] = None;
         table.vacancies.add(descriptor as usize);
-        if let Object::File(file) = self.descriptors[handle].object {
-            self.release_process_locks(file);
-        }
+        self.release_process_locks(handle);
         self.release(handle);
         Ok(0)
     }
@@ -462,6 +450,7 @@ impl Os {
     fn drop_reference(&mut self, handle: Handle) {
         self.descriptors[handle].references -= 1;
         if self.descriptors[handle].references == 0 {
+            self.release_locks(handle);
             self.owners.remove(handle);
             self.descriptors.vacancies.add(handle.0);
         }

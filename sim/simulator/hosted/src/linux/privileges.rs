@@ -8,7 +8,7 @@ use crate::abi::memory::In;
 use crate::abi::process::PrivilegeCall;
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RR, rlimit};
 
-/// A program can lower these limits and read them back, but it can also exceed them.
+/// A program can lower these limits and read them back, but it can also exceed them. Nor does its stack grow.
 const UNENFORCED: [(u32, &str); 6] = [
     (libc::RLIMIT_AS, "RLIMIT_AS"),
     (libc::RLIMIT_CPU, "RLIMIT_CPU"),
@@ -26,7 +26,8 @@ impl Os {
                 let new = new.map(In::read).transpose()?;
                 let before = self.replace_limit(process, resource, new)?;
                 if let Some((_, name)) = UNENFORCED.iter().find(|(known, _)| *known == resource)
-                    && new.is_some_and(|new| new.rlim_cur < before.rlim_cur)
+                    && let Some(new) = new.filter(|new| new.rlim_cur != before.rlim_cur)
+                    && (new.rlim_cur < before.rlim_cur || resource == libc::RLIMIT_STACK)
                 {
                     self.note_ignored(&format!("the limit {name}"));
                 }

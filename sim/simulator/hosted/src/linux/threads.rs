@@ -4,20 +4,18 @@ use super::Os;
 use super::call::{Call, Reply, Stop, Wait, errno, exceed, lack};
 use super::ids::Handle;
 use super::pending::ThreadSignals;
-use crate::abi::names;
 use crate::abi::syscall::{FutexWait, Start, ThreadCall};
+use crate::abi::{THREADS_MAX, names};
 use crate::outside::Random;
 use contract::{Duration, Time};
 use std::fmt;
 
-/// The most threads of one node at a time.
-const THREADS_MAX: usize = 1024;
 /// How long after another thread has run a thread looks whether its loop can end.
 const FIRST_LOOK: Duration = Duration::from_micros(400);
 /// A new thread draws its scheduling priority below this bound.
 const PRIORITIES: usize = 1 << 20;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ThreadId(usize);
 
 impl ThreadId {
@@ -156,6 +154,11 @@ impl Threads {
 
     pub fn is_ready(&self, thread: ThreadId) -> bool {
         self[thread].state == State::Ready
+    }
+
+    /// What a thread waits for, if it waits.
+    pub fn wait_of(&self, thread: ThreadId) -> Option<Wait> {
+        if let State::Waiting { on, .. } = self[thread].state { Some(on) } else { None }
     }
 
     pub fn living(&self) -> impl Iterator<Item = ThreadId> {
@@ -332,6 +335,7 @@ impl fmt::Debug for Threads {
             State::Waiting { on: Wait::Stall, .. } => Some("waits for the disk or a processor"),
             State::Waiting { on: Wait::Signal, .. } => Some("waits for a signal"),
             State::Waiting { on: Wait::Child | Wait::Vfork(_), .. } => Some("waits for a child process"),
+            State::Waiting { on: Wait::Lock, .. } => Some("waits for a lock on a file"),
             State::Waiting { on: Wait::Time, .. } => Some("sleeps"),
             State::Waiting { on: Wait::Stopped, .. } => Some("is stopped by a signal"),
             State::Waiting { .. } => Some("waits for input or output"),
@@ -373,7 +377,7 @@ impl Os {
 
     pub fn spawn(&mut self, start: Option<Start>) -> Result<ThreadId, Stop> {
         if self.threads.count() >= THREADS_MAX {
-            return exceed(format!("a process with more than {THREADS_MAX} threads"), "start fewer");
+            return exceed(format!("a node with more than {THREADS_MAX} threads and processes"), "start fewer");
         }
         let thread = self.threads.spawn(start, self.process().id);
         self.threads[thread].niceness = self.threads.running_mut().niceness;

@@ -108,7 +108,7 @@ impl Node {
                 self.spaces.get_mut(&thread.space)?.answer(&mut self.os, registers)
             }
             SYS_shmget | SYS_shmat | SYS_shmctl | SYS_shmdt => {
-                self.segments.answer(self.spaces.get_mut(&thread.space)?, registers)
+                self.segments.answer(&mut self.spaces, thread.space, registers)
             }
             SYS_clone => return Some(self.sys_clone(thread, a as i32, registers)),
             SYS_fork => return Some(self.sys_clone(thread, SIGCHLD, &[0; _])),

@@ -161,6 +161,15 @@ impl Drop for Shared {
     }
 }
 
+/// How to count the pages that a child shares with others.
+#[derive(Clone, Copy)]
+pub(super) enum Measure {
+    /// In full, which is quick.
+    Whole,
+    /// Divided among those who share them, which walks the page tables.
+    Share,
+}
+
 pub(super) struct Child {
     id: u32,
     pub memory: ProcessMemory,
@@ -391,12 +400,16 @@ impl Child {
 
     /// The real memory that it uses, apart from files of this machine.
     #[allow(clippy::disallowed_methods, reason = "it only protects the machine")]
-    pub fn resident_bytes(&self) -> usize {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id)).unwrap_or_default();
+    pub fn resident_bytes(&self, measure: Measure) -> usize {
+        let (file, fields): (_, &[_]) = match measure {
+            Measure::Whole => ("status", &["RssAnon:", "RssShmem:", "VmPTE:", "VmSwap:"]),
+            Measure::Share => ("smaps_rollup", &["Pss_Anon:", "Pss_Shmem:", "SwapPss:"]),
+        };
+        let text = std::fs::read_to_string(format!("/proc/{}/{file}", self.id)).unwrap_or_default();
         let mut sum = 0;
-        for line in status.lines() {
+        for line in text.lines() {
             let mut words = line.split_whitespace();
-            if let Some("RssAnon:" | "RssShmem:" | "VmPTE:" | "VmSwap:") = words.next() {
+            if words.next().is_some_and(|field| fields.contains(&field)) {
                 sum += words.next().and_then(|kibibytes| kibibytes.parse::<usize>().ok()).unwrap_or(0) << 10;
             }
         }

@@ -6,7 +6,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "real time only places the checkpoints")]
 
-use super::child::{Child, NO_CHILD};
+use super::child::{Child, Measure, NO_CHILD};
 use super::context::Context;
 use super::step::Step;
 use crate::outside::diverge;
@@ -137,7 +137,7 @@ impl History {
     }
 
     fn keep(&self, node: NodeId, child: &mut Child, context: &Context) {
-        let bytes = child.resident_bytes();
+        let bytes = child.resident_bytes(Measure::Whole);
         if bytes > CHECKPOINT_BYTES_MAX / 4 || !lock(&self.tree).wants_checkpoint_at(node) {
             return;
         }

@@ -3,7 +3,7 @@
 //! With checkpoints, a link answers from the [history](super::history) for as long as its orders are those of an earlier run. It gets a
 //! real child only when they depart from that, and then adds its own steps.
 
-use super::child::{Calls, Child};
+use super::child::{Calls, Child, Measure};
 use super::context::Context;
 use super::history::{Cursor, Histories, lock};
 use super::step::{Start, Step, Stop};
@@ -107,8 +107,8 @@ impl Link {
     }
 
     /// The real memory that the child uses, apart from files of this machine.
-    pub fn resident_bytes(&self) -> usize {
-        self.state().child.as_ref().map_or(0, Child::resident_bytes)
+    pub fn resident_bytes(&self, measure: Measure) -> usize {
+        self.state().child.as_ref().map_or(0, |child| child.resident_bytes(measure))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

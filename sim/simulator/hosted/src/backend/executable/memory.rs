@@ -1,14 +1,13 @@
 //! The system calls on a child's mappings. The simulator chooses every address.
 
 use super::child::call;
-use super::space::{HEAP_START, MAPPINGS_MAX, Source, Space};
+use super::space::{HEAP_START, Source, Space};
 use crate::abi::{Errno, PAGE, Registers};
 use crate::backend::layout::{Mapping, span};
 use crate::backend::mapping;
 use crate::backend::region::WRITABLE;
 use crate::linux::Os;
 use libc::{EACCES, EINVAL, ENOMEM, PROT_WRITE, SYS_brk, SYS_madvise, SYS_mmap, SYS_mprotect, SYS_mremap, SYS_munmap};
-use scenario::Blame;
 use std::ops::Range;
 
 /// Where mappings go without a wish, and with `MAP_32BIT`.
@@ -28,13 +27,7 @@ impl Space {
             SYS_madvise => self.advise(&span(at, len)?, argument as i32),
             _ => mapping::sync(&self.layout, os, registers),
         };
-        // Linux allows more, so the program need not cope with this error.
-        if result == Err(Errno(ENOMEM)) && self.layout.len() >= MAPPINGS_MAX {
-            os.fail_as(
-                Blame::Limit,
-                format!("a process has {MAPPINGS_MAX} mappings: map fewer files, or look for a leak"),
-            );
-        }
+        mapping::check_count(&self.layout, os, result);
         os.release_views();
         result
     }

@@ -1,7 +1,7 @@
 //! One incarnation of a node that runs an executable: its threads, and what happens when one of them stops.
 
 use super::accesses::Accesses;
-use super::child::Counters;
+use super::child::{Counters, Measure};
 use super::context::{Cause, Context, NOT_ALLOWED};
 use super::segments::Segments;
 use super::signals::Interrupted;
@@ -23,10 +23,12 @@ use contract::time::nanos;
 use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
 use scenario::Blame;
 use scenario::foreign::Caller;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Measuring the memory in use is slow, so this many ticks pass between measurements.
 const COUNT_EVERY: u32 = 16;
+/// With many processes, a measurement is also that much rarer.
+const SPACES_PER_COUNT: usize = 32;
 
 pub(crate) struct Node {
     pub(super) os: Os,
@@ -178,7 +180,8 @@ impl Node {
                 self.os.abandon(call);
             }
         }
-        self.spaces.retain(|number, _| self.threads.values().any(|thread| thread.space == *number));
+        let used = BTreeSet::from_iter(self.threads.values().map(|thread| thread.space));
+        self.spaces.retain(|number, _| used.contains(number));
         self.os.release_views();
         self.os.announce();
     }
@@ -305,8 +308,12 @@ impl Node {
 
     fn has_memory_left(&mut self) -> bool {
         self.ticks += 1;
-        !self.ticks.is_multiple_of(COUNT_EVERY)
-            || self.spaces.values().map(|space| space.link.resident_bytes()).sum::<usize>() <= HEAP_BYTES
+        let fits =
+            |measure| self.spaces.values().map(|it| it.link.resident_bytes(measure)).sum::<usize>() <= HEAP_BYTES;
+        !self.ticks.is_multiple_of(COUNT_EVERY * self.spaces.len().div_ceil(SPACES_PER_COUNT) as u32)
+            || fits(Measure::Whole)
+            // Forked workers share most of their pages, and those of PostgreSQL all its buffers.
+            || self.spaces.len() > 1 && fits(Measure::Share)
     }
 
     fn take_fault(&mut self, thread: &mut Thread, cause: Cause) -> bool {

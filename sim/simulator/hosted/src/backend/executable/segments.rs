@@ -28,8 +28,15 @@ struct Segment {
 
 impl Segments {
     /// `shmget`, `shmat`, `shmctl` and `shmdt`.
-    pub fn answer(&mut self, space: &mut Space, &[number, a, b, c, ..]: &Registers) -> Result<usize, Errno> {
+    pub fn answer(
+        &mut self,
+        spaces: &mut BTreeMap<usize, Space>,
+        own: usize,
+        &[number, a, b, c, ..]: &Registers,
+    ) -> Result<usize, Errno> {
         let id = a as u32 as usize;
+        let attachments: usize = spaces.values().map(|space| space.count_attachments(id)).sum();
+        let space = spaces.get_mut(&own).expect("a space lasts as long as its threads");
         match (number as i64, self.by_id.get(&id)) {
             (libc::SYS_shmget, _) => self.get(a as i32, b, c as i32),
             (libc::SYS_shmdt, _) => space.detach(a),
@@ -47,8 +54,7 @@ impl Segments {
             (libc::SYS_shmctl, Some(segment)) if b as i32 == libc::IPC_STAT => {
                 let mut status = [0; size_of::<libc::shmid_ds>()];
                 status[offset_of!(libc::shmid_ds, shm_segsz)..][..8].copy_from_slice(&segment.len.to_ne_bytes());
-                // Attachments are not counted, so a segment always seems to be in use.
-                status[offset_of!(libc::shmid_ds, shm_nattch)] = 1;
+                status[offset_of!(libc::shmid_ds, shm_nattch)..][..8].copy_from_slice(&attachments.to_ne_bytes());
                 space.link.memory.write(c, &status).and(Ok(0))
             }
             _ => Err(Errno(EINVAL)),

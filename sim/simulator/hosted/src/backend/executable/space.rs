@@ -7,7 +7,7 @@ use super::context::Context;
 use super::link::Link;
 use super::patches;
 use super::stack::CodeMap;
-use crate::abi::{Errno, PAGE};
+use crate::abi::{Errno, MAPPINGS_MAX, PAGE};
 use crate::backend::layout::{Backing, Layout, Mapping, merge};
 use crate::backend::region::WRITABLE;
 use crate::backend::x86::TRAP;
@@ -25,8 +25,6 @@ use std::sync::Arc;
 /// The addresses that a program may use.
 pub const USABLE: Range<usize> = 0x1_0000..STUB;
 pub const HEAP_START: usize = 0x1800_0000_0000;
-/// Well below Linux's usual `vm.max_map_count`, so that the limit is the same everywhere.
-pub const MAPPINGS_MAX: usize = 16_384;
 /// Each dirty range splits a real mapping, so above this count a whole mapping becomes dirty.
 const DIRTY_MAX: usize = 4096;
 
@@ -97,6 +95,11 @@ impl Space {
             attachments: self.attachments.clone(),
             dirty: Vec::new(),
         }
+    }
+
+    /// How often a segment of `shmget` is attached here.
+    pub fn count_attachments(&self, segment: usize) -> usize {
+        self.attachments.iter().filter(|it| it.id == segment && !self.is_free(&it.range)).count()
     }
 
     /// Fails unless a mapping may be made or changed there.

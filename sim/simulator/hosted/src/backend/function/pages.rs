@@ -3,9 +3,9 @@
 //! A shared mapping of a file is write-protected until a store makes a page dirty.
 
 use super::image::{HEAP, MAPPINGS};
-use crate::abi::{Errno, HEAP_BYTES, PAGE, Registers};
+use crate::abi::{Errno, HEAP_BYTES, MAPPINGS_MAX, PAGE, Registers};
 use crate::backend::layout::{Backing, Layout, Mapping, merge, span};
-use crate::backend::mapping::{backing, sync};
+use crate::backend::mapping::{backing, check_count, sync};
 use crate::backend::region::{self, Content, WRITABLE, checked};
 use crate::linux::Os;
 use crate::linux::mapped::Extent;
@@ -13,7 +13,6 @@ use crate::shortage;
 use libc::{EINVAL, ENOMEM, PROT_NONE, PROT_WRITE, c_void};
 use std::ops::Range;
 
-const MAPPINGS_MAX: usize = 8192;
 /// All mappings of a process together, used or not.
 const RESERVED_MAX: usize = 4 << 40;
 /// The memory in use is measured again each time this many more bytes have become writable.
@@ -49,6 +48,7 @@ impl Pages {
             libc::SYS_madvise => self.advise(at, len, argument as i32),
             _ => sync(&self.all, os, registers),
         };
+        check_count(&self.all, os, result);
         os.release_views();
         result
     }

@@ -143,7 +143,6 @@ impl Os {
 
     /// Releases a file whose last descriptor has been closed.
     pub(super) fn file_close(&mut self, id: FileId) {
-        self.release_locks(id);
         let mask = if self.files[id].is_writable { libc::IN_CLOSE_WRITE } else { libc::IN_CLOSE_NOWRITE };
         self.notify_open(id, mask);
         let closed = self.files.open[id.0].take().expect("the file is open");
@@ -217,10 +216,10 @@ impl std::ops::IndexMut<FileId> for Files {
 impl fmt::Debug for Files {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut list = f.debug_list();
-        for (at, file) in self.open.iter().enumerate().filter_map(|(at, file)| Some((at, file.as_ref()?))) {
+        for file in self.open.iter().flatten() {
             let place = if file.is_directory() { "directory".to_owned() } else { format!("offset {}", file.offset) };
             let removed = if file.location.is_removed { ", removed" } else { "" };
-            let locked = if self.locks.is_held_by(FileId(at), file.inode) { ", locked" } else { "" };
+            let locked = if self.locks.is_locked(file.inode) { ", locked" } else { "" };
             list.entry(&format_args!("/{} ({place}{removed}{locked})", file.location.path.escape_debug()));
         }
         list.finish()

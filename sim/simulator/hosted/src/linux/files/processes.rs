@@ -17,8 +17,8 @@ const LIMITS: &str = "cpu time:seconds,file size:bytes,data size:bytes,stack siz
     pending signals:signals,msgqueue size:bytes,nice priority:,realtime priority:,realtime timeout:us";
 
 impl Os {
-    /// Adds at least `/proc/name/wanted`. An empty name stands for all entries of its directory.
-    pub(super) fn add_processes(&self, tree: &mut Tree, name: &str, wanted: &str) {
+    /// Adds at least `/proc/name/wanted/entry`. An empty name stands for all entries of its directory.
+    pub(super) fn add_processes(&self, tree: &mut Tree, [name, wanted, entry]: [&str; 3]) {
         let own = self.process().id;
         tree.link("proc/self", own.to_string());
         tree.link("proc/thread-self", format!("{own}/task/{}", self.threads[self.threads.current].number));
@@ -30,22 +30,29 @@ impl Os {
             } else if name.parse() == Ok(process.id) {
                 let main = self.threads.of(process.id).min_by_key(|it| self.threads[*it].number != process.id);
                 tree.graft(&directory, self.task_files(process, main, process.id, wanted));
-                tree.graft(&directory, self.process_files(process, wanted));
+                tree.graft(&directory, self.process_files(process, wanted, entry));
             }
         }
     }
 
     /// The entries that a process has and its threads do not.
-    fn process_files(&self, process: &Process, wanted: &str) -> Tree {
+    fn process_files(&self, process: &Process, wanted: &str, entry: &str) -> Tree {
         let mut tree = Tree::default();
         tree.link("root", "/");
         tree.link("net", "/proc/net");
         tree.line("mountinfo", format!("2 1 8:0 / / rw,relatime - {} /dev/sda rw", self.linux_fs().name()));
         tree.line("oom_score_adj", 0);
-        let shown = if wanted == "task" { usize::MAX } else { wanted.is_empty().into() };
-        for thread in self.threads.of(process.id).take(shown) {
+        // A listing looks up each entry, so making all of them every time would be quadratic.
+        let only: Option<usize> = entry.parse().ok();
+        let is_wanted = |number: usize| only.is_none_or(|only| only == number);
+        let shown = |directory: &str| if wanted == directory { usize::MAX } else { wanted.is_empty().into() };
+        let threads = self.threads.of(process.id).filter(|it| is_wanted(self.threads[*it].number as usize));
+        for thread in threads.take(shown("task")) {
             let number = self.threads[thread].number;
             tree.graft(&format!("task/{number}"), self.task_files(process, Some(thread), number, "status"));
+        }
+        for (descriptor, handle) in process.descriptors.all().filter(|(it, _)| is_wanted(*it)).take(shown("fd")) {
+            tree.link(&format!("fd/{descriptor}"), self.describe_object(&self.descriptors[handle].object));
         }
         tree
     }
@@ -122,9 +129,6 @@ impl Os {
             let shown = |value: u64| if value == libc::RLIM_INFINITY { "unlimited".into() } else { value.to_string() };
             let [soft, hard] = [limit.rlim_cur, limit.rlim_max].map(shown);
             tree.line("limits", format!("Max {name:<22}{soft:<21}{hard:<21}{unit:<10}"));
-        }
-        for (descriptor, handle) in owner.descriptors.all() {
-            tree.link(&format!("fd/{descriptor}"), self.describe_object(&self.descriptors[handle].object));
         }
         tree
     }

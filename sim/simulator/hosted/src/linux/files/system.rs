@@ -5,7 +5,7 @@
 
 use super::provided::{Provided, Tree};
 use super::{defaults, network, watches};
-use crate::abi::PROCESSORS;
+use crate::abi::{MAPPINGS_MAX, PROCESSORS, THREADS_MAX};
 use crate::linux::Os;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
 use crate::outside::Random;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 impl Os {
     /// The present files and links at and below `path`, and some others.
     pub(super) fn system_files(&self, path: &str) -> BTreeMap<String, Provided> {
-        let [top, second, third] = std::array::from_fn(|nth| path.split('/').nth(nth).unwrap_or_default());
+        let [top, second, third, fourth] = std::array::from_fn(|nth| path.split('/').nth(nth).unwrap_or_default());
         let mut tree = Tree::default();
         match top {
             "etc" => self.add_settings(&mut tree),
@@ -22,7 +22,7 @@ impl Os {
                 if second != "self" && second.parse::<u32>().is_err() {
                     self.add_machine(&mut tree);
                 }
-                self.add_processes(&mut tree, second, third);
+                self.add_processes(&mut tree, [second, third, fourth]);
             }
             "sys" => {
                 for name in ["online", "possible", "present"] {
@@ -71,6 +71,8 @@ impl Os {
                 tree.line("proc/sys/fs/inotify/max_user_instances", watches::INSTANCES_MAX);
                 tree.line("proc/sys/fs/inotify/max_user_watches", watches::WATCHES_MAX);
                 tree.line("proc/sys/kernel/random/uuid", uuid(Random(self.files.read_seed)));
+                tree.line("proc/sys/kernel/threads-max", THREADS_MAX);
+                tree.line("proc/sys/vm/max_map_count", MAPPINGS_MAX);
             }
             ("sys", _) => network::add_devices(tree, &self.net.interfaces()),
             _ => {}

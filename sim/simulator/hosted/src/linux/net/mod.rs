@@ -52,8 +52,8 @@ use tuning::Profile;
 pub use dns::LookupTime;
 pub use orphans::Orphans;
 
-/// The most sockets of a process, with those that are half open, not yet accepted, or closing.
-const SOCKETS_MAX: usize = 1 << 16;
+/// The most sockets of a node, with those that are half open, not yet accepted, or closing. It is above `fs.nr_open`.
+const SOCKETS_MAX: usize = 1 << 21;
 /// Timers are rounded up to a multiple of this, so that one pass over the connections serves many of them.
 const TICK_NANOS: u64 = 10_000_000;
 

@@ -214,6 +214,8 @@ static void passing(void) {
 static void attached(void) {
     int id = shmget(IPC_PRIVATE, 4096, 0600);
     sem_t *here = shmat(id, NULL, 0), *there = shmat(id, NULL, 0);
+    struct shmid_ds status;
+    assert(shmdt(shmat(id, NULL, 0)) == 0 && shmctl(id, IPC_STAT, &status) == 0 && status.shm_nattch == 2);
     assert(here != there && shmctl(id, IPC_RMID, NULL) == 0 && sem_init(&here[1], 1, 0) == 0);
     if (fork() == 0) {
         usleep(10000);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 
 /// POSIX requires that this many thread-specific keys can exist at a time.
-const KEYS_MAX: usize = 128;
+pub(super) const KEYS_MAX: usize = 128;
 /// The `pthread_t` of the main thread, which points to nothing.
 const MAIN: usize = 1;
 /// `PTHREAD_DESTRUCTOR_ITERATIONS`.

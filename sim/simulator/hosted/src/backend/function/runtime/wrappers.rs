@@ -118,12 +118,24 @@ pub(super) extern "C" fn sysconf(name: i32) -> isize {
     match name {
         libc::_SC_PAGESIZE => 4096,
         libc::_SC_NPROCESSORS_CONF | libc::_SC_NPROCESSORS_ONLN => PROCESSORS as isize,
-        libc::_SC_PHYS_PAGES | libc::_SC_AVPHYS_PAGES => 1 << 20,
+        libc::_SC_PHYS_PAGES => 1 << 20,
+        libc::_SC_AVPHYS_PAGES => 1 << 19,
         libc::_SC_CLK_TCK => 100,
         libc::_SC_HOST_NAME_MAX => 64,
-        libc::_SC_IOV_MAX | libc::_SC_OPEN_MAX | libc::_SC_GETPW_R_SIZE_MAX | libc::_SC_GETGR_R_SIZE_MAX => 1024,
+        libc::_SC_IOV_MAX | libc::_SC_GETPW_R_SIZE_MAX | libc::_SC_GETGR_R_SIZE_MAX => 1024,
+        libc::_SC_THREAD_KEYS_MAX => super::threads::KEYS_MAX as isize,
+        libc::_SC_OPEN_MAX => soft_limit(libc::RLIMIT_NOFILE),
+        libc::_SC_CHILD_MAX => soft_limit(libc::RLIMIT_NPROC),
+        libc::_SC_SIGQUEUE_MAX => soft_limit(libc::RLIMIT_SIGPENDING),
         _ => with_errno(-libc::EINVAL as isize),
     }
+}
+
+fn soft_limit(resource: u32) -> isize {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: only a copy gets here, and the limit is a local variable.
+    unsafe { call(libc::SYS_getrlimit, [resource as usize, &raw mut limit as usize]) };
+    limit.rlim_cur as isize
 }
 
 /// The check of `_FORTIFY_SOURCE`.
