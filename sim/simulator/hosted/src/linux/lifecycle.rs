@@ -12,18 +12,14 @@ use contract::plan::RoleKind;
 use scenario::NodeLog;
 use std::sync::Arc;
 
-/// The most processes of a node at a time, and since it started.
-const LIVING_MAX: usize = 128;
-const STARTED_MAX: u32 = 10_000;
+/// The most calls of `fork` and `execve` since a node started. A script that runs `sleep 1` for hours stays below it.
+const STARTED_MAX: u32 = 100_000;
 /// The wait status of a child that has been continued.
 const CONTINUED: i32 = 0xffff;
 
 impl Os {
     /// Copies the current process. Returns the only thread of the copy, whose number is its id.
     pub fn fork(&mut self) -> Result<ThreadId, Stop> {
-        if self.processes.living().count() >= LIVING_MAX {
-            return exceed(format!("a node with more than {LIVING_MAX} processes"), "start fewer");
-        }
         self.count_start()?;
         let thread = self.spawn(None)?;
         let id = self.threads[thread].number;
@@ -32,6 +28,7 @@ impl Os {
         let handles: Vec<_> = self.process().descriptors.all().map(|(_, handle)| handle).collect();
         self.descriptors.retain(&handles);
         self.processes.add_child(id);
+        self.note_manager();
         Ok(thread)
     }
 
@@ -63,6 +60,7 @@ impl Os {
     }
 
     /// Ends the current process. The node ends with the first one, unless that has left a daemon behind.
+    /// A planned stop waits for all of them.
     pub(super) fn exit(&mut self, exit: Exit) {
         let id = self.process().id;
         self.examine_last_words(exit);
@@ -72,12 +70,15 @@ impl Os {
         if self.end.is_some() {
             return;
         }
-        let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System && !self.is_terminating();
+        let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System;
+        let is_first = id == self.threads.first_number;
         let is_last = self.processes.living().filter(|process| !process.is_job).count() == 1;
         if self.process().is_job {
             self.jobs.note_exit(id, exit);
-        } else if id == self.threads.first_number && !leaves_daemon || is_last {
+        } else if is_first && !leaves_daemon && !self.is_terminating() || is_last {
             return self.end_node(exit);
+        } else if is_first && let Some(termination) = &mut self.termination {
+            termination.note_exit_of_first(self.outside.now);
         }
         self.close_table();
         self.process_mut().signals = Signals::default();

@@ -39,9 +39,11 @@ mod steps;
 mod strace;
 mod system;
 pub mod tasks;
+mod termination;
 pub mod threads;
 mod time;
 mod waiting;
+mod wake_ups;
 
 use crate::abi::private;
 use crate::abi::syscall::Syscall;
@@ -87,6 +89,7 @@ pub struct Os {
     pub threads: Threads,
     jobs: jobs::Jobs,
     steps: steps::Workload,
+    termination: Option<termination::Termination>,
 
     // When it runs.
     clock: time::Clock,
@@ -94,6 +97,7 @@ pub struct Os {
     pub preemption: preemption::Preemption,
     pub pauses: pauses::Pauses,
     pub busy: busy_wait::BusyWaits,
+    streak: wake_ups::Streak,
     quirks: waiting::Quirks,
 
     // Its input and output.
@@ -132,10 +136,12 @@ impl Os {
             jobs: jobs::Jobs::default(),
             pauses: pauses::Pauses::new(Random(seeds.bits()), pauses),
             steps: steps::Workload::new(outside.conditions, Random(seeds.bits())),
+            termination: None,
             clock: time::Clock::default(),
             pace: pace::Pace::draw(outside.random.clone()),
             preemption,
             busy: busy_wait::BusyWaits::default(),
+            streak: wake_ups::Streak::default(),
             quirks,
             entropy: Random(outside.random.bits()),
             descriptors: Descriptors::default(),
@@ -184,6 +190,7 @@ impl Os {
         self.expire_sockets();
         self.expire_timers();
         self.expire_alarm();
+        self.expire_termination();
         self.threads.wake(|_, until| until.is_some_and(|until| until <= now));
     }
 
@@ -191,7 +198,8 @@ impl Os {
     #[inline]
     pub fn due(&self) -> Option<Time> {
         let free = self.threads.is_any_ready().then_some(self.pace.busy_until());
-        [free, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), self.jobs.due()]
+        let stop = self.termination_due();
+        [free, stop, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), self.jobs.due()]
             .into_iter()
             .flatten()
             .min()
@@ -319,9 +327,18 @@ impl Os {
             self.restore_mask();
         }
         self.check_limits();
+        self.proceed(call, syscall, result, self.outside.now != before)
+    }
+
+    /// Decides how the running thread goes on after a finished call.
+    #[inline]
+    fn proceed(&mut self, call: &Call, syscall: &Syscall<'_>, result: isize, took_time: bool) -> Next {
         if self.end.is_some() || self.threads.has_ended(self.threads.current) {
             Next::Retry
-        } else if !self.is_quiet(call) && self.yields(call, result, self.outside.now != before) {
+        } else if let Some(pause) = self.extend_streak(call, syscall, result) {
+            self.stall(pause);
+            Next::Yield(result)
+        } else if !self.is_quiet(call) && self.yields(call, result, took_time) {
             Next::Yield(result)
         } else {
             Next::Return(result)
@@ -382,13 +399,17 @@ impl Os {
         }
     }
 
+    #[inline]
+    fn is_empty_poll(&self, call: &Call, result: isize) -> bool {
+        result == 0 && self.setup.capabilities.polling_calls.contains(&call.number)
+    }
+
     /// Decides whether the running thread lets others run after a call.
     #[inline]
     fn yields(&mut self, call: &Call, result: isize, took_time: bool) -> bool {
         let is_clock =
             matches!(call.number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time | private::COUNTER);
-        let is_empty_poll = result == 0 && self.setup.capabilities.polling_calls.contains(&call.number);
-        let is_miss = is_empty_poll || result == -(libc::EAGAIN as isize);
+        let is_miss = self.is_empty_poll(call, result) || result == -(libc::EAGAIN as isize);
         let is_idle = is_clock || is_miss;
         self.pace.count_call(is_idle);
         if !is_clock && self.threads.count() > 1 {

@@ -4,7 +4,7 @@ use crate::outside::Random;
 use contract::{Duration, Time};
 
 /// A thread must sleep after this many consecutive calls that only poll or yield.
-const IDLE_CALLS: u32 = 256;
+pub(super) const IDLE_CALLS: u32 = 256;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
 pub(super) const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
 /// A thread must sleep once a turn has had this many system calls.
@@ -128,7 +128,8 @@ impl Pace {
     pub(super) fn back_off(&mut self) -> Option<Duration> {
         (self.idle_calls >= IDLE_CALLS || self.is_turn_full()).then(|| {
             (self.idle_calls, self.backoff) = (0, LONGEST_BACKOFF.min(2 * self.backoff));
-            self.backoff
+            // No machine makes the calls of a full turn in less time.
+            if self.is_turn_full() { LONGEST_BACKOFF } else { self.backoff }
         })
     }
 }
@@ -138,7 +139,12 @@ impl Pace {
 /// Calls that succeed in between do not count as progress: Erlang's poller waits by waking itself through a pipe.
 pub(super) fn count_miss(misses: &mut u32) -> Option<Duration> {
     *misses = misses.wrapping_add(1);
-    misses
+    nth_pause(*misses)
+}
+
+/// The growing pause that is due after this many fruitless calls, if any.
+pub(super) fn nth_pause(calls: u32) -> Option<Duration> {
+    calls
         .is_multiple_of(IDLE_CALLS)
-        .then(|| LONGEST_BACKOFF.min(FIRST_BACKOFF * 4_u32.saturating_pow(*misses / IDLE_CALLS)))
+        .then(|| LONGEST_BACKOFF.min(FIRST_BACKOFF * 4_u32.saturating_pow(calls / IDLE_CALLS)))
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// Signals from this number on are real-time signals, of which several instances can be pending.
 pub const FIRST_REAL_TIME: i32 = 32;
-/// The most instances that a queue holds, whatever `RLIMIT_SIGPENDING` allows.
+/// The most instances that a queue holds, and the hard limit `RLIMIT_SIGPENDING`.
 pub const QUEUED_MAX: usize = 4096;
 
 pub const fn bit(signal: i32) -> u64 {

@@ -4,10 +4,10 @@ use super::Os;
 use super::call::Stop;
 use super::descriptors::Table;
 use super::files::Location;
-use super::pending::Signals;
-use crate::abi::USER;
+use super::pending::{QUEUED_MAX, Signals};
 use crate::abi::process::IdKind;
 use crate::abi::signal::SignalInfo;
+use crate::abi::{STACK, THREADS_MAX, USER};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
 use contract::Time;
@@ -115,8 +115,9 @@ impl Process {
     fn new(setup: &Setup, id: u32) -> Process {
         let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
         limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
-        if let Some(stack) = &setup.capabilities.main_stack {
-            limits[libc::RLIMIT_STACK as usize].rlim_cur = stack.len() as u64;
+        limits[libc::RLIMIT_STACK as usize].rlim_cur = STACK.len() as u64;
+        for (resource, most) in [(libc::RLIMIT_NPROC, THREADS_MAX), (libc::RLIMIT_SIGPENDING, QUEUED_MAX)] {
+            limits[resource as usize] = rlimit { rlim_cur: most as u64, rlim_max: most as u64 };
         }
         let command = Arc::new(setup.command());
         Process {
@@ -182,17 +183,11 @@ pub struct Processes {
     current: usize,
     /// How many processes and programs the node has started.
     pub started: u32,
-    /// Whether a planned stop has begun.
-    is_terminating: bool,
 }
 
 impl Processes {
     pub fn new(setup: &Setup, id: u32) -> Processes {
-        Processes { all: vec![Process::new(setup, id)], current: 0, started: 1, is_terminating: false }
-    }
-
-    pub fn begin_termination(&mut self) {
-        self.is_terminating = true;
+        Processes { all: vec![Process::new(setup, id)], current: 0, started: 1 }
     }
 
     /// Adds the first process of a job, and makes it current.
@@ -245,7 +240,6 @@ impl Processes {
         self.all.iter().filter(|process| process.state == State::Living)
     }
 
-    /// The process that a planned stop signals.
     pub fn oldest(&self) -> &Process {
         self.living().next().expect("the last process ends the node, and keeps its state")
     }
@@ -266,11 +260,6 @@ impl Processes {
 }
 
 impl Os {
-    /// Whether a planned stop has begun.
-    pub fn is_terminating(&self) -> bool {
-        self.processes.is_terminating
-    }
-
     /// The current process.
     #[inline]
     pub fn process(&self) -> &Process {

@@ -3,7 +3,7 @@
 use super::Os;
 use super::call::{Call, Reply, Stop, Wait, decline, duration, errno};
 use super::job_control::STOPPING;
-use super::pending::{FIRST_REAL_TIME, Pending, QUEUED_MAX, ThreadSignals, bit};
+use super::pending::{FIRST_REAL_TIME, Pending, ThreadSignals, bit};
 use super::process::{Exit, INIT, Process};
 use super::threads::ThreadId;
 use crate::abi::memory::In;
@@ -150,6 +150,9 @@ impl Os {
         }
         // The sender comes last, because the signal may end it.
         processes.sort_by_key(|id| *id == own.id);
+        if signal != 0 && processes[0] != own.id {
+            self.note_manager();
+        }
         for id in processes {
             self.within(id, |os| os.control_job(signal));
             self.within(id, |os| match thread {
@@ -162,13 +165,13 @@ impl Os {
 
     fn is_queue_full(&self, process: u32) -> Result<bool, Stop> {
         let limit = self.processes.find(process)?.limits[libc::RLIMIT_SIGPENDING as usize].rlim_cur as usize;
-        Ok(self.queues(process).map(Pending::count).sum::<usize>() >= limit.min(QUEUED_MAX))
+        Ok(self.queues(process).map(Pending::count).sum::<usize>() >= limit)
     }
 
-    /// Sends a signal to the oldest process, as a service manager that runs as root would.
-    pub(super) fn signal_from_init(&mut self, signal: i32) {
+    /// Sends a signal as a service manager that runs as root would.
+    pub(super) fn signal_from_init(&mut self, process: u32, signal: i32) {
         let info = SignalInfo { signal, code: libc::SI_USER, process: INIT, ..SignalInfo::default() };
-        self.within(self.processes.oldest().id, |os| os.send_signal(info, ThreadId::default()));
+        self.within(process, |os| os.send_signal(info, ThreadId::default()));
     }
 
     /// Raises `SIGPIPE` for a call that fails with `EPIPE`.
@@ -245,19 +248,21 @@ impl Os {
     /// Whether a handler may yet wake threads that all wait for each other, as that of the crate ctrlc does.
     pub(super) fn expects_signal(&self) -> bool {
         self.next_alarm().is_some()
-            || self.setup.kind == RoleKind::System && !self.is_terminating() && self.intercepts(libc::SIGTERM)
+            || self.setup.kind == RoleKind::System && !self.is_terminating() && self.intercepts_sigterm()
     }
 
-    /// Whether the oldest process has changed what the signal does.
-    pub(super) fn intercepts(&self, signal: i32) -> bool {
-        let &Process { id, ref signals, .. } = self.processes.oldest();
-        let is_blocked = self.threads.of(id).all(|thread| self.threads[thread].signals.blocked & bit(signal) != 0);
-        self.threads.count() > 0 && (is_blocked || signals.action(signal).handler != SIG_DFL)
+    /// Whether a process has changed what the signal does.
+    pub(super) fn intercepts(&self, process: &Process, signal: i32) -> bool {
+        let mut threads = self.threads.of(process.id).peekable();
+        threads.peek().is_some()
+            && (process.signals.action(signal).handler != SIG_DFL
+                || threads.all(|thread| self.threads[thread].signals.blocked & bit(signal) != 0))
     }
 
     /// Sends a signal to the current process. The `preferred` thread gets it, unless it blocks it.
     pub(super) fn send_signal(&mut self, info: SignalInfo, preferred: ThreadId) {
         let signal = info.signal;
+        self.note_signal(signal);
         let takes = |thread: &ThreadId| signal == 0 || self.threads[*thread].signals.blocked & bit(signal) == 0;
         match self.threads.of(self.process().id).filter(takes).min_by_key(|thread| *thread != preferred) {
             Some(thread) => self.send_to_thread(info, thread),

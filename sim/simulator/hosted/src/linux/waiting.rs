@@ -138,7 +138,7 @@ impl Os {
 
     pub fn wants(&self, notice: Notice) -> bool {
         match notice {
-            Notice::Terminate => self.intercepts(libc::SIGTERM),
+            Notice::Terminate => self.intercepts_sigterm(),
             Notice::Continued => self.outside.conditions.has_quirks && self.threads.count() > 0,
             Notice::ClockSet => self.outside.conditions.has_quirks && self.clock.has_wall_deadlines(),
             Notice::DiskRecovered => true,
@@ -151,14 +151,11 @@ impl Os {
     #[cold]
     pub(super) fn take_notice(&mut self, notice: Notice) {
         match notice {
-            Notice::Terminate => {
-                self.processes.begin_termination();
-                self.signal_from_init(libc::SIGTERM);
-            }
+            Notice::Terminate => self.begin_termination(),
             // A pause also stands for a frozen machine, which its programs do not notice.
             Notice::Continued if self.quirks.random.one_in(2) => {
                 self.threads.continue_all();
-                self.signal_from_init(libc::SIGCONT);
+                self.signal_from_init(self.processes.oldest().id, libc::SIGCONT);
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
             Notice::Healed => self.changed.extend(self.descriptors.heal()),

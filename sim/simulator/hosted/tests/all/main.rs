@@ -17,6 +17,7 @@ mod files;
 mod harness;
 mod launch;
 mod library;
+mod limits;
 mod links;
 mod machine;
 mod mapped;

@@ -146,6 +146,12 @@ impl Net {
         end
     }
 
+    /// Whether it is a pipe or a Unix socket.
+    #[inline]
+    pub fn is_pair(&self, id: SocketId) -> bool {
+        matches!(self[id].kind, Kind::Pair(_))
+    }
+
     #[inline]
     pub fn is_pipe(&self, id: SocketId) -> bool {
         matches!(&self[id].kind, Kind::Pair(end) if end.is_pipe())

@@ -1,22 +1,12 @@
 //! How the processes of a node talk to each other, and what a crash leaves of that.
 
-use super::linux::client;
+use super::linux::passes_here_and_on_linux;
 use crate::harness::said;
 use hosted::Sim;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::LazyLock;
 
 static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| super::build("ipc", &[]));
-
-#[track_caller]
-fn passes_here_and_on_linux(test: &str) {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    assert!(Command::new(&*PROGRAM).arg(test).current_dir(&folder).status().unwrap().success());
-    for seed in 0..8 {
-        said(&client(&PROGRAM, &[test]), seed);
-    }
-}
 
 /// What a server says that meets one fault.
 #[track_caller]
@@ -35,7 +25,7 @@ fn said_under(fault: &str, args: &[&str]) -> Vec<String> {
 
 #[test]
 fn dev_shm_is_a_file_system_of_its_own() {
-    passes_here_and_on_linux("memory");
+    passes_here_and_on_linux(&PROGRAM, "memory");
 }
 
 #[test]
@@ -47,7 +37,7 @@ fn dev_shm_outlasts_a_crash_and_disk_faults_but_no_reboot() {
 
 #[test]
 fn a_robust_mutex_reports_the_end_of_its_owner() {
-    passes_here_and_on_linux("robust");
+    passes_here_and_on_linux(&PROGRAM, "robust");
 }
 
 #[test]
@@ -60,16 +50,16 @@ fn so_it_does_after_a_crash_but_not_after_a_reboot() {
 
 #[test]
 fn named_pipes_work_and_are_empty_after_a_crash() {
-    passes_here_and_on_linux("fifo");
+    passes_here_and_on_linux(&PROGRAM, "fifo");
     assert_eq!(said_under("process_crash", &["piping"]), ["new", "old"]);
 }
 
 #[test]
 fn descriptors_pass_through_unix_sockets() {
-    passes_here_and_on_linux("passing");
+    passes_here_and_on_linux(&PROGRAM, "passing");
 }
 
 #[test]
 fn a_futex_in_a_segment_is_the_same_at_any_address() {
-    passes_here_and_on_linux("attached");
+    passes_here_and_on_linux(&PROGRAM, "attached");
 }

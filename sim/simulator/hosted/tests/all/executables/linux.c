@@ -295,8 +295,18 @@ static void leaking(void) { for (;;) memset(malloc(1 << 24), 1, 1 << 24); }
 static void computing(void) { for (;;) counter++; }
 
 static void forking(void) {
-    for (int nth = 0; nth < 200 && fork() > 0; nth++) {}
-    pause();
+    pthread_t thread;
+    for (int nth = 0; nth < 200; nth++)
+        if (fork() == 0) pause();
+    while (pthread_create(&thread, NULL, (void *)pause, NULL) == 0) {}
+}
+
+// The computation is long enough for the simulator to measure the memory in use.
+static void workers(void) {
+    memset(malloc(100 << 20), 1, 100 << 20);
+    for (int nth = 0; nth < 30; nth++)
+        if (fork() == 0) pause();
+    for (volatile int left = 200000000; left > 0; left--) {}
 }
 
 int main(int count, char **given) {
@@ -305,6 +315,6 @@ int main(int count, char **given) {
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
     TEST(processes) TEST(inherited) TEST(programs) TEST(signals) TEST(sharing) TEST(threads) TEST(race) TEST(inputs)
     TEST(overwrite) TEST(crash) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
-    TEST(segments) TEST(ownership) TEST(kept) TEST(senders)
+    TEST(segments) TEST(ownership) TEST(kept) TEST(senders) TEST(workers)
     return 2;
 }

@@ -19,6 +19,15 @@ pub fn client(path: &Path, args: &[&str]) -> Sim {
     Sim::new().executable("idle", 1, "/bin/true").with(&table)
 }
 
+#[track_caller]
+pub fn passes_here_and_on_linux(program: &Path, test: &str) {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    assert!(Command::new(program).arg(test).current_dir(&folder).status().unwrap().success());
+    for seed in 0..8 {
+        said(&client(program, &[test]), seed);
+    }
+}
+
 #[test]
 fn processes_signals_and_shared_memory_work_as_on_linux() {
     for program in [&*DYNAMIC, &*STATIC] {
@@ -67,13 +76,18 @@ fn each_misbehaviour_fails_the_run_with_its_cause() {
         ("bad_line", "line 2 for /dev/facts is no fact: it is not JSON"),
         ("printing", "printed more than 128 MiB"),
         ("leaking", "more than 2 GiB of memory"),
-        ("forking", "more than 128 processes"),
+        ("forking", "more than 4096 threads and processes"),
         ("computing", "computed for 5 s"),
     ] {
         let message = failure(&client(&DYNAMIC, &[test]));
         assert!(message.contains(expected), "{test}: {message}");
     }
     assert!(failure(&client("/bin/sh".as_ref(), &["-c", "nothing"])).contains("add its folder to `mounts`"));
+}
+
+#[test]
+fn memory_that_processes_share_counts_once() {
+    said(&client(&STATIC, &["workers"]), 0);
 }
 
 #[test]

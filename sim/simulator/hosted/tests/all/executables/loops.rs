@@ -1,6 +1,8 @@
 //! A run with a busy thread passes only if it is the same on a machine of any speed.
 
+use super::linux::client;
 use super::tools::Project;
+use crate::harness::said;
 use hosted::limit_slices;
 use runner::Exit;
 use serde_json::json;
@@ -51,4 +53,12 @@ fn a_loop_may_call_functions_that_are_bound_lazily() {
 #[test]
 fn a_thread_that_keeps_waking_itself_lets_time_pass_after_few_rounds() {
     project("wakes_itself", 0.02, "").expect(Exit::Passed, "run @/test.toml");
+}
+
+#[test]
+fn wake_ups_take_virtual_time_unless_they_carry_data() {
+    let program = super::build("wake_ups", &[]);
+    for name in ["eventfd", "pipe", "sockets", "futex", "timer", "sleep", "signal", "semaphores", "threads", "work"] {
+        said(&client(&program, &[name]).with("[swarm]\nthreads = false"), 0);
+    }
 }
