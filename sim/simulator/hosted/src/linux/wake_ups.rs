@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 
 /// About what it takes Linux to wake a thread. A longer gap is a real wait, and ends a streak.
 const WAKE_UP_TIME: Duration = Duration::from_micros(5);
-/// Event loops wake themselves with one byte, or with the eight of an `eventfd`.
-const TOKEN_BYTES_MAX: usize = 8;
+/// Most event loops wake themselves with one byte, and some with a small struct, as libuv does for a signal.
+const TOKEN_BYTES_MAX: usize = 64;
 
 /// The current streak of a node.
 #[derive(Default)]

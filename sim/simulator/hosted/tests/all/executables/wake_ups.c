@@ -19,7 +19,7 @@
 #define IS(kind) (strcmp(name, kind) == 0)
 
 static volatile int is_done;
-static char *name;
+static char *name, token[16];
 static int there[2], back[2], pair[2], bell, timer, poller;
 static sem_t ping, pong;
 
@@ -37,7 +37,7 @@ static void go_round(long round) {
     fd_set set = {{1L << pair[1]}};
     if (IS("eventfd")) write(bell, &word, 8), epoll_wait(poller, &event, 1, 0), read(bell, &word, 8);
     if (IS("pipe")) write(back[1], "!", 1), poll(&(struct pollfd){back[0], POLLIN}, 1, -1), read(back[0], &word, 1);
-    if (IS("sockets")) send(pair[0], "!", 1, 0), select(64, &set, NULL, NULL, NULL), recv(pair[1], &word, 1, 0);
+    if (IS("sockets")) send(pair[0], token, 16, 0), select(64, &set, NULL, NULL, NULL), recv(pair[1], token, 16, MSG_WAITALL);
     if (IS("futex")) syscall(SYS_futex, &word, FUTEX_WAIT, 1, &(struct timespec){0});
     if (IS("timer")) timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){{0}, {0, 1}}, NULL), read(timer, &word, 8);
     if (IS("sleep")) usleep(0);
