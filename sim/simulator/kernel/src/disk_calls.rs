@@ -53,7 +53,9 @@ impl ProcessHost<'_> {
     fn doer(&mut self, what: EffectKind, time: u64, shared: bool) -> Doer {
         self.reserve_memory(CHANGE_BYTES);
         let stamp = if shared { self.local } else { self.local + time / 2 };
-        self.effect(what, stamp);
+        if self.disk_timing != DiskTiming::Hidden {
+            self.effect(what, stamp);
+        }
         Doer { process: self.process, stamp, event: self.world.now }
     }
 
@@ -78,7 +80,7 @@ impl ProcessHost<'_> {
         let usual = span.draw(self.world.draw.bits(about, Purpose::DiskTime));
         let is_faulty = !self.world.nodes[self.node].disk_faults.is_empty();
         if self.disk_timing != DiskTiming::Blocking {
-            let is_faulty = is_faulty && self.disk_timing != DiskTiming::Cached;
+            let is_faulty = is_faulty && !self.bypasses_device();
             return StartedCall { about, time: self.unblocked_time(about, usual), is_faulty };
         }
         let time = if is_faulty { self.prolonged(about, usual) } else { usual };
@@ -124,7 +126,7 @@ impl ProcessHost<'_> {
         {
             self.world.faults.fired(quota.slot);
         }
-        let may_be_full = started.is_faulty || self.disk_timing == DiskTiming::Cached;
+        let may_be_full = started.is_faulty || self.bypasses_device();
         if may_be_full { room.min(self.last_room(wanted)) } else { room }
     }
 
@@ -142,7 +144,7 @@ impl ProcessHost<'_> {
         let fits = if grown == 0 { 0 } else { self.room_for(started, grown as u64) as usize };
         // A gap before the bytes takes up space first; the bytes get the rest.
         let count = bytes.len().saturating_sub(grown - fits);
-        if count < bytes.len() && (count == 0 || self.disk_timing == DiskTiming::Cached) {
+        if count < bytes.len() && (count == 0 || self.bypasses_device()) {
             return Err(DiskError::NoSpace);
         }
         if self.disk().is_metered() {

@@ -84,7 +84,13 @@ impl ProcessHost<'_> {
         if self.disk_timing == DiskTiming::Deferred {
             self.deferred = (self.deferred + self.thread_time(about, usual)).min(FOREVER);
         }
-        if self.disk_timing == DiskTiming::Cached { 0 } else { INSTANT }
+        if self.bypasses_device() { 0 } else { INSTANT }
+    }
+
+    /// Whether disk calls take no time and meet no fault.
+    #[inline(always)]
+    pub(crate) fn bypasses_device(&self) -> bool {
+        matches!(self.disk_timing, DiskTiming::Cached | DiskTiming::Hidden)
     }
 
     /// How long a thread waits for a call, after those that it has deferred. A hung call hangs only that thread.

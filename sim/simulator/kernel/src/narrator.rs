@@ -71,6 +71,9 @@ impl<'w> Narrator<'_, 'w> {
         count: fn(&T) -> usize,
         act: impl FnOnce(&mut ProcessHost<'w>) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
+        if self.host.disk_timing == DiskTiming::Hidden {
+            return act(self.host);
+        }
         let at = Time(self.host.local);
         let origin = self.host.world.trace.origin();
         let mut call =
@@ -106,7 +109,7 @@ impl<'w> Narrator<'_, 'w> {
                 None => host.append(file, bytes),
             },
         );
-        if self.host.world.keeps_contents() {
+        if self.host.world.keeps_contents() && self.host.disk_timing != DiskTiming::Hidden {
             self.host.world.narrate(self.host.event, Note::Written(bytes.to_vec()));
         }
         result

@@ -22,7 +22,8 @@ pub trait Machine {
     fn draw_disk_time(&mut self, is_sync: bool) -> Duration;
     /// Makes only the pages with these bytes durable, and the length that they need, as `O_DSYNC` does.
     fn sync_range(&mut self, file: File, bytes: Range<u64>) -> Result<(), DiskError>;
-    /// Makes the names of a file durable at once, and no other change. It is for the simulator's own records.
+    /// Makes a new file durable at once, with its names in this directory, and no other change.
+    /// It is for the simulator's own records.
     fn keep_names(&mut self, path: &str) -> Result<(), DiskError>;
     /// A file system in memory, with the directory [`SHARED_MEMORY`]. It takes no time, meets no fault, and is lost at a reboot.
     fn tmpfs(&mut self) -> &mut dyn Storage;
@@ -103,6 +104,8 @@ pub enum DiskTiming {
     /// An access to a mapped file. It takes no time, so a crash undoes all adjacent ones or none. It is never short, and
     /// fails only for lack of space or on a damaged sector.
     Cached,
+    /// The same, for the simulator's own records. Reports do not show it, and no crash is aimed at it.
+    Hidden,
 }
 
 /// What a machine tells a running program.

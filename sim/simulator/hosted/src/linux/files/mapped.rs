@@ -98,10 +98,13 @@ impl Os {
         }
     }
 
-    /// Runs disk calls that take no time and meet no fault, so that a crash undoes all of them or none.
-    pub(super) fn cached<T>(&mut self, work: impl FnOnce(&mut Os) -> T) -> T {
-        let (timing, touched) = (self.outside.timing, self.outside.touched.take());
-        self.outside.timing = DiskTiming::Cached;
+    fn cached<T>(&mut self, work: impl FnOnce(&mut Os) -> T) -> T {
+        self.with_timing(DiskTiming::Cached, work)
+    }
+
+    /// Runs disk calls that are not those of the running system call.
+    pub(super) fn with_timing<T>(&mut self, timing: DiskTiming, work: impl FnOnce(&mut Os) -> T) -> T {
+        let (timing, touched) = (std::mem::replace(&mut self.outside.timing, timing), self.outside.touched.take());
         let result = work(self);
         (self.outside.timing, self.outside.touched) = (timing, touched);
         result

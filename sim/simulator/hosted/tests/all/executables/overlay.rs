@@ -112,3 +112,22 @@ fn a_crash_keeps_renames_whole_and_synced_removals_removed() {
         }
     }
 }
+
+/// Copying `log` to the disk must not sync the removal before it.
+#[test]
+fn a_power_loss_may_undo_an_unsynced_removal() {
+    let project = project(
+        "swarm.faults = false
+        fault = [{ kind = 'power_loss', scope = 'all', at = '500ms', lasts = '10ms' }]
+        program.web.command = '''
+            if test -e /started; then test ! -e cache/old || kill -ABRT $$; exec sleep 99; fi
+            : >/started; sync /; rm cache/old; echo more >>log; exec sleep 99'''
+        program.client.step = 'sleep 2'",
+    );
+    let project = project.with("cache/old", "old").with("log", "log");
+    let said = project.expect(Exit::Panicked, "sweep @/test.toml --seeds 0..16 --jobs 1");
+    let token = said.split_whitespace().find(|word| word.contains(":seed=")).expect(&said);
+    let story = project.expect(Exit::Panicked, &format!("explain {token} --out @/story.html"));
+    assert!(story.contains("not synced: unlink /app/cache/old"), "{story}");
+    assert!(!story.contains("create /app") && !story.contains(".stormproof-"), "{story}");
+}

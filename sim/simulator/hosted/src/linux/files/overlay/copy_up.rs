@@ -11,6 +11,7 @@ use crate::linux::files::paths::{TEMPORARY, Target, parent};
 use crate::linux::files::provided::Provided;
 use crate::linux::ids::FileId;
 use contract::disk::{Disk, Storage};
+use contract::machine::DiskTiming;
 use contract::{DiskError, Open};
 
 const COPY_BYTES_MAX: u64 = 256 << 20;
@@ -26,7 +27,7 @@ impl Os {
             return self.outside.mkdir(directory).and(self.end_stale_redirect(directory));
         }
         self.prepare_parent(directory)?;
-        self.cached(|os| create_directory(&mut os.outside, directory))?;
+        self.with_timing(DiskTiming::Hidden, |os| create_directory(&mut os.outside, directory))?;
         self.end_stale_redirect(directory)
     }
 
@@ -36,7 +37,7 @@ impl Os {
         let Some((entry, lower)) = lower.and_then(|lower| Some((self.provided(&lower)?, lower))) else { return Ok(()) };
         self.files.overlay.has_links |= matches!(entry, Provided::Link(_));
         self.prepare_parent(path)?;
-        self.cached(|Os { files, outside: disk, .. }| {
+        self.with_timing(DiskTiming::Hidden, |Os { files, outside: disk, .. }| {
             if disk.stat(RECORDS_FOLDER).is_err() {
                 create_directory(disk, RECORDS_FOLDER)?;
             }
@@ -73,7 +74,7 @@ impl Os {
         }
         let bytes = std::fs::read(&original.source).inspect_err(crate::shortage::check).or(errno(libc::EIO))?;
         self.copy_up_name(path)?;
-        self.cached(|os| {
+        self.with_timing(DiskTiming::Hidden, |os| {
             let mut disk = Disk::new(&mut os.outside);
             let file = disk.open(path, Open::Write)?;
             let filled = disk.truncate(file, 0).and_then(|()| disk.append_all(file, &bytes));
@@ -102,7 +103,7 @@ impl Os {
             return Ok(());
         }
         let Ok(stored) = self.outside.stat(path) else { return Ok(()) };
-        self.cached(|os| os.files.overlay.release(&mut os.outside, stored.inode))
+        self.with_timing(DiskTiming::Hidden, |os| os.files.overlay.release(&mut os.outside, stored.inode))
     }
 
     /// `fsync` of a file that has no contents on the disk. Its names and attributes may have changed all the same.

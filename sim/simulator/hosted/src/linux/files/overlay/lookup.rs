@@ -7,7 +7,7 @@ use crate::linux::files::provided::{Provided, is_provided};
 use crate::volume::Volume;
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
-use contract::machine::InodeId;
+use contract::machine::{DiskTiming, InodeId};
 
 /// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
 const FIRST_INODE: u64 = 2;
@@ -20,7 +20,7 @@ impl Os {
             return Ok(());
         }
         if self.setup.capabilities.has_mounts && self.outside.stat(RECORDS_FOLDER).is_ok() {
-            let names = self.cached(|os| os.outside.list(RECORDS_FOLDER))?;
+            let names = self.with_timing(DiskTiming::Hidden, |os| os.outside.list(RECORDS_FOLDER))?;
             for record in names.iter().filter_map(|name| Record::from_name(name)) {
                 self.files.overlay.has_links = self.files.overlay.has_links
                     || record.stand_in.is_some() && matches!(self.provided(&record.lower), Some(Provided::Link(_)));
