@@ -163,9 +163,9 @@ settings! {
         "A power loss leaves the old or the new bytes in each sector, and never garbage. False if left out.";
 
     [host: HostOptions, HOST]
-    message_bytes as Bounds: Form::Sizes, "The largest encoded message between two nodes; 1MiB if left out.";
+    message_bytes as Bounds: Form::Sizes, "The largest encoded message between two nodes of actors; 1MiB if left out.";
     mailbox as Bounds: Form::Numbers(1, MANY),
-        "The most messages that may wait for one process, or in the send queue of one link; 4096 if left out.";
+        "The most messages that may wait for one process of actors, or in the send queue of one link; 4096 if left out.";
 
     [swarm: SwarmOptions, SWARM]
     faults: Form::Switch => swarm.faults,

@@ -84,7 +84,7 @@ If it dies, another worker runs its seeds.")]
     #[command(after_help = "Reports whether it still fails the same way.
 
 Examples:
-  stormproof replay SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=10
+  stormproof replay SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
   stormproof replay scenarios/regress/lost_ack.toml
   stormproof replay lost.recording
   stormproof replay data/rcs-0/recordings/member-1.recording --until 500
@@ -97,7 +97,7 @@ The exit code is that of the run: 0 means that the failure is gone.")]
 
 Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
-  stormproof explain SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=10
+  stormproof explain SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --text
   stormproof explain lost_ack.toml --since origin/main
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --perfetto trace.json
@@ -109,7 +109,7 @@ The page is one self-contained file. The exit code is that of the run."
 
 Examples:
   stormproof debug scenarios/negative/p01_teardown_unlink.toml --seed 0
-  stormproof debug SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=10
+  stormproof debug SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
   stormproof debug scenarios/fast/edge_custody.toml --seed 43 --script commands.txt
   printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
 On the terminal, `?` shows the keys. A script exits with the code of the run, or with 0 if the run is not over.")]
@@ -117,7 +117,7 @@ On the terminal, `?` shows the keys. A script exits with the code of the run, or
     /// Reduces a failing run to a small, commented scenario file.
     #[command(after_help = "Examples:
   stormproof shrink scenarios/fast/edge_custody.toml --seed 43 --out lost_ack.toml
-  stormproof shrink SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=10
+  stormproof shrink SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
   stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 3 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
     Shrink(shrink::ShrinkArgs),
