@@ -1,27 +1,38 @@
-"""Shows without the simulator that Redis 8.8.0 does not start again once it has appended to a torn time stamp.
+"""Shows without the simulator two ways in which Redis 8.8.0 does not start again. It exits with 0 if Redis refuses its log.
 
-Usage: redis_real.py REDIS_SERVER. It exits with 0 if the server refuses its own log.
-A limit on the size of files cuts one write short and kills the server, as a crash inside that write would.
+redis_real.py REDIS_SERVER
+    Redis appends to a torn time stamp. A limit on the size of files cuts one write short and kills the server, as a crash
+    inside that write would.
+unshare --mount redis_real.py REDIS_SERVER ext4
+    With the default `appendfsync`, a power loss leaves zeros at the end of the log.
+    This needs root, because it shuts down ext4 on a loop image of its own.
 """
 
+import fcntl
+import os
 import resource
 import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
-SETTINGS = "--port 0 --unixsocket socket --appendonly yes --appendfsync always --aof-timestamp-enabled yes"
+SETTINGS = "--port 0 --unixsocket socket --appendonly yes --aof-timestamp-enabled yes"
+# From linux/ext4.h: stops all writes, without committing the journal.
+EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
+POWER_LOSSES = 50
 
 
 class Server:
     """Runs in `folder` until the end of the `with` block, where it is killed."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, syncs: str = "always") -> None:
         self.socket = folder / "socket"
-        command = [str(Path(sys.argv[1]).absolute()), *SETTINGS.split()]
+        command = [str(Path(sys.argv[1]).absolute()), *SETTINGS.split(), "--appendfsync", syncs]
         self.process = subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True)
 
     def __enter__(self) -> "Server":
@@ -59,5 +70,58 @@ def starts_after_torn_write(length: int) -> bool:
         return is_whole
 
 
+@contextmanager
+def mounted(image: Path) -> Iterator[Path]:
+    point = image.with_name("mounted")
+    point.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-o", "loop", image, point], check=True)
+    try:
+        yield point
+    finally:
+        subprocess.run(["umount", point], check=True)
+
+
+def write_until_down(server: Server) -> None:
+    while server.ask("RPUSH list value").startswith(":"):
+        pass
+
+
+def commit_until_down(path: Path) -> None:
+    """Another program on the same disk, whose syncs commit the journal as its timer does every five seconds."""
+    with suppress(OSError), path.open("wb", buffering=0) as file:
+        while file.write(b"x"):
+            os.fsync(file.fileno())
+
+
+def starts_after_power_loss() -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        image = Path(folder, "image")
+        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", image, "64M"], check=True, stdout=subprocess.DEVNULL)
+        with mounted(image) as disk, Server(disk, "everysec") as server:
+            writers = [
+                threading.Thread(target=write_until_down, args=[server]),
+                threading.Thread(target=commit_until_down, args=[disk / "other"]),
+            ]
+            for writer in writers:
+                writer.start()
+            time.sleep(0.1)
+            top = os.open(disk, os.O_RDONLY)
+            fcntl.ioctl(top, EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH.to_bytes(4, sys.byteorder))
+            os.close(top)
+            for writer in writers:
+                writer.join()
+        with mounted(image) as disk:
+            with Server(disk) as server:
+                has_started = server.ask("PING") == "+PONG"
+            if not has_started:
+                tail = next(disk.glob("appendonlydir/*.incr.aof")).read_bytes()[-40:]
+                print(f"the log ends in {tail!r}: {server.output.splitlines()[-1][:110]}")
+        return has_started
+
+
+if sys.argv[2:] == ["ext4"]:
+    refusals = sum(not starts_after_power_loss() for _ in range(POWER_LOSSES))
+    print(f"Redis did not start after {refusals} of {POWER_LOSSES} power losses")
+    sys.exit(0 if refusals else 1)
 # The time stamp has 16 bytes. Redis removes a torn command behind it, as `aof-load-truncated` promises.
 sys.exit(0 if starts_after_torn_write(20) and not starts_after_torn_write(8) else 1)

@@ -12,6 +12,12 @@ use contract::machine::LinuxFs;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+/// An append leaves zeros only if a commit overtakes its data. That is common if the data waits, but rare if the append is
+/// synced at once. Beside a busy neighbour, real ext4 left Redis's log so in 7 of 50 power losses with `appendfsync everysec`,
+/// and in none with `always`. So a younger append than this is overtaken only in one of so many power losses.
+const QUIET_TIME: u64 = 20_000_000;
+const OVERTAKEN_ODDS: u32 = 64;
+
 impl FileSystem {
     pub(in crate::disk) fn fates_on_linux(&self, linux: LinuxFs, at: u64, chooser: &mut impl Chooser) -> Fates {
         let ledger = self.ledger.as_deref().expect("a Linux file system has a ledger");
@@ -84,6 +90,7 @@ impl Commit<'_> {
         let len = self.choose_len(ino, &pending[growing..], synced, written, chooser);
         // The blocks that a lost truncation has freed keep their old contents.
         let mut own_blocks = usize::MAX;
+        let mut is_overtaken = None;
         let mut fates = Vec::with_capacity(pending.len());
         for (nth, one) in pending.iter().enumerate() {
             let is_committed = one.order < self.first_lost;
@@ -95,18 +102,25 @@ impl Commit<'_> {
             } else {
                 // A later resize sets the length anyway.
                 let len = if nth < growing { usize::MAX } else { len.min(own_blocks) };
-                let mut tear = data_fate(one, len, is_committed, written, chooser);
                 let end = one.written_bytes().end.min(len);
-                if is_committed && end > synced && one.change.old_len().is_some_and(|old_len| end > old_len) {
-                    tear.grown_to = end;
-                }
-                tear.in_short()
+                let grows = is_committed && end > synced && one.change.old_len().is_some_and(|old_len| end > old_len);
+                let is_ordered = grows
+                    && !self.has_met_commit(one)
+                    && !*is_overtaken.get_or_insert_with(|| chooser.manner(&[OVERTAKEN_ODDS - 1, 1]) == 1);
+                let sectors =
+                    data_fate(one, len, is_committed, if is_ordered { W::Everything } else { written }, chooser);
+                Tear { grown_to: if grows { end } else { 0 }, sectors }.in_short()
             });
             if let (Change::Resize { len, .. }, false) = (&one.change, fates[nth] == Fate::Kept) {
                 own_blocks = own_blocks.min(len.next_multiple_of(PAGE));
             }
         }
         fates
+    }
+
+    /// Whether a commit may well have come while this write was waiting in the page cache.
+    fn has_met_commit(&self, write: &Pending) -> bool {
+        write.age(self.at) >= QUIET_TIME || write.is_unsynced() && self.ledger.tree_log.may_have(write.order)
     }
 
     /// Chooses the length of a file, which these changes may have raised from `least`.
@@ -151,8 +165,14 @@ fn synced_len(pending: &[Pending], growing: usize, at: u64) -> usize {
     writes.map(|it| it.written_bytes().end).fold(resized, usize::max)
 }
 
-/// The fate of a write, or of the zeros that a lost truncation has written, in a file of which `len` bytes can change.
-fn data_fate(pending: &Pending, len: usize, is_committed: bool, written: Written, chooser: &mut impl Chooser) -> Tear {
+/// The sectors of a write, or of the zeros that a lost truncation has written, in a file of which `len` bytes can change.
+fn data_fate(
+    pending: &Pending,
+    len: usize,
+    is_committed: bool,
+    written: Written,
+    chooser: &mut impl Chooser,
+) -> Vec<Sector> {
     let bytes = pending.written_bytes();
     let pieces: Vec<Range<usize>> = sectors(bytes.start, bytes.len()).collect();
     let inside = &pieces[..pieces.partition_point(|piece| piece.start < len)];
@@ -174,5 +194,5 @@ fn data_fate(pending: &Pending, len: usize, is_committed: bool, written: Written
         }
     }
     fates.resize(pieces.len(), Sector::Lost);
-    Tear { grown_to: 0, sectors: fates }
+    fates
 }

@@ -133,6 +133,17 @@ fn sectors_are_atomic_and_on_btrfs_so_are_pages() {
 }
 
 #[test]
+fn an_append_seldom_leaves_zeros_unless_it_has_had_time_to_meet_a_commit() {
+    let zeros = |script: &str| {
+        let desk = after(desk_of(LinuxFs::Ext4), script);
+        (0..2_000).filter(|seed| drawn(&desk.disk, desk.now, *seed)["old"].ends_with(&[0])).count()
+    };
+    assert!((1..20).contains(&zeros("append old")));
+    assert!(zeros("append old; wait 1") > 200);
+    assert!(zeros("append old; append log; sync log") > 200);
+}
+
+#[test]
 fn changes_become_durable_with_time() {
     check("create new; wait 6", lacks_new, ALL);
     check("create new; wait 7", lacks_new, "xfs btrfs");

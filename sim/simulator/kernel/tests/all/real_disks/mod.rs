@@ -91,7 +91,7 @@ fn the_models_have_every_outcome_of_this_kernel() {
         Ok(images) => images,
         Err(error) => return skip::optional(format_args!("this machine cannot mount a loop image: {error}")),
     };
-    let seen = try_all(&images, scripts());
+    let seen = try_all(&images, &scripts());
     if std::env::var_os("STORMPROOF_REWRITE").is_some() {
         record(&seen);
     }
@@ -107,7 +107,7 @@ fn scripts() -> Vec<Script> {
     }
 }
 
-fn try_all(images: &Images, scripts: Vec<Script>) -> Outcomes {
+fn try_all(images: &Images, scripts: &[Script]) -> Outcomes {
     let trials = scripts.iter().flat_map(|script| LinuxFs::ALL.map(|linux| (script, linux)));
     let (slow, quick): (Vec<_>, Vec<_>) = trials.partition(|(script, _)| script.waits_long());
     let (slow, quick, seen) = (Mutex::new(slow), Mutex::new(quick), Mutex::new(Outcomes::new()));
