@@ -75,13 +75,13 @@ fn a_failure_that_also_needs_luck_after_the_loss_is_not_blamed_on_a_missing_sync
 }
 
 #[test]
-fn shrink_moves_a_failure_to_the_strongest_disk_that_has_it() {
+fn shrink_moves_a_failure_to_the_most_usual_disk_that_has_it() {
     fn server<const SYNCS: u8>() {
         if has_restarted() {
             return assert!(fs::exists("new").unwrap());
         }
-        fs::write("data", "value").unwrap();
         fs::write("new", "").unwrap();
+        fs::write("data", "value").unwrap();
         for path in ["data", "new"].iter().take(SYNCS.into()) {
             sync(path);
         }
