@@ -1,6 +1,6 @@
 //! Packets for a hosted program: neither decoding nor delivering them panics, and re-encoding preserves them.
 //! Nor does decoding the same bytes as machine code, as an executable, as a fact, as a shell command,
-//! as a DNS query or as a known protocol.
+//! as a DNS query, as a record of the overlay or as a known protocol.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -13,6 +13,7 @@ fuzz_target!(|bytes: &[u8]| {
     {
         hosted::fuzz_packets(bytes);
         hosted::fuzz_instructions(bytes);
+        hosted::fuzz_record(bytes);
         hosted::fuzz_shell(bytes);
         hosted::fuzz_executable(bytes);
     }

@@ -72,6 +72,7 @@ pub use {
     backend::x86::fuzz_instructions,
     linux::busy_wait::limit_slices,
     linux::net::fuzz::fuzz_packets,
+    linux::overlay::fuzz_record,
     role::with_executables,
     shell::fuzz_shell,
 };

@@ -59,7 +59,7 @@ use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
 pub use failure::End;
-pub use files::{encoding, mapped, mounted, robust};
+pub use files::{encoding, mapped, mounted, overlay, robust};
 
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \

@@ -21,7 +21,7 @@ pub mod mounted;
 mod names;
 mod network;
 mod open;
-mod overlay;
+pub mod overlay;
 mod paths;
 mod processes;
 mod project;

@@ -40,6 +40,13 @@ impl Record {
     }
 }
 
+/// Any name can be read, and a record that it gives is stored as itself.
+pub fn fuzz_record(bytes: &[u8]) {
+    if let Some(record) = Record::from_name(&String::from_utf8_lossy(bytes)) {
+        assert_eq!(Record::from_name(&record.path()[RECORDS_FOLDER.len() + 1..]), Some(record));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
