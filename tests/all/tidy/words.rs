@@ -50,6 +50,7 @@ const EXAMPLE_TEST: (&str, &str) = ("book/bank/tests/readme.rs", "runs that prog
 const GUIDE: (&str, &str) = ("book/examples/", "are ordinary programs, which run on the simulated Linux");
 const PRODUCTION: (&str, &str) = ("book/tickets/src/main.rs", "is the book's example of a production program");
 const PRODUCTION_TEST: (&str, &str) = ("book/tickets/tests/production.rs", "runs that program");
+const REAL_DISKS: (&str, &str) = ("sim/simulator/kernel/tests/all/real_disks/", "cuts the power of real file systems");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
 
 const BANS: [Ban; 7] = [
@@ -80,6 +81,7 @@ const BANS: [Ban; 7] = [
             TRIAGE,
             COVER,
             GUIDE,
+            REAL_DISKS,
         ],
     },
     Ban {
@@ -105,6 +107,7 @@ const BANS: [Ban; 7] = [
             HOSTED,
             COVER,
             PROBE,
+            REAL_DISKS,
         ],
     },
     Ban {
@@ -140,6 +143,7 @@ const BANS: [Ban; 7] = [
             COVER,
             PROBE,
             HOSTED,
+            REAL_DISKS,
         ],
     },
     Ban {
