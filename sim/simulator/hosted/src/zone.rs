@@ -28,14 +28,18 @@ impl Zone {
     }
 
     /// The IPv4 and then the IPv6 addresses of a name, with the nodes in a drawn order. An unknown name has none.
-    pub fn addresses(&self, name: &str, mut order: Random) -> Vec<IpAddr> {
+    pub fn addresses(&self, name: &str, order: impl FnOnce() -> Random) -> Vec<IpAddr> {
         let name = name.strip_suffix('.').unwrap_or(name);
         if name.eq_ignore_ascii_case(LOCALHOST) {
             return vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
         }
         let is_named = |peer: &&Peer| peer.name.eq_ignore_ascii_case(name) || peer.role.eq_ignore_ascii_case(name);
         let mut nodes = Vec::from_iter(self.peers.iter().filter(is_named).map(|peer| peer.process));
-        nodes.sort_by_cached_key(|_| order.bits());
+        // A function's draws come from the program's own random numbers, so a needless one would shift all that follow.
+        if nodes.len() > 1 {
+            let mut order = order();
+            nodes.sort_by_cached_key(|_| order.bits());
+        }
         let v4 = nodes.iter().map(|it| addresses::v4(*it).into());
         v4.chain(nodes.iter().map(|it| addresses::v6(*it).into())).collect()
     }

@@ -70,7 +70,7 @@ fn records<'z>(zone: &'z Zone, name: &str, channel: Channel, order: Random) -> V
         IpAddr::V4(address) => RData::A(A::from(address)),
         IpAddr::V6(address) => RData::AAAA(AAAA::from(address)),
     };
-    let mut records = Vec::from_iter(zone.addresses(name, order).into_iter().map(record));
+    let mut records = Vec::from_iter(zone.addresses(name, || order).into_iter().map(record));
     // musl keeps the order only if all addresses are IPv4. Otherwise it always picks the replica that is numbered most
     // like its own node.
     if channel == Channel::PairedUdp && records.len() > 2 {
