@@ -37,6 +37,7 @@ mod obstacles;
 mod otlp;
 #[doc(hidden)]
 pub mod recordings;
+mod section;
 mod series;
 mod settings;
 mod supervisor;
