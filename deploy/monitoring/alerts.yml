@@ -85,7 +85,15 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} cannot keep up with its messages." }
+      - alert: CertificateExpires
+        expr: host_certificate_left_seconds < 30 * 86400
+        labels: { severity: warning }
+        annotations: { summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Renew it, and restart the node." }
+      - alert: CertificateExpiresSoon
+        expr: host_certificate_left_seconds < 7 * 86400
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} can make no connection in {{ $value | humanizeDuration }}. Renew its certificate, and restart it." }
       - alert: ConnectionsRefused
         expr: increase(net_events_total{kind=~"end_(tls|forbidden|cluster|stranger)"}[5m]) > 10
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} sees wrong or expired certificates, another cluster file, or an attack." }
+        annotations: { summary: "{{ $labels.instance }} sees wrong or expired certificates, another user, another cluster file, or an attack." }

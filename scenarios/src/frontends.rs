@@ -13,10 +13,13 @@ fn etcd(cluster: &Cluster, node: &str, addresses: &Addresses) -> Result<Running,
     let tls = cluster.tls.as_deref().map(load).transpose()?;
     let nodes = cluster.nodes.iter().map(|node| (&node.name, cluster.address_of(node)));
     let config = etcd::Config {
-        cluster: consensus::real::Cluster::with_addresses(&cluster.name, nodes).secured(tls.clone()),
+        cluster: consensus::real::Cluster::with_addresses(&cluster.name, nodes)
+            .with_data(&cluster.data)
+            .secured(tls.clone()),
         node: node.to_owned(),
         addresses: addresses.clone(),
         tls,
+        owner: (!cluster.is_open("etcd")).then(|| cluster.data.join(node)),
         limits: etcd::Limits::default(),
     };
     let is_guarded = cluster.setting(consensus::real::ROLE, "etcd_guard") != Some(0);

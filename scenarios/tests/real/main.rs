@@ -18,6 +18,7 @@ mod membership;
 mod operating;
 mod outbound;
 mod outcomes;
+mod owner;
 mod permissions;
 #[path = "../running/mod.rs"]
 mod running;

@@ -164,6 +164,29 @@ fn a_certificate_gives_only_the_rights_that_it_names() {
 }
 
 #[test]
+fn the_end_of_a_certificate_is_announced_in_time() {
+    let secured = Secured::prepare("expiry");
+    let (running, certs) = (&secured.running, secured.cluster.tls.as_ref().unwrap());
+    let days_left = || {
+        let metrics = secured.metrics("metrics");
+        let left = metrics.lines().find_map(|line| line.strip_prefix("host_certificate_left_seconds "));
+        (left.unwrap().parse::<f64>().unwrap() / 86_400.0).round()
+    };
+    running.expect("cluster up", 0, "is ready");
+    assert!(!running.expect("cluster status", 0, "up").contains("certificate"));
+    assert_eq!(days_left(), 3_650.0);
+    running.expect("cluster down", 0, "");
+
+    fs::remove_dir_all(certs).unwrap();
+    running.expect("certs --days 20", 0, "valid for 20 days");
+    running.expect("cluster up", 0, "is ready");
+    let status = running.expect("cluster status", 0, "rcs-2, this client expires within 20 days, at 20");
+    assert!(status.contains("issue new certificates"), "{status}");
+    running.expect("cluster logs rcs-0 --grep certificate", 0, "expires within 20 days");
+    assert_eq!(days_left(), 20.0);
+}
+
+#[test]
 fn keys_are_private_and_never_quoted() {
     let Secured { running, .. } = &Secured::prepare("keys");
     let (path, start) = (|name| running.folder.join(name), || running.check(&["node", "--node", "rcs-0"], 22));

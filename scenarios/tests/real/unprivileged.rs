@@ -8,12 +8,12 @@ use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
 
-const NOBODY: u32 = 65_534;
+pub const NOBODY: u32 = 65_534;
 /// These modules start, back up and restore nodes, and write to each store. They read nothing from the checkout.
 const MODULES: [&str; 5] = ["identity::", "outcomes::", "snapshot::", "undelivered::", "workspace::"];
 
 /// Makes a program available to a user who may be unable to enter the checkout.
-fn install(program: &Path, to: &Path) {
+pub fn install(program: &Path, to: &Path) {
     let is_public = program.metadata().unwrap().mode() & 0o005 == 0o005;
     if !is_public || fs::hard_link(program, to).is_err() {
         fs::copy(program, to).unwrap();

@@ -4,7 +4,9 @@
 //!
 //! ```toml
 //! name = "demo"
+//! data = "data"   # optional: the folder of the nodes, whose keys admit the cluster's owner
 //! tls = "certs"   # optional: the folder of the certificates
+//! open = false    # optional: whether the nodes admit anyone
 //! [nodes]
 //! rcs-0 = "127.0.0.1:7100"
 //! edge-0 = "localhost:7110"
@@ -28,7 +30,16 @@ pub struct Cluster {
     nodes: Vec<Node>,
     addresses: Arc<BTreeMap<String, Address>>,
     trace: Option<Trace>,
-    pub(crate) credentials: Option<Credentials>,
+    pub(crate) access: Access,
+}
+
+/// How a client and the nodes authenticate each other.
+#[derive(Clone, Debug)]
+pub(crate) enum Access {
+    Open,
+    /// As the [owner](net::owner) of this data folder.
+    Owner(Option<PathBuf>),
+    Tls(Credentials),
 }
 
 /// One node.
@@ -56,7 +67,9 @@ impl std::error::Error for ClusterError {}
 #[derive(Deserialize)]
 struct File {
     name: String,
+    data: Option<PathBuf>,
     tls: Option<PathBuf>,
+    open: Option<toml::Value>,
     nodes: BTreeMap<String, Address>,
 }
 
@@ -66,7 +79,7 @@ impl Cluster {
         let mut nodes: Vec<Node> =
             nodes.into_iter().map(|(name, address)| Node { name: name.into(), address }).collect();
         nodes.sort_by(|a, b| role_and_number(&a.name).cmp(&role_and_number(&b.name)));
-        Cluster { name: name.into(), nodes, addresses: Arc::default(), trace: None, credentials: None }
+        Cluster { name: name.into(), nodes, addresses: Arc::default(), trace: None, access: Access::Owner(None) }
     }
 
     /// Like [`Cluster::new`], with addresses that may have host names. These are looked up for each new connection.
@@ -106,19 +119,32 @@ impl Cluster {
     }
 
     fn parse_in(folder: &Path, text: &str) -> Result<Cluster, ClusterError> {
-        let File { name, tls, nodes } = toml::from_str(text).map_err(|error| {
+        let File { name, data, tls, open, nodes } = toml::from_str(text).map_err(|error| {
             let remedy = "a cluster file has name = \"NAME\" and, under [nodes], lines such as rcs-0 = \"HOST:PORT\"";
             let remedy = error.span().and_then(|span| input::lookalike_at(text, span.start)).unwrap_or(remedy);
             ClusterError(format!("{}\n{remedy}", error.to_string().trim_end()))
         })?;
         let credentials = tls.map(|tls| Credentials::of_program(&folder.join(tls), &name)).transpose();
-        Ok(Cluster::with_addresses(name, nodes).secured(credentials.map_err(ClusterError)?))
+        let lists_nodes = |open: &toml::Value| open.as_array().is_some_and(|it| it.contains(&"nodes".into()));
+        let mut cluster = Cluster::with_addresses(name, nodes).with_data(&folder.join(data.unwrap_or("data".into())));
+        if open.is_some_and(|open| open.as_bool() == Some(true) || lists_nodes(&open)) {
+            cluster.access = Access::Open;
+        }
+        Ok(cluster.secured(credentials.map_err(ClusterError)?))
+    }
+
+    /// The same cluster, for clients that are admitted because they can read its data folder. Without one, a cluster on
+    /// loopback must belong to the same user.
+    #[must_use]
+    pub fn with_data(self, data: &Path) -> Cluster {
+        // The program may change its directory later.
+        Cluster { access: Access::Owner(Some(std::path::absolute(data).unwrap_or_else(|_| data.to_owned()))), ..self }
     }
 
     /// The same cluster, for clients that show these credentials.
     #[must_use]
     pub fn secured(self, credentials: Option<Credentials>) -> Cluster {
-        Cluster { credentials, ..self }
+        Cluster { access: credentials.map_or(self.access, Access::Tls), ..self }
     }
 
     /// Its name.

@@ -1,11 +1,12 @@
 //! One connection to one node, from the first attempt to connect until it ends.
 
 use crate::Shared;
+use crate::cluster::Access;
 use contract::admission::{Cookie, Roster};
 use contract::codec;
 use net::Problem;
 use net::stats::End;
-use net::{Caller, Outbox};
+use net::{Caller, Expected, Outbox};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -37,11 +38,19 @@ impl Link {
         let limits = client.limits;
         let to = cluster.nodes()[node].clone();
         let address = cluster.address_of(&to);
-        let credentials = cluster.credentials.clone();
+        let access = cluster.access.clone();
         let cluster = cluster.number();
         let task = tokio::spawn(async move {
-            let tls = credentials.as_ref().map(|credentials| (credentials, &*to.name));
-            let why = match Caller::connect_to(tls, &address, cluster, random, limits).await {
+            let folder;
+            let expected = match &access {
+                Access::Open => Expected::Anyone,
+                Access::Owner(data) => {
+                    folder = data.as_ref().map(|data| data.join(&to.name));
+                    Expected::Owner(folder.as_deref())
+                }
+                Access::Tls(credentials) => Expected::Tls(credentials, &to.name),
+            };
+            let why = match Caller::connect_to(expected, &address, cluster, random, limits).await {
                 Ok(mut caller) => match recognise(&mut caller, &known).await {
                     Err(why) => why,
                     Ok(()) => {
@@ -50,6 +59,13 @@ impl Link {
                     }
                 },
                 Err((_, Some(Problem::Unresolved))) => "its host name does not resolve",
+                Err((_, Some(Problem::NotOwner))) => {
+                    "permission denied, because it admits only those who can read its data folder: run this as the \
+                     folder's owner, and check `data` in the cluster file"
+                }
+                Err((_, Some(Problem::Impostor))) => {
+                    "a program of another user listens there: stop it, or check the address and `data` in the cluster file"
+                }
                 Err((End::Closed | End::System, Some(Problem::Dropped))) => {
                     "it closed the connection: the node belongs to another cluster, has too many clients, waits for its \
                      peers, or is down behind a proxy"
@@ -57,7 +73,7 @@ impl Link {
                 Err((_, Some(Problem::Dropped))) => {
                     "it closed the connection: the node does not use TLS, or is down behind a proxy"
                 }
-                Err((End::Closed, _)) if tls.is_some() => {
+                Err((End::Closed, _)) if matches!(access, Access::Tls(_)) => {
                     "it refused the connection: our certificate lacks its role, or it is full or waits for its peers"
                 }
                 Err((end, _)) => unreachable(end),

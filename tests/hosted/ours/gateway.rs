@@ -19,7 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(300);
 
 fn outbound(arguments: &str) -> Result<ExitCode> {
-    fs::write("cluster.toml", CLUSTER.replace("127.0.0.1", &machine::address("gateway")?.to_string()))?;
+    let cluster = CLUSTER.replace("127.0.0.1", &machine::address("gateway")?.to_string());
+    fs::write("cluster.toml", format!("open = true\n{cluster}"))?;
     let catalog = Catalog { roles: edge::roles(), metrics: edge::METRICS.to_vec(), ..Catalog::default() };
     let arguments: Vec<OsString> = format!("stormproof outbound {arguments}").split(' ').map(OsString::from).collect();
     Ok(stormproof_systems::outbound::real::main(&catalog, &arguments))

@@ -27,7 +27,7 @@ type Events = BTreeMap<u64, Vec<u8>>;
 fn write_cluster_file() -> Result {
     let (network, relay) = (machine::address("network")?, machine::address("relay")?);
     let nodes = format!("directory-0 = \"{network}:7800\"\npds-0 = \"{network}:7801\"\nrelay-0 = \"{relay}:7802\"");
-    Ok(std::fs::write(FILE, format!("name = \"atproto\"\ndata = \"data\"\n[nodes]\n{nodes}\n"))?)
+    Ok(std::fs::write(FILE, format!("name = \"atproto\"\ndata = \"data\"\nopen = true\n[nodes]\n{nodes}\n"))?)
 }
 
 fn client_of(role: &str) -> Result<Client> {

@@ -14,6 +14,7 @@ tests:
       - { series: 'territory_snapshots_lost_total', values: 0+0x20 1+0x20 }
       - { series: 'rls_full_logs', values: 0+0x20 1+0x20 }
       - { series: 'rls_under_replicated_logs', values: 0+0x20 1+0x20 }
+      - { series: 'host_certificate_left_seconds', values: 2700000+0x20 500000+0x20 }
       - { series: 'host_mailbox', values: 5+0x20 2000+0x20 }
       - { series: 'net_events_total{kind="end_tls"}', values: 0+0x20 9+9x20 }
       - { series: 'rcs_applied{instance="a"}', values: 0+1x41 }
@@ -42,4 +43,6 @@ tests:
           - { labels: '{alertname="MessagesDropped"}', value: 1 }
           - { labels: '{alertname="RecordsPileUp"}', value: 1 }
           - { labels: '{alertname="Overloaded"}', value: 1 }
+          - { labels: '{alertname="CertificateExpires"}', value: 1 }
+          - { labels: '{alertname="CertificateExpiresSoon"}', value: 1 }
           - { labels: '{alertname="ConnectionsRefused"}', value: 1 }

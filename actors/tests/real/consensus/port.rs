@@ -16,6 +16,7 @@ fn start(port: &ReservedPort, connections: usize) -> Result<Server, String> {
         node: "rcs-0".to_owned(),
         addresses: [("rcs-0".to_owned(), port.address())].into(),
         tls: None,
+        owner: None,
         limits: Limits { connections, patience: Duration::from_millis(500), ..Limits::default() },
     })
 }

@@ -4,6 +4,7 @@
 //! name = "demo"                    # processes of other clusters are refused
 //! data = "data"                    # optional; relative to this file; each node has a folder in it
 //! tls = "certs"                    # optional; relative to this file: the folder of the certificates
+//! open = false                     # optional, without `tls`: true, or sections such as ["metrics"], admits anyone
 //! existing = true                  # optional: no node starts in an empty folder
 //! [nodes]                          # ROLE-INDEX = host name or IP address, and port
 //! rcs-0 = "localhost:7100"
@@ -24,7 +25,6 @@ use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId, Protocol};
 use host::engine::{Engines, Replaced, StandIn};
 use host::gateway::access;
-use host::tls::{Credentials, Trust};
 use host::{Address, ProcessHandle};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,14 +32,15 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use textio::input;
 use toml::Spanned;
-use toml::de::DeTable;
+use toml::de::{DeTable, DeValue};
 
 /// Only an [edge](super::edges) accepts this protocol.
 pub(crate) const EDGE_PROTOCOL: &str = "edge.drain/1";
 /// Where data is kept if the file does not say it.
 const DATA: &str = "data";
 /// The top-level keys of a file.
-const KEYS: [&str; 9] = ["name", "data", "tls", "existing", "nodes", "listen", "metrics", "settings", "engines"];
+const KEYS: [&str; 10] =
+    ["name", "data", "tls", "open", "existing", "nodes", "listen", "metrics", "settings", "engines"];
 const NODES_HELP: &str = "write ROLE-INDEX = \"HOST:PORT\" under [nodes], for example rcs-0 = \"127.0.0.1:7100\"";
 
 /// A cluster as its file describes it.
@@ -52,6 +53,8 @@ pub struct Cluster {
     pub data: PathBuf,
     /// The folder of the certificates, if all connections use mutual TLS.
     pub tls: Option<PathBuf>,
+    /// The sections whose ports admit anyone.
+    pub(crate) open: BTreeSet<&'static str>,
     /// Whether the nodes that are started keep [recordings](super::recordings).
     pub record: bool,
     pub(crate) source: String,
@@ -173,6 +176,7 @@ impl Cluster {
             name,
             data,
             tls,
+            open: read_open(&file, catalog)?,
             record: false,
             existing: file.flag("existing")?,
             source: source.to_owned(),
@@ -249,15 +253,6 @@ impl Cluster {
     /// The folder of a node.
     pub fn folder(&self, node: &Node) -> PathBuf {
         self.data.join(&node.name)
-    }
-
-    /// Reads the certificates of a node, if the cluster uses any.
-    pub(crate) fn trust(&self, node: usize) -> Result<Option<Trust>, StartError> {
-        let Some(folder) = &self.tls else { return Ok(None) };
-        let credentials = Credentials::load(folder, &self.name, &self.nodes[node].name).map_err(StartError::Invalid)?;
-        let nodes = self.plan.processes.iter().map(|process| self.nodes[process.node.0 as usize].name.clone());
-        let trust = Trust::new(credentials, self.plan.nodes[node].role, (0..).map(ProcessId).zip(nodes).collect());
-        trust.map(Some).map_err(StartError::Invalid)
     }
 }
 
@@ -376,6 +371,29 @@ fn read_ports(file: &Section<'_>, nodes: AddressTable, catalog: &Catalog) -> Res
     Ok(Ports { nodes, listen, metrics, frontends })
 }
 
+/// The sections that `open` names; all of them if it is true.
+fn read_open(file: &Section<'_>, catalog: &Catalog) -> Result<BTreeSet<&'static str>, FileError> {
+    let Some(value) = file.table.get("open") else { return Ok(BTreeSet::new()) };
+    let known = || ["nodes", "metrics"].into_iter().chain(catalog.frontends.iter().map(|it| it.section));
+    let wrong = |message: &str, help: &str| file.text.error(&value.span(), message.to_owned(), help);
+    let open: Option<BTreeSet<_>> = match value.get_ref() {
+        DeValue::Boolean(is_open) => Some(known().filter(|_| *is_open).collect()),
+        DeValue::Array(names) => {
+            names.iter().map(|it| known().find(|name| it.get_ref().as_str() == Some(name))).collect()
+        }
+        _ => None,
+    };
+    let help = format!("write open = true, or for example open = [\"metrics\"]; {}", listed(known()));
+    let open = open.ok_or_else(|| wrong("`open` must be a Boolean, or a list of sections", &help))?;
+    if !open.is_empty() && file.table.contains_key("tls") {
+        return Err(wrong(
+            "with `tls`, every port demands a certificate, so none can be open",
+            "remove `open` or `tls`",
+        ));
+    }
+    Ok(open)
+}
+
 /// The settings of each role that the file mentions; defaults for the others of its settings.
 fn read_settings(
     file: &Section<'_>,
@@ -479,6 +497,14 @@ pub(crate) mod tests {
             ),
             (format!("{node}[engines]\ngate = \"a://b\""), 5, "unknown key `gate` in engines", "known: store"),
             (format!("{node}[engines]\nstore = 7"), 5, "`store` must be a non-empty string", "write store = "),
+            (
+                format!("open = ['webs']\n{node}"),
+                1,
+                "`open` must be a Boolean, or a list",
+                "known: nodes, metrics, web",
+            ),
+            (format!("open = 'yes'\n{node}"), 1, "`open` must be a Boolean, or a list", "write open = true"),
+            (format!("tls = 'c'\nopen = true\n{node}"), 2, "none can be open", "remove `open` or `tls`"),
             (format!("{node}x"), 4, "not TOML", "correct the syntax"),
         ];
         for (text, line, message, help) in cases {

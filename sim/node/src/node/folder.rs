@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `node.toml` | to which cluster and node the folder belongs, its format, and how often the node was started |
 //! | `lock` | locked by the running node; holds its process id |
+//! | `access.key` | new at each start; whoever can read it is [admitted](host::owner) |
 //! | `disk/` | the data of the node's processes, and the [stamp](contract::admission) that identifies it |
 //! | `roster` | the stamps of the cluster's disks |
 //! | `status.json` | the state of the running node, written every second |

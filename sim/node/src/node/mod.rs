@@ -14,6 +14,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 // The hidden items are for the program `stormproof` and the shipped systems.
+mod access;
 mod backup;
 #[doc(hidden)]
 pub mod certs;
@@ -26,6 +27,7 @@ mod edges;
 mod embedded;
 mod endpoint;
 mod error;
+mod expiry;
 #[doc(hidden)]
 pub mod folder;
 mod identity;

@@ -1,6 +1,7 @@
 //! Turns a node's facts into its status, metrics and log lines.
 
 use super::Cluster;
+use super::expiry::Expiry;
 use super::folder::Status;
 use super::obstacles::Obstacles;
 use super::series::{self, Series};
@@ -36,6 +37,8 @@ struct State {
     drops: Drops,
     /// Of the gateways among the processes.
     engines: Vec<Health>,
+    /// Of the node's certificate.
+    expiry: Option<Expiry>,
     /// Whether the running peers have seen this start.
     announced: bool,
     /// Running peers whose disks do not fit this node's.
@@ -75,6 +78,7 @@ impl Monitor {
             sample: Sample::default(),
             drops: Drops::default(),
             engines: Vec::new(),
+            expiry: None,
             announced: false,
             refused: Vec::new(),
             awaited: Vec::new(),
@@ -96,6 +100,10 @@ impl Monitor {
 
     pub(crate) fn announced(&self) {
         self.lock().announced = true;
+    }
+
+    pub(crate) fn set_expiry(&self, expiry: Option<Expiry>) {
+        self.lock().expiry = expiry;
     }
 
     pub(crate) fn set_refused(&self, peers: Vec<String>) {
@@ -157,6 +165,7 @@ impl Monitor {
         let links = state.links.iter().map(|(peer, problem)| match problem {
             Problem::Unresolved => format!("unresolved={peer}"),
             Problem::Dropped => format!("unreachable={peer}"),
+            Problem::Impostor => format!("impostor={peer}"),
             _ => format!("refused_by={peer}"),
         });
         let says = if state.awaited.is_empty() {
@@ -173,6 +182,10 @@ impl Monitor {
         }
     }
 
+    pub(crate) fn expiry(&self) -> Option<Expiry> {
+        self.lock().expiry
+    }
+
     pub(crate) fn obstacles(&self, cluster: &Cluster) -> Obstacles {
         let state = self.lock();
         Obstacles::new(&state.meter, cluster.setting("edge", "records_max"), state.needed_bytes, state.links.clone())
@@ -182,6 +195,7 @@ impl Monitor {
     pub(crate) fn series(&self) -> Vec<Series> {
         let state = self.lock();
         let mut all = series::all(&state.meter, &state.sample, state.is_ready(), state.incarnation);
+        all.extend(state.expiry.map(series::of_certificate));
         all.extend(series::of_engine(&state.conditions().collect::<Vec<_>>()));
         all
     }

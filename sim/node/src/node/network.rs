@@ -1,5 +1,6 @@
 //! Where a node listens, and how it finds its peers.
 
+use super::access::NODES;
 use super::cluster::Node;
 use super::edges::{is_edge, is_primary};
 use super::{Cluster, StartError};
@@ -24,7 +25,26 @@ impl Cluster {
     /// Returns the address on which a node of this machine accepts peers and clients.
     pub(crate) async fn listen_address(&self, node: &Node) -> Result<SocketAddr, StartError> {
         let address = self.ports.listen.get(&node.name).cloned().unwrap_or_else(|| self.address_of(node));
-        local_address(&address, "listen").await
+        let address = local_address(&address, "listen").await?;
+        self.check_exposure(NODES, address).map(|()| address)
+    }
+
+    /// Returns the address on which a node of this machine serves its entry under `section`, such as `metrics`.
+    pub(crate) async fn listen_address_in(&self, section: &str, entry: &Address) -> Result<SocketAddr, StartError> {
+        let address = local_address(entry, section).await?;
+        self.check_exposure(section, address).map(|()| address)
+    }
+
+    /// Checks what a start of `node` would check of all its addresses, without using them.
+    pub(crate) async fn check_addresses(&self, node: &Node) -> Result<(), StartError> {
+        self.listen_address(node).await?;
+        let frontends = self.ports.frontends.iter().map(|(it, section)| (it.section, section.get(&node.name).cloned()));
+        for (section, entry) in frontends.chain([("metrics", self.metrics_address_of(node))]) {
+            if let Some(entry) = entry {
+                self.listen_address_in(section, &entry).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Lists every process. The network takes host names from [`Cluster::names`].
@@ -57,7 +77,7 @@ fn with_host_name(field: SocketAddr, in_file: Option<&Address>) -> Address {
 }
 
 /// Returns the first of a name's addresses that this machine has. An IP address under `section` would replace the name.
-pub(crate) async fn local_address(address: &Address, section: &str) -> Result<SocketAddr, StartError> {
+async fn local_address(address: &Address, section: &str) -> Result<SocketAddr, StartError> {
     if address.ip_or_placeholder() != Address::PLACEHOLDER {
         return Ok(address.ip_or_placeholder());
     }

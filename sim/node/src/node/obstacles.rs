@@ -4,6 +4,7 @@
 //! deletes and deliveries that make room. A refused edge still takes records, and must not hold up the restart of
 //! the peer that refuses it.
 
+use super::expiry::Expiry;
 use super::folder::{self, Status};
 use component::metrics::{Meter, Reading};
 use host::Problem;
@@ -32,6 +33,16 @@ pub(crate) struct StatusFile {
     pub(crate) status: Status,
     #[serde(default)]
     pub(crate) obstacles: Obstacles,
+    /// Of the certificate that the node read when it started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) expiry: Option<Expiry>,
+}
+
+impl StatusFile {
+    /// What the node in the folder `path` has last reported.
+    pub(crate) fn read(path: &Path) -> StatusFile {
+        serde_json::from_slice(&std::fs::read(path.join("status.json")).unwrap_or_default()).unwrap_or_default()
+    }
 }
 
 impl Obstacles {
@@ -55,8 +66,7 @@ impl Obstacles {
 
     /// What the node in the folder `path` has last reported.
     pub(crate) fn read(path: &Path) -> Obstacles {
-        let bytes = std::fs::read(path.join("status.json")).unwrap_or_default();
-        serde_json::from_slice::<StatusFile>(&bytes).unwrap_or_default().obstacles
+        StatusFile::read(path).obstacles
     }
 
     /// The cause and the remedy of each obstacle of `node`, whose folder is `path`.
@@ -77,6 +87,8 @@ impl Obstacles {
             reasons.push("it is full of undelivered records: check the primary, or raise `records_max`".to_owned());
         }
         reasons.extend(self.refusals.iter().map(|why| format!("{why}: see `cluster logs {node}`")));
+        let expired = StatusFile::read(path).expiry.filter(|expiry| expiry.has_passed());
+        reasons.extend(expired.and_then(Expiry::warning).map(|warning| format!("its certificate {warning}")));
         reasons.extend(self.explain_links(node));
         reasons
     }
@@ -98,6 +110,14 @@ impl Obstacles {
                 }
                 Problem::Tls => {
                     format!("because TLS fails: check `tls` and ca.pem on both nodes, and the address of {peer}")
+                }
+                Problem::NotOwner => format!(
+                    "because {node} cannot read that node's folder: run both as one user, or set `tls` in the cluster file"
+                ),
+                Problem::Impostor => {
+                    return Some(format!(
+                        "a program of another user listens at the address of {peer}: stop it, or choose another port"
+                    ));
                 }
                 Problem::Identity => format!("because one of them has the wrong disk: see `cluster logs {node}`"),
                 _ => format!("without a reason: check `tls`, and the address and the log of {peer}"),

@@ -1,5 +1,6 @@
 //! The metrics of a node at one moment, in a form from which every export is made.
 
+use super::expiry::Expiry;
 use super::monitor::Sample;
 use component::metrics::{Meter, Reading};
 use host::gateway::Condition;
@@ -56,6 +57,11 @@ pub(crate) fn of_engine(conditions: &[Condition]) -> Vec<Series> {
         single("engine_failures", "requests and checks that the outside service failed", Point::Counter(failures)),
         single("engine_warnings", "settings of the outside service to change; see the log", Point::Gauge(warnings)),
     ]
+}
+
+pub(crate) fn of_certificate(expiry: Expiry) -> Series {
+    let about = "how long the node's certificate is still valid";
+    single("host_certificate_left_seconds", about, Point::Gauge(expiry.seconds_left()))
 }
 
 fn single(name: &'static str, about: &'static str, point: Point) -> Series {

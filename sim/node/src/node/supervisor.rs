@@ -3,10 +3,10 @@
 //! A node that keeps failing is given up, so that whoever started it notices. On a full disk it keeps trying.
 
 use super::cluster::Cluster;
+use super::expiry::{Expiry, Reminder};
 use super::folder::{self, Folder, Status};
 use super::identity::{AWAIT_HELP, Interruption, Keeper};
 use super::monitor::{MarkLogger, Monitor};
-use super::network::local_address;
 use super::obstacles::{Obstacles, StatusFile};
 use super::warnings::Throttle;
 use super::{Addresses, Catalog, StartError, endpoint, otlp, recordings};
@@ -14,8 +14,7 @@ use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
 use host::node::cannot_listen;
-use host::tls::Trust;
-use host::{ExitStatus, Limits, LocalProcess, NodeConfig};
+use host::{ExitStatus, Limits, LocalProcess, NodeConfig, Security};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -81,9 +80,10 @@ struct Supervisor<'a> {
     listen: SocketAddr,
     folder: Folder,
     keeper: Keeper<'a>,
-    trust: Option<Trust>,
+    security: Security,
     monitor: Arc<Monitor>,
     stop: watch::Receiver<bool>,
+    reminder: Reminder,
     /// The last write of the status file.
     showing: Option<JoinHandle<()>>,
     /// Serves the metrics until it is dropped.
@@ -107,18 +107,21 @@ async fn prepare(
 ) -> Result<Supervisor<'_>, StartError> {
     let described = &cluster.nodes[node];
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
-    let trust = cluster.trust(node)?;
+    let security = cluster.security(node)?;
     let listen = cluster.listen_address(described).await?;
-    if trust.is_none() && !listen.ip().is_loopback() {
-        tracing::warn!(address = %listen, "anyone who can reach this address has full access: set `tls` in the cluster file");
+    if matches!(security, Security::Open) {
+        tracing::warn!(address = %listen, "anyone who can reach this address has full access, as the cluster file says `open`");
     }
     // Before any port opens, so that a node on the wrong disk serves nobody.
-    let keeper = Keeper::admit(cluster, node, trust.clone()).await?;
-    let credentials = trust.as_ref().map(Trust::credentials);
+    let keeper = Keeper::admit(cluster, node, security.clone()).await?;
+    // A failure counts only when the actors start, where a full disk is waited out.
+    let _ = cluster.provide_key(described, true);
+    let credentials = security.credentials();
+    monitor.set_expiry(credentials.map(Expiry::of));
     otlp::start(&monitor, &cluster.name).map_err(|why| StartError::Invalid(format!("{why:#}")))?;
     let endpoint = match cluster.metrics_address_of(described) {
         Some(address) => {
-            let address = local_address(&address, "metrics").await?;
+            let address = cluster.listen_address_in("metrics", &address).await?;
             let endpoint = endpoint::listen(address, Arc::clone(&monitor), credentials.cloned()).await;
             let endpoint =
                 endpoint.map_err(|error| StartError::of_listener(error.kind(), cannot_listen(address, &error)))?;
@@ -133,9 +136,10 @@ async fn prepare(
         listen,
         folder,
         keeper,
-        trust,
+        security,
         monitor,
         stop,
+        reminder: Reminder::default(),
         showing: None,
         _endpoint: endpoint,
         _frontends: frontends,
@@ -146,7 +150,7 @@ async fn start_frontends(cluster: &Cluster, node: &str) -> Result<Vec<super::Run
     let mut frontends = Vec::new();
     for (frontend, section) in &cluster.ports.frontends {
         let Some(own) = section.get(node) else { continue };
-        let own = local_address(own, frontend.section).await?;
+        let own = cluster.listen_address_in(frontend.section, own).await?;
         let mut addresses = Addresses::from([(node.to_owned(), own)]);
         for (peer, address) in section.iter().filter(|(peer, _)| *peer != node) {
             if let Ok(Ok(found)) = timeout(PEER_LOOKUP_TIMEOUT, address.resolve()).await {
@@ -208,6 +212,8 @@ impl Supervisor<'_> {
         let mut network = self.keeper.serve_cookie().await?;
         let mut logged = Vec::new();
         let confirmed = loop {
+            // The peers need the key, and the disk may take it only now.
+            let _ = self.cluster.provide_key(&self.cluster.nodes[self.node], false);
             let awaited = self.keeper.awaited();
             self.monitor.set_awaited(awaited.clone());
             self.show(self.monitor.status());
@@ -237,13 +243,14 @@ impl Supervisor<'_> {
     async fn run_once(&mut self) -> Result<Ended, StartError> {
         let incarnation = self.folder.begin().map_err(|error| StartError::System(error.0))?;
         self.keeper.before_boot()?;
+        self.cluster.provide_key(&self.cluster.nodes[self.node], false)?;
         self.monitor.begin(incarnation);
         let address = self.listen;
         let config = self.config(incarnation)?;
         let names = Some(self.cluster.names(self.node));
         let node = host::Node::start_with(
             config,
-            self.trust.clone(),
+            self.security.clone(),
             Some(self.keeper.gate()),
             Some(&self.keeper.hook()),
             names,
@@ -323,7 +330,10 @@ impl Supervisor<'_> {
         })
     }
 
-    fn sample(&self, node: &host::Node) {
+    fn sample(&mut self, node: &host::Node) {
+        if let Some(credentials) = self.security.credentials() {
+            self.reminder.check(&self.monitor.node, Expiry::of(credentials));
+        }
         let process = |id: ProcessId| &self.cluster.plan.processes[id.0 as usize];
         let node_name = |id| self.cluster.nodes[process(id).node.0 as usize].name.clone();
         self.monitor.sample(node, |id| process(id).name.clone());
@@ -338,7 +348,8 @@ impl Supervisor<'_> {
         }
         let path = self.folder.path().to_owned();
         let node = self.monitor.node.clone();
-        let file = StatusFile { status, obstacles: self.monitor.obstacles(self.cluster) };
+        let file =
+            StatusFile { status, obstacles: self.monitor.obstacles(self.cluster), expiry: self.monitor.expiry() };
         self.showing = Some(spawn_blocking(move || {
             if let Err(error) = folder::write_status(&path, &file) {
                 tracing::warn!(node, %error, "cannot write status.json");

@@ -78,7 +78,10 @@ pub use local::Local;
 pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
-pub use net::{Address, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, Problem, gate, stats, tls};
+pub use net::{
+    Address, Folders, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, Problem, Security, gate, owner,
+    stats, tls,
+};
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};
 #[cfg(feature = "cluster")]

@@ -18,7 +18,7 @@ use contract::{Duration, ProcessId};
 use net::router::Locals;
 use net::stats::Stats;
 use net::{Limits, Mailbox, Network, Router};
-use net::{Names, Problem};
+use net::{Names, Problem, Security};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 use std::collections::BTreeMap;
@@ -86,15 +86,18 @@ pub struct Node {
 
 impl Node {
     /// Binds, boots every process on an arbiter of its own, then accepts. Must be called in an actix system.
+    ///
+    /// It talks only to programs of the same user and of root, where the system says who is at the other end.
     pub fn start(config: NodeConfig) -> Result<Node, NodeError> {
-        Node::start_with(config, None, None, None, None)
+        let security = if net::owner::can_tell_users() { Security::Owner(Arc::default()) } else { Security::Open };
+        Node::start_with(config, security, None, None, None)
     }
 
-    /// Like [`Node::start`]. With `trust`, it speaks only mutual TLS. With `gate`, it talks only to the peers that the
+    /// Like [`Node::start`]. `security` says whom it talks to. With `gate`, it talks only to the peers that the
     /// gate admits. `hook` sees each new file. With `names`, its peers may number the processes differently.
     pub fn start_with(
         config: NodeConfig,
-        trust: Option<net::tls::Trust>,
+        security: Security,
         gate: Option<Arc<dyn net::gate::Gate>>,
         hook: Option<&Arc<dyn CreateHook>>,
         names: Option<Arc<Names>>,
@@ -106,9 +109,7 @@ impl Node {
         let NodeConfig { cluster, peers, limits, .. } = config;
         let ids = config.processes.iter().map(|local| (local.id, local.incarnation));
         let mut network = Network::new(cluster, ids, peers, limits);
-        if let Some(trust) = trust {
-            network.secure(trust);
-        }
+        network.secure(security);
         if let Some(gate) = gate {
             network.guard(gate);
         }

@@ -13,8 +13,8 @@ use crate::link;
 use crate::problems::Problem;
 use crate::queue::OutQueue;
 use crate::router::{Trace, Unsendable};
+use crate::security::Expected;
 use crate::stats::End;
-use crate::tls::Credentials;
 use crate::wire::{self, ANYONE, FrameReader, Greeting, HEARTBEAT, ReadHalf, WriteHalf};
 use contract::codec::Frame;
 use contract::{ProcessId, Protocol};
@@ -63,13 +63,12 @@ impl Caller {
     /// Why there is no connection. [`End::Closed`] means that the node refused it, for example because it belongs to another
     /// cluster.
     pub async fn connect(address: SocketAddr, cluster: u64, random: u32, limits: Limits) -> Result<Caller, End> {
-        Caller::connect_to(None, &address.into(), cluster, random, limits).await.map_err(|(end, _)| end)
+        Caller::connect_to(Expected::Anyone, &address.into(), cluster, random, limits).await.map_err(|(end, _)| end)
     }
 
-    /// Like [`Caller::connect`], for an address that may have a host name. With `tls`, it shows these credentials, and
-    /// the other end must be the named node.
+    /// Like [`Caller::connect`], for an address that may have a host name. The other end must be as `expected`.
     pub async fn connect_to(
-        tls: Option<(&Credentials, &str)>,
+        expected: Expected<'_>,
         address: &Address,
         cluster: u64,
         random: u32,
@@ -77,7 +76,7 @@ impl Caller {
     ) -> Result<Caller, (End, Option<Problem>)> {
         let id = clients::client_id(random);
         let greeting = Greeting { cluster, incarnation: 0 };
-        let dial = Dial { address, tls, names: None, from: id, to: ANYONE, greeting, limits: &limits };
+        let dial = Dial { address, expected, names: None, from: id, to: ANYONE, greeting, limits: &limits };
         let Dialled { reader, writer, .. } = dial.run().await.map_err(|failure| (failure.end, failure.problem))?;
         let queue = Arc::new(OutQueue::new(limits.queue_frames, limits.queue_bytes));
         let context = Context { cluster, limits, ..Context::default() };

@@ -5,8 +5,8 @@ use crate::gate::Gate;
 use crate::limits::Limits;
 use crate::names::Names;
 use crate::problems::Problems;
+use crate::security::Security;
 use crate::stats::Stats;
-use crate::tls::Trust;
 use std::sync::{Arc, OnceLock};
 
 #[derive(Debug, Default)]
@@ -15,8 +15,14 @@ pub(crate) struct Context {
     pub(crate) limits: Limits,
     pub(crate) stats: Arc<Stats>,
     pub(crate) clients: Clients,
-    pub(crate) trust: OnceLock<Trust>,
+    pub(crate) security: OnceLock<Security>,
     pub(crate) gate: OnceLock<Arc<dyn Gate>>,
     pub(crate) names: OnceLock<Arc<Names>>,
     pub(crate) problems: Problems,
+}
+
+impl Context {
+    pub(crate) fn security(&self) -> &Security {
+        self.security.get_or_init(Security::default)
+    }
 }

@@ -6,8 +6,8 @@
 use crate::dial::{Dial, Dialled};
 use crate::limits::Limits;
 use crate::names::Names;
+use crate::security::Security;
 use crate::stats::End;
-use crate::tls::Trust;
 use crate::wire::{self, FrameReader, Greeting, ReadHalf};
 use contract::ProcessId;
 use std::fmt::Debug;
@@ -30,13 +30,13 @@ pub trait Gate: Debug + Send + Sync {
 pub struct Prober {
     cluster: u64,
     from: ProcessId,
-    trust: Option<Trust>,
+    security: Security,
 }
 
 impl Prober {
     /// Connects as the process `from` of `cluster`.
-    pub fn new(cluster: u64, from: ProcessId, trust: Option<Trust>) -> Prober {
-        Prober { cluster, from, trust }
+    pub fn new(cluster: u64, from: ProcessId, security: Security) -> Prober {
+        Prober { cluster, from, security }
     }
 
     /// Returns the cookie of the node of `to`. With `ours`, it also waits until that node has checked this cookie.
@@ -46,10 +46,9 @@ impl Prober {
     pub async fn exchange(&self, to: ProcessId, names: &Names, ours: Option<Vec<u8>>) -> Result<Vec<u8>, End> {
         let limits = Limits::default();
         let greeting = Greeting { cluster: self.cluster, incarnation: 0 };
-        let tls = self.trust.as_ref().map(|trust| trust.towards(to));
         let dial = Dial {
             address: names.address(to),
-            tls,
+            expected: self.security.towards(to),
             names: Some(names),
             from: self.from,
             to,

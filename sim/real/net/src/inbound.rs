@@ -10,9 +10,12 @@ use crate::dial::Failure;
 use crate::gate::Gate;
 use crate::link;
 use crate::names::Names;
+use crate::owner::key::Exchange;
+use crate::owner::{Ends, User};
 use crate::problems::Problem;
 use crate::queue::OutQueue;
 use crate::router::{Content, Delivery, Mailbox, Router};
+use crate::security::Security;
 use crate::stats::{Count, End};
 use crate::wire::{
     self, ANYONE, FrameReader, Greeting, HEARTBEAT, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf,
@@ -87,15 +90,16 @@ impl Acceptor {
         }
     }
 
-    /// Checks the certificate and the greeting, and answers it.
+    /// Checks the certificate or the user, and the greeting, and answers it.
     async fn greet(&self, stream: TcpStream) -> Result<(Connection, SemaphorePermit<'_>), End> {
         let limits = &self.context.limits;
         stream.set_nodelay(true).map_err(|_| End::System)?;
-        let ((reader, mut writer), shown) = match self.context.trust.get() {
-            Some(trust) => {
+        let ends = Ends::of(&stream).map_err(|_| End::System)?;
+        let ((reader, mut writer), shown) = match self.context.security() {
+            Security::Tls(trust) => {
                 trust.accept(stream).await.map(|(halves, certificate)| (halves, Some((trust, certificate))))?
             }
-            None => (wire::halves(stream), None),
+            Security::Open | Security::Owner(_) => (wire::halves(stream), None),
         };
         let mut reader = FrameReader::new(reader);
         let first = reader.next().await;
@@ -103,17 +107,17 @@ impl Acceptor {
             // Without an answer, the peer could not tell this node from a proxy whose backend is down.
             let _ = wire::write(&mut writer, wire::TLS_ALERT, limits.write_timeout).await;
         }
-        let frame = first?.ok_or(End::Closed)?;
+        let exchange = Exchange { ends, reader: &mut reader, writer: &mut writer, limits };
+        let (frame, is_admitted) = self.check_owner(exchange, first?.ok_or(End::Closed)?).await?;
+        if !is_admitted {
+            return Err(self.refuse(&mut writer, &frame, Problem::NotOwner).await);
+        }
         let is_certified = |peer| shown.as_ref().is_none_or(|(trust, certificate)| trust.allows(certificate, peer));
         let (peer, local, answer) = match self.context.names.get() {
             Some(names) if frame.protocol == NAMED_GREETING => {
                 match self.admit_by_name(&codec::decode(&frame.body)?, names, is_certified) {
                     Ok((peer, local, answer)) => (peer, local, wire::named(local, peer, &answer)?),
-                    Err(problem) => {
-                        let refusal = wire::named(frame.to, frame.from, &NamedAnswer::Refused(problem))?;
-                        wire::write(&mut writer, &refusal, limits.write_timeout).await?;
-                        return Err(Failure::from(problem).end);
-                    }
+                    Err(problem) => return Err(self.refuse(&mut writer, &frame, problem).await),
                 }
             }
             _ => (frame.from, frame.to, self.admit_by_number(&frame, is_certified(frame.from))?),
@@ -125,6 +129,25 @@ impl Acceptor {
             wire::write(&mut writer, &wire::cookie(local, peer, cookie), limits.write_timeout).await?;
         }
         Ok((Connection { peer, local, reader, writer }, seat))
+    }
+
+    /// Returns the greeting, which is `first` or follows the proofs, and whether its sender's user is admitted.
+    async fn check_owner(&self, exchange: Exchange<'_>, first: Frame) -> Result<(Frame, bool), End> {
+        let Security::Owner(folders) = self.context.security() else {
+            return Ok((exchange.answer(first, None).await?.0, true));
+        };
+        let (ends, folder) = (exchange.ends, folders.own.as_deref());
+        let (greeting, has_key) = exchange.answer(first, folder).await?;
+        Ok((greeting, has_key || ends.user(folder).await.ok_or(End::Closed)? == User::Owner))
+    }
+
+    /// Tells the sender of `greeting` why its connection ends.
+    async fn refuse(&self, writer: &mut WriteHalf, greeting: &Frame, problem: Problem) -> End {
+        let refused = async {
+            let refusal = wire::named(greeting.to, greeting.from, &NamedAnswer::Refused(problem))?;
+            wire::write(writer, &refusal, self.context.limits.write_timeout).await
+        };
+        refused.await.err().unwrap_or(Failure::from(problem).end)
     }
 
     /// Returns this node's numbers for the sender and the receiver, and the answer.

@@ -5,6 +5,7 @@
 //! | connect the processes of a node with all others | [`Network`] |
 //! | ask a process from a program outside the cluster | [`Caller`] |
 //! | reach a node by its host name | [`Address`] |
+//! | let only the owner of a cluster on this machine connect | [`owner`] |
 //! | let only those connect who have a certificate | [`tls`] |
 //! | refuse peers that run on the wrong disk | [`gate`] |
 //! | know what went wrong, and how often | [`stats`] |
@@ -29,6 +30,7 @@ pub mod limits;
 mod link;
 mod names;
 mod network;
+pub mod owner;
 #[cfg(madsim)]
 pub mod planted;
 #[cfg(not(madsim))]
@@ -36,6 +38,7 @@ mod planted;
 mod problems;
 mod queue;
 pub mod router;
+mod security;
 pub mod stats;
 #[cfg(test)]
 mod tests;
@@ -50,4 +53,5 @@ pub use names::Names;
 pub use network::Network;
 pub use problems::Problem;
 pub use router::{Content, Delivery, Mailbox, Router, Trace, Unsendable};
+pub use security::{Expected, Folders, Security};
 pub use wire::{NamedAnswer, NamedGreeting};

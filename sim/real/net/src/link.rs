@@ -91,11 +91,11 @@ impl Link {
     }
 
     async fn handshake(&self) -> Result<Dialled, Failure> {
-        let Context { cluster, limits, trust, gate, names, .. } = &*self.context;
+        let Context { cluster, limits, gate, names, .. } = &*self.context;
         let greeting = Greeting { cluster: *cluster, incarnation: self.incarnation };
-        let tls = trust.get().map(|trust| trust.towards(self.to));
+        let expected = self.context.security().towards(self.to);
         let names = names.get().map(Arc::as_ref);
-        let dial = Dial { address: &self.address, tls, names, from: self.from, to: self.to, greeting, limits };
+        let dial = Dial { address: &self.address, expected, names, from: self.from, to: self.to, greeting, limits };
         let mut dialled = dial.run().await?;
         let Dialled { from, to, .. } = dialled;
         if let Some(gate) = gate.get() {

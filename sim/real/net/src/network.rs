@@ -8,8 +8,8 @@ use crate::link::Link;
 use crate::names::Names;
 use crate::problems::Problem;
 use crate::router::{Locals, Router};
+use crate::security::Security;
 use crate::stats::Stats;
-use crate::tls::Trust;
 use contract::ProcessId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -42,10 +42,10 @@ impl Network {
         Network { context, router, locals, peers, links, tasks: Vec::new() }
     }
 
-    /// Speaks only mutual TLS. Once, before [`Network::serve`].
-    pub fn secure(&self, trust: Trust) {
+    /// Talks only to those whom `security` admits. Once, before [`Network::serve`].
+    pub fn secure(&self, security: Security) {
         assert!(self.tasks.is_empty(), "no connection has been made without it");
-        assert!(self.context.trust.set(trust).is_ok(), "a network is secured once");
+        assert!(self.context.security.set(security).is_ok(), "a network is secured once");
     }
 
     /// Talks only to the peers that `gate` admits. Once, before [`Network::serve`].

@@ -30,6 +30,10 @@ pub enum Problem {
     Unresolved,
     /// Connections are accepted and closed without a sign of a node, as by a proxy whose backend is down.
     Dropped,
+    /// The peer admits only its owner, and this program cannot read its folder.
+    NotOwner,
+    /// A program of another user listens at the peer's address.
+    Impostor,
 }
 
 type ByLink = BTreeMap<(ProcessId, ProcessId), Streak>;

@@ -41,7 +41,7 @@ pub enum End {
     System,
     /// TLS failed: no valid certificate, or bytes that were forged or replayed.
     Tls,
-    /// A valid certificate, but not for the process or the client that greeted.
+    /// A valid certificate, but not for the process or the client that greeted. Without TLS, a user who is not the owner.
     Forbidden,
 }
 

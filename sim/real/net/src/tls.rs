@@ -9,14 +9,16 @@ use crate::wire::{self, ReadHalf, WriteHalf};
 use contract::ProcessId;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, ResolvesServerCertUsingSni, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, io};
 use textio::input;
 use tokio::net::TcpStream;
@@ -33,6 +35,7 @@ pub fn provider() -> CryptoProvider {
 pub struct Credentials {
     cluster: String,
     holder: String,
+    expires: u64,
     key: Arc<CertifiedKey>,
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
@@ -79,7 +82,8 @@ impl Credentials {
         let verifier = verifier.clear_root_hint_subjects().build().map_err(|error| unusable(&error))?;
         let build = || -> Result<Credentials, rustls::Error> {
             // Peers would refuse an expired or foreign certificate, too, but they cannot say which file it is.
-            verifier.verify_client_cert(&chain[0], &chain[1..], rustls::pki_types::UnixTime::now())?;
+            verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now())?;
+            let expires = expiry(&*verifier, &chain);
             let key = Arc::new(CertifiedKey::from_der(chain, key, &provider)?);
             let own = Arc::new(SingleCertAndKey::from(Arc::clone(&key)));
             let versions = &[&rustls::version::TLS13];
@@ -91,6 +95,7 @@ impl Credentials {
             Ok(Credentials {
                 cluster: cluster.to_owned(),
                 holder: holder.to_owned(),
+                expires,
                 key,
                 client,
                 server: Arc::new(server),
@@ -105,6 +110,11 @@ impl Credentials {
     /// See [`Credentials::load`].
     pub fn of_program(folder: &Path, cluster: &str) -> Result<Credentials, String> {
         Credentials::load(folder, cluster, std::env::var("STORMPROOF_IDENTITY").as_deref().unwrap_or("client"))
+    }
+
+    /// The last second in which the certificate and its intermediates are valid, counted from 1970.
+    pub fn expires(&self) -> u64 {
+        self.expires
     }
 
     /// Secures a connection whose other end must be `node`.
@@ -152,9 +162,9 @@ impl Trust {
         &self.credentials
     }
 
-    /// Our credentials, and the node that must answer for a process. No certificate has the name of an unknown one.
-    pub(crate) fn towards(&self, process: ProcessId) -> (&Credentials, &str) {
-        (&self.credentials, self.nodes.get(&process).map_or("", String::as_str))
+    /// The node that must answer for a process. No certificate has the name of an unknown one.
+    pub(crate) fn node_of(&self, process: ProcessId) -> &str {
+        self.nodes.get(&process).map_or("", String::as_str)
     }
 
     /// Secures an accepted connection, and returns the peer's certificate too.
@@ -175,6 +185,18 @@ impl Trust {
             None => crate::clients::is_client(peer) && names(certificate, &client_name(&self.role, cluster)),
         }
     }
+}
+
+/// The verifier names the end of the first expired certificate that it meets, so each round finds an earlier one.
+fn expiry(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> u64 {
+    let mut last = u64::MAX;
+    while let Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) =
+        verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::since_unix_epoch(Duration::from_secs(last)))
+        && not_after.as_secs() < last
+    {
+        last = not_after.as_secs();
+    }
+    last
 }
 
 fn shown(stream: &server::TlsStream<TcpStream>) -> Option<CertificateDer<'static>> {

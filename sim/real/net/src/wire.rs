@@ -58,6 +58,9 @@ pub(crate) const KNOWS_NAMES: &[u8] = b"host.greeting/2";
 /// The protocol of heartbeats. Their body is empty, a [cookie](crate::gate) or [`KNOWS_NAMES`].
 pub(crate) const HEARTBEAT: Protocol = Protocol::of("host.heartbeat/1");
 
+/// The protocol in which both sides prove that they can read [the node's key](crate::owner), before they greet.
+pub(crate) const PROOF: Protocol = Protocol::of("host.proof/1");
+
 /// The protocol of traces. The body is the number of the request to which the next frame belongs.
 pub(crate) const TRACE: Protocol = Protocol::of("host.trace/1");
 
@@ -115,6 +118,11 @@ pub(crate) fn greeting(from: ProcessId, to: ProcessId, greeting: Greeting) -> Ve
     let body = codec::encode(&greeting).unwrap_or_default();
     assert!(!body.is_empty(), "two numbers can be encoded");
     control(from, to, GREETING, body)
+}
+
+/// The bytes of a step in the exchange of proofs.
+pub(crate) fn proof(body: Vec<u8>) -> Vec<u8> {
+    control(ANYONE, ANYONE, PROOF, body)
 }
 
 /// The bytes of a heartbeat.

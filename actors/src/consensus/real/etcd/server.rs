@@ -5,6 +5,7 @@ use super::{Gateway, calls};
 use crate::consensus::real::Cluster;
 use client::Credentials;
 use contract::Duration;
+use host::owner::{self, User};
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
@@ -25,6 +27,8 @@ const BACKLOG: u32 = 1_024;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The length of what an HTTP/2 client sends first.
 const PREFACE_BYTES: usize = 24;
+const NOT_OWNER: &str = "this port admits only the owner of the cluster's data folder and root: run the client as one of \
+                         them, or set `tls` in the cluster file and give it a certificate";
 
 /// Configuration of a server.
 #[derive(Clone, Debug)]
@@ -37,6 +41,8 @@ pub struct Config {
     pub addresses: BTreeMap<String, SocketAddr>,
     /// With this, it accepts only TLS, from clients whose certificate lets them ask the routing service.
     pub tls: Option<Credentials>,
+    /// With this folder and without TLS, it serves only the folder's owner, its own user and root.
+    pub owner: Option<PathBuf>,
     /// Limits on the resources that clients use.
     pub limits: Limits,
 }
@@ -98,6 +104,12 @@ impl Server {
 
     fn launch(config: Config, is_guarded: bool) -> Result<Server, String> {
         let address = *config.addresses.get(&config.node).ok_or_else(|| format!("{} has no address", config.node))?;
+        if config.owner.is_some() && config.tls.is_none() && !owner::can_tell_users() {
+            return Err(format!(
+                "this system does not say which user connects to {address}: set `tls` in the cluster file, or write \
+                 `open = [\"etcd\"]` there to admit every user"
+            ));
+        }
         let failed = move |error: io::Error| format!("cannot serve etcd's protocol on {address}: {error}");
         let (stop, stopped) = oneshot::channel();
         let (report, started) = std::sync::mpsc::channel();
@@ -160,17 +172,24 @@ struct Port {
 impl Port {
     async fn connection(&self, socket: TcpStream) -> io::Result<()> {
         socket.set_nodelay(true)?;
-        let Config { tls, limits, .. } = &self.gateway.config;
+        let Config { tls, owner: folder, limits, .. } = &self.gateway.config;
         match tls {
             Some(tls) => {
-                self.http(timeout(limits.patience, tls.accept(crate::consensus::real::ROLE, "h2", socket)).await??)
-                    .await
+                self.http(
+                    timeout(limits.patience, tls.accept(crate::consensus::real::ROLE, "h2", socket)).await??,
+                    true,
+                )
+                .await
             }
-            None => self.http(socket).await,
+            None if folder.is_none() || owner::user(&socket, folder.as_deref()).await == User::Owner => {
+                self.http(socket, true).await
+            }
+            // A stranger learns why, but cannot keep a place.
+            None => timeout(limits.patience, self.http(socket, false)).await?,
         }
     }
 
-    async fn http(&self, mut socket: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+    async fn http(&self, mut socket: impl AsyncRead + AsyncWrite + Unpin, is_admitted: bool) -> io::Result<()> {
         let Limits { streams, patience, .. } = self.gateway.config.limits;
         // hyper would wait for the preface forever; its pings begin only afterwards.
         let mut preface = [0; PREFACE_BYTES];
@@ -182,7 +201,11 @@ impl Port {
             let permit = Arc::clone(&self.calls).try_acquire_owned().ok();
             async move {
                 let memory = gateway.memory.clone();
-                let response = calls::answer(gateway, request, permit).await;
+                let response = if is_admitted {
+                    calls::answer(gateway, request, permit).await
+                } else {
+                    Err(tonic::Status::permission_denied(NOT_OWNER))
+                };
                 Ok::<_, Infallible>(
                     response.unwrap_or_else(tonic::Status::into_http).map(|body| Counted { body, memory }),
                 )

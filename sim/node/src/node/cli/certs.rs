@@ -16,7 +16,10 @@ const AFTER: &str = "Examples:
   stormproof certs
   stormproof certs secure.toml --client shop=edge --client deployer=rcs,rls
 The certificates go into the folder that the cluster file names with tls = \"FOLDER\". Programs use the certificate
-`client`, which has access to every role, unless STORMPROOF_IDENTITY names another one.";
+`client`, which has access to every role, unless STORMPROOF_IDENTITY names another one.
+
+To renew them, stop the cluster, move that folder away, run this command, and start the cluster. The book's chapter
+\"Secure a cluster\" shows how to do it without an outage.";
 
 #[derive(Parser)]
 #[command(bin_name = "stormproof certs", about = ABOUT, max_term_width = 110, after_help = AFTER)]
@@ -28,7 +31,7 @@ struct Arguments {
     #[arg(long, value_name = "NAME=ROLE,ROLE")]
     client: Vec<String>,
     /// How long the certificates are valid.
-    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
+    #[arg(long, default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=3_650))]
     days: u32,
 }
 

@@ -10,7 +10,7 @@ use crate::node::cluster::{Cluster, Node};
 use crate::node::edges::is_edge;
 use crate::node::identity::{self, last_run, permit};
 use crate::node::obstacles::Obstacles;
-use crate::node::{Catalog, folder};
+use crate::node::{Catalog, expiry, folder};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use jiff::fmt::friendly::{Spacing, SpanPrinter};
@@ -368,6 +368,9 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
     if !reporting.is_empty() {
         eprintln!("warning: under-replicated data, reported by {}: see `cluster check`", reporting.join(", "));
     }
+    for warning in expiry::warnings(cluster, nodes) {
+        eprintln!("warning: {warning}");
+    }
     ensure!(bad.is_empty(), "not ready: {}{}", bad.join(", "), explanations.concat());
     Ok(())
 }
@@ -477,6 +480,13 @@ fn kill(cluster: &Cluster, nodes: &[&Node], sent: SignalName) -> Result<()> {
 
 fn restart(guard: &Guard<'_>, nodes: &[&Node]) -> Result<()> {
     let cluster = guard.cluster;
+    // A node is not stopped if its file or its certificate would keep it from starting again.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    for node in nodes {
+        let checked =
+            runtime.block_on(cluster.check_addresses(node)).and(cluster.security(cluster.index_of(&node.name)?));
+        checked.with_context(|| format!("{} could not start again, so no node was stopped", node.name))?;
+    }
     for node in nodes {
         // Only another edge can stand in for an edge, so one that is remote or down holds up no other role.
         let matters = |other: &Node| is_edge(cluster, &node.name) || !is_edge(cluster, &other.name);

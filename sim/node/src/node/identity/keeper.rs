@@ -10,8 +10,7 @@ use contract::{Duration, NodeId};
 use host::gate::Gate;
 use host::node::cannot_listen;
 use host::storage::CreateHook;
-use host::tls::Trust;
-use host::{Limits, Network};
+use host::{Limits, Network, Security};
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
@@ -33,7 +32,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Keeper<'a> {
     cluster: &'a Cluster,
     node: usize,
-    trust: Option<Trust>,
+    security: Security,
     gate: Arc<NodeGate>,
 }
 
@@ -47,7 +46,7 @@ pub(crate) enum Interruption {
 
 impl<'a> Keeper<'a> {
     /// Checks the node's folder, which the caller has locked. Writes nothing to a folder that it refuses.
-    pub(crate) async fn admit(cluster: &'a Cluster, node: usize, trust: Option<Trust>) -> Result<Self, StartError> {
+    pub(crate) async fn admit(cluster: &'a Cluster, node: usize, security: Security) -> Result<Self, StartError> {
         let described = &cluster.nodes[node];
         let path = cluster.folder(described);
         let replace = explain::replace_command(cluster, described);
@@ -66,7 +65,7 @@ impl<'a> Keeper<'a> {
         let last = last_run::read(cluster);
         // Once an edge has joined a later restore, its last run no longer shows that its disk is an old copy.
         let was_behind = cookie.roster.restored_at() == last.restored_at() && cookie.is_behind(&last);
-        let voters = rejoin::reconcile(cluster, &mut cookie, &peers::all(cluster, node, trust.clone()).await);
+        let voters = rejoin::reconcile(cluster, &mut cookie, &peers::all(cluster, node, security.clone()).await);
         if was_behind || cookie.is_behind(&last) {
             let witness = last_run::path(cluster).unwrap_or_default().display().to_string();
             return Err(explain::rejection(cluster, described, Mismatch::Outdated, &[witness]));
@@ -78,7 +77,7 @@ impl<'a> Keeper<'a> {
             let remedy = "check the disk and its owner, and start the node again";
             StartError::System(format!("cannot write to {}/disk ({error}): {remedy}", path.display()))
         })?;
-        Ok(Keeper { cluster, node, trust, gate: Arc::new(NodeGate::new(cluster, path, cookie)) })
+        Ok(Keeper { cluster, node, security, gate: Arc::new(NodeGate::new(cluster, path, cookie)) })
     }
 
     pub(crate) fn gate(&self) -> Arc<dyn Gate> {
@@ -105,9 +104,7 @@ impl<'a> Keeper<'a> {
         let processes = cluster.plan.on_node(NodeId(self.node as u32)).map(|process| (process, 0));
         let mut network = Network::new(cluster.number(), processes, cluster.addresses(), Limits::default());
         network.use_names(cluster.names(self.node));
-        if let Some(trust) = self.trust.clone() {
-            network.secure(trust);
-        }
+        network.secure(self.security.clone());
         // Without actors, none can have missed the restore.
         let mut state = self.gate.state();
         state.booted_after = state.cookie.roster.restored_at();
@@ -196,7 +193,7 @@ impl<'a> Keeper<'a> {
     pub(crate) async fn ask_peers(&self, monitor: &Monitor, wait_max: Duration) -> Result<(), StartError> {
         self.gate.state().disputed = false;
         let peers =
-            peers::running(self.cluster, self.node, self.trust.clone(), Some(self.gate.cookie()), wait_max).await;
+            peers::running(self.cluster, self.node, self.security.clone(), Some(self.gate.cookie()), wait_max).await;
         let voters = rejoin::reconcile(self.cluster, &mut self.gate.state().cookie, &peers);
         let admitted = self.gate.state().cookie.admit(&voters);
         let node = &self.cluster.nodes[self.node];

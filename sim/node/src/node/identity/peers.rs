@@ -4,8 +4,8 @@ use super::stored;
 use crate::node::{Cluster, folder};
 use contract::admission::Cookie;
 use contract::{Duration, NodeId};
+use host::Security;
 use host::gate::Prober;
-use host::tls::Trust;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -19,13 +19,13 @@ const SLOW_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) async fn running(
     cluster: &Cluster,
     node: usize,
-    trust: Option<Trust>,
+    security: Security,
     ours: Option<Vec<u8>>,
     wait_max: Duration,
 ) -> Vec<Cookie> {
     let first_process = |node: usize| cluster.plan.on_node(NodeId(node as u32)).next();
     let Some(from) = first_process(node) else { return Vec::new() };
-    let prober = Prober::new(cluster.number(), from, trust);
+    let prober = Prober::new(cluster.number(), from, security);
     let names = cluster.names(node);
     let mut probes = JoinSet::new();
     for (index, peer) in cluster.nodes.iter().enumerate() {
@@ -57,12 +57,12 @@ pub(super) fn local(cluster: &Cluster) -> Vec<Cookie> {
 }
 
 /// The cookies of all peers of `node` that run or have a folder here.
-pub(super) async fn all(cluster: &Cluster, node: usize, trust: Option<Trust>) -> Vec<Cookie> {
-    let mut cookies = running(cluster, node, trust.clone(), None, TIMEOUT).await;
+pub(super) async fn all(cluster: &Cluster, node: usize, security: Security) -> Vec<Cookie> {
+    let mut cookies = running(cluster, node, security.clone(), None, TIMEOUT).await;
     // The nodes of this machine may share the wrong volume.
     let is_remote = |name: &str| !cluster.data.join(name).exists();
     if cluster.nodes.iter().any(|it| is_remote(&it.name)) && !cookies.iter().any(|it| is_remote(&it.node)) {
-        cookies = running(cluster, node, trust, None, SLOW_TIMEOUT).await;
+        cookies = running(cluster, node, security, None, SLOW_TIMEOUT).await;
     }
     for cookie in local(cluster) {
         if cookie.node != cluster.nodes[node].name && cookies.iter().all(|known| known.node != cookie.node) {

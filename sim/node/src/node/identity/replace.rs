@@ -54,7 +54,7 @@ fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>> {
     let name = &cluster.nodes[node].name;
     let path = cluster.folder(&cluster.nodes[node]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().at(&path)?;
-    let mut known = runtime.block_on(peers::all(cluster, node, cluster.trust(node)?));
+    let mut known = runtime.block_on(peers::all(cluster, node, cluster.security(node)?));
     known.extend(stored::read_cookie(&path, name));
     let blank = Cookie::new(name, None, Roster::default());
     if known.len() == cluster.nodes.len() && known.iter().all(|peer| blank.mismatch(&peer.roster).is_none()) {

@@ -113,7 +113,7 @@ impl Fixture {
 
     fn start(&self) -> Result<(), crate::node::StartError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(super::Keeper::admit(&self.cluster, 0, None)).map(drop)
+        runtime.block_on(super::Keeper::admit(&self.cluster, 0, host::Security::Open)).map(drop)
     }
 }
 
