@@ -23,6 +23,11 @@ pub enum Rounding {
         /// An outage of so many milliseconds halves the weights.
         decay_ms: NonZeroU64,
     },
+    /// Like [`Rounding::Timed`], but no weight falls below 1, so an outage removes no edge. For entries of version 4.
+    KeepingEdges {
+        /// An outage of so many milliseconds halves the weights.
+        decay_ms: NonZeroU64,
+    },
 }
 
 impl Rounding {
@@ -30,17 +35,19 @@ impl Rounding {
     pub fn decayed(self, edge: Edge, outage: &Outage) -> u32 {
         let (halving, lasted) = match self {
             Rounding::Down | Rounding::Stochastic => (HALVING_MS, lasted_ms(outage).min(OUTAGE_MAX_MS)),
-            Rounding::Timed { decay_ms } => (decay_ms.get(), lasted_ms(outage)),
+            Rounding::Timed { decay_ms } | Rounding::KeepingEdges { decay_ms } => (decay_ms.get(), lasted_ms(outage)),
         };
         let divisor = halving.saturating_add(lasted);
         let dither = match self {
             Rounding::Down => 0,
-            Rounding::Stochastic | Rounding::Timed { .. } => {
+            Rounding::Stochastic | Rounding::Timed { .. } | Rounding::KeepingEdges { .. } => {
                 let ends = (u64::from(edge.from) << 32) | u64::from(edge.to);
                 mix(mix(mix(outage.epoch) ^ lasted) ^ ends) % divisor
             }
         };
-        ((u128::from(edge.weight) * u128::from(halving) + u128::from(dither)) / u128::from(divisor)) as u32
+        let weight =
+            ((u128::from(edge.weight) * u128::from(halving) + u128::from(dither)) / u128::from(divisor)) as u32;
+        if matches!(self, Rounding::KeepingEdges { .. }) { weight.max(edge.weight.min(1)) } else { weight }
     }
 }
 
@@ -96,6 +103,16 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn no_outage_removes_an_edge(from: u32, weight in 1..=u32::MAX, back_ms: i64, shift in 0..32, decay_ms in 1..1_u64 << 40) {
+            let edge = Edge { from, to: 0, weight: (weight >> shift).max(1) };
+            let outage = Outage { epoch: 2, lost_ms: 0, back_ms: back_ms >> shift };
+            let decay_ms = decay_ms.try_into().unwrap();
+            let before = Rounding::Timed { decay_ms }.decayed(edge, &outage);
+            prop_assert_eq!(Rounding::KeepingEdges { decay_ms }.decayed(edge, &outage), before.max(1));
+            prop_assert_eq!(Rounding::Timed { decay_ms: std::num::NonZeroU64::MAX }.decayed(edge, &outage), edge.weight);
+        }
+
         #[test]
         fn a_weight_never_grows_and_is_within_one_of_the_old_rule(from: u32, weight: u32, back_ms: i64, shift in 0..64) {
             let (edge, outage) = (Edge { from, to: 0, weight }, Outage { epoch: 2, lost_ms: 0, back_ms: back_ms >> shift });

@@ -5,6 +5,7 @@
 //! | 1 | the [`Event`] | down |
 //! | 2 | `ff 02`, then the event | stochastically |
 //! | 3 | `ff 03`, then an event with its `decay_time`, a feed's change, or a fragment of a long entry | stochastically |
+//! | 4 | `ff 04`, then a `decay_time` and an event | stochastically, but never to 0 |
 //!
 //! No event begins with `ff`, so 0.1.0 cannot mistake later versions for its own. Each entry gets the lowest version that can hold it.
 
@@ -58,10 +59,7 @@ enum Version3 {
 
 impl Version3 {
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![VERSIONED, 3];
-        codec::encode_into(self, &mut bytes)
-            .unwrap_or_else(|why| unreachable!("an entry is far below the limit: {why}"));
-        bytes
+        versioned(3, self)
     }
 
     fn into_entry(self) -> Entry {
@@ -71,6 +69,12 @@ impl Version3 {
             Version3::Fragment(fragment) => Entry { fragment: Some(fragment), ..Event::Passed(0).into() },
         }
     }
+}
+
+fn versioned(version: u8, body: &impl Serialize) -> Vec<u8> {
+    let mut bytes = vec![VERSIONED, version];
+    codec::encode_into(body, &mut bytes).unwrap_or_else(|why| unreachable!("an entry is far below the limit: {why}"));
+    bytes
 }
 
 /// Splits an encoded entry of a migration into records of at most [`RECORD_BYTES_MIN`].
@@ -127,6 +131,7 @@ impl Entry {
             Rounding::Down => self.event.encode(),
             Rounding::Stochastic => [vec![VERSIONED, 2], self.event.encode()].concat(),
             Rounding::Timed { decay_ms } => Version3::Timed(decay_ms, self.event.clone()).encode(),
+            Rounding::KeepingEdges { decay_ms } => versioned(4, &(decay_ms, &self.event)),
         }
     }
 
@@ -140,7 +145,11 @@ impl Entry {
                 codec::decode(event).map(|event: Event| Entry { rounding: Rounding::Stochastic, ..event.into() })
             }
             [VERSIONED, 3, body @ ..] => codec::decode(body).map(Version3::into_entry),
-            [VERSIONED, version @ 4..=u8::MAX, ..] => {
+            [VERSIONED, 4, body @ ..] => codec::decode(body).map(|(decay_ms, event): (NonZeroU64, Event)| Entry {
+                rounding: Rounding::KeepingEdges { decay_ms },
+                ..event.into()
+            }),
+            [VERSIONED, version @ 5..=u8::MAX, ..] => {
                 return Err(Halt::new(format!("entry {lsn} of the log has version {version}: upgrade this node")));
             }
             event => codec::decode::<Event>(event).map(Entry::from),
@@ -150,7 +159,8 @@ impl Entry {
         decoded.map_err(foreign)
     }
 
-    /// Its [`Fact`] for the oracles. An outage has the flag `stochastic` from version 2 on, and `decay_ms` in version 3.
+    /// Its [`Fact`] for the oracles. An outage has the flag `stochastic` from version 2 on, `decay_ms` from version 3 on,
+    /// and the flag `keeps_edges` in version 4.
     pub(crate) fn mark(&self, territory: u32, lsn: u64) -> Mark {
         let mut fact = Fact::of(territory, lsn, &self.event);
         if let (Fact::Changed { since, .. }, Some(_)) = (&mut fact, self.position) {
@@ -158,8 +168,11 @@ impl Entry {
             *since = u64::MAX;
         }
         let mut mark = fact.into_mark();
-        if let Rounding::Timed { decay_ms } = self.rounding {
+        if let Rounding::Timed { decay_ms } | Rounding::KeepingEdges { decay_ms } = self.rounding {
             mark.facts.push(("decay_ms".into(), decay_ms.get().into()));
+        }
+        if matches!(self.rounding, Rounding::KeepingEdges { .. }) {
+            mark.facts.push(("keeps_edges".into(), Value::Flag(true)));
         }
         if self.rounding != Rounding::Down {
             mark.facts.push(("stochastic".into(), Value::Flag(true)));
@@ -180,6 +193,7 @@ mod tests {
     const VERSION_1: &[u8] = &[2, 2, 0, 0xfc, 0xc0, 0xd4, 1, 0];
     const VERSION_2: &[u8] = &[0xff, 2, 2, 2, 0, 0xfc, 0xc0, 0xd4, 1, 0];
     const VERSION_3: &[u8] = &[0xff, 3, 0, 0xfb, 0x30, 0x75, 2, 2, 0, 0xfc, 0xc0, 0xd4, 1, 0];
+    const VERSION_4: &[u8] = &[0xff, 4, 1, 2, 2, 0, 0xfc, 0xc0, 0xd4, 1, 0];
 
     /// Eight edges of weight 3.
     fn star() -> State {
@@ -206,6 +220,11 @@ mod tests {
         let rounding = Rounding::Timed { decay_ms: 30_000.try_into().unwrap() };
         assert_eq!(Entry { rounding, ..Entry::recovered(MINUTE) }.encode(), VERSION_3);
         assert_eq!(weights(VERSION_3), [1; 8]);
+        let decay_ms = 1.try_into().unwrap();
+        let encoded = |rounding| Entry { rounding, ..Entry::recovered(MINUTE) }.encode();
+        assert_eq!(encoded(Rounding::KeepingEdges { decay_ms }), VERSION_4);
+        assert_eq!(weights(VERSION_4), [1; 8]);
+        assert!(weights(&encoded(Rounding::Timed { decay_ms })).is_empty());
     }
 
     #[test]
@@ -215,7 +234,7 @@ mod tests {
         assert_eq!(fed, [0xff, 3, 1, 5, 6, 1, 7, 9, 0, 0, 0]);
         let fragment = fragments(7, 4, &[9]).remove(0);
         assert_eq!(fragment, [0xff, 3, 2, 7, 4, 1, 1, 1, 9]);
-        for intact in [VERSION_3, &fed, &fragment] {
+        for intact in [VERSION_3, VERSION_4, &fed, &fragment] {
             for damage in 0..intact.len() * 256 {
                 let mut bytes = intact.to_vec();
                 bytes[damage / 256] = damage as u8;
@@ -240,8 +259,8 @@ mod tests {
     #[test]
     fn newer_versions_are_refused() {
         assert!(contract::codec::decode::<Event>(VERSION_2).is_err(), "as 0.1.0 decodes");
-        let refusal = format!("{:?}", Entry::decode(7, &[0xff, 4, 0]).unwrap_err());
-        assert!(refusal.contains("entry 7 of the log has version 4: upgrade"), "{refusal}");
+        let refusal = format!("{:?}", Entry::decode(7, &[0xff, 5, 0]).unwrap_err());
+        assert!(refusal.contains("entry 7 of the log has version 5: upgrade"), "{refusal}");
     }
 
     #[test]

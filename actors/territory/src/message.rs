@@ -191,17 +191,22 @@ pub struct FullOrder {
     /// The manager's `decay_time`.
     pub decay_ms: NonZeroU64,
 }
-component::request!(FullOrder => Report = "territory.order/2");
+component::request!(FullOrder => Report = "territory.order/3");
+
+/// An order while some readers of the logs may be of 0.1.2. An upgraded host logs its outage without decay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpgradeOrder(pub FullOrder);
+component::request!(UpgradeOrder => Report = "territory.order/2");
 
 /// Asks a node for the newest [entry version](crate::entry) that it reads.
 ///
-/// A manager of 0.1.2 that finds no format on record sends bare [`Order`]s until every reader of the logs has replied.
+/// A manager that finds the format of 0.1.2 on record sends [`UpgradeOrder`]s until every reader of the logs has replied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Format;
 component::request!(Format => u8 = "territory.format/1");
 
 /// The reply to [`Format`].
-pub(crate) const FORMAT: u8 = 3;
+pub(crate) const FORMAT: u8 = 4;
 
 /// The assignment of a territory to a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

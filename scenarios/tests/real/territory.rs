@@ -132,9 +132,8 @@ fn apply(territory: u32, event: Event, subgraphs: &mut BTreeMap<u32, Reference>,
 fn decay<'a>(outage: &Outage, subgraphs: impl Iterator<Item = &'a mut Reference>) {
     for subgraph in subgraphs {
         for (&(from, to), weight) in &mut subgraph.edges {
-            *weight = Rounding::Stochastic.decayed(Edge { from, to, weight: *weight }, outage);
+            *weight = Rounding::Stochastic.decayed(Edge { from, to, weight: *weight }, outage).max(1);
         }
-        subgraph.edges.retain(|_, weight| *weight > 0);
     }
 }
 
@@ -221,19 +220,20 @@ fn an_old_graph_gets_the_new_format_at_once_and_that_fits_the_smallest_records()
     let before = exported(&setup, "before.csv");
     assert!(before.keys().all(|(from, to)| from.max(to) >> 31 == 0), "higher numbers belong to names");
     run("cluster kill manager-0 egress-0");
-    run("rcs delete posts/handover --force");
-    let timed = Rounding::Timed { decay_ms: (30 * 86_400_000).try_into().unwrap() };
-    assert_eq!(next_outage(), timed, "the manager does not wait for the egress that is down");
+    let handover = setup.check(&["rcs", "get", "posts/handover"], 0).replace("\"format\":4", "\"format\":3");
+    setup.check(&["rcs", "put", "posts/handover", handover.trim(), "--force"], 0);
+    let none = Rounding::Timed { decay_ms: std::num::NonZeroU64::MAX };
+    assert_eq!(next_outage(), none, "the egress that is down may be of 0.1.2");
 
     run("cluster up");
     let (began, mut get) = (Instant::now(), setup.command(&["rcs", "get", "posts/handover"]));
-    while !String::from_utf8_lossy(&get.output().unwrap().stdout).contains("\"format\":3") {
+    while !String::from_utf8_lossy(&get.output().unwrap().stdout).contains("\"format\":4") {
         assert!(began.elapsed() < TIMEOUT, "the upgrade ends");
         std::thread::sleep(Duration::from_millis(200));
     }
     run("territory migrate 0 --to 1 --deadline 60");
     assert!(exported(&setup, "after.csv") == before, "an outage during an upgrade costs nothing");
-    assert_eq!(next_outage(), timed);
+    assert_eq!(next_outage(), Rounding::KeepingEdges { decay_ms: (30 * 86_400_000).try_into().unwrap() });
 }
 
 #[test]

@@ -29,7 +29,7 @@ use crate::hubs::message::Barrier;
 use crate::limits::Limits;
 use crate::message::{
     self, Duty, FORMAT, Feed, Fetch, Format, FullOrder, Inspect, Mandate, Mandated, Order, Read, Reply, Report,
-    Request, Status,
+    Request, Status, UpgradeOrder,
 };
 pub use crate::naming::name;
 use crate::observer::message::Survey;
@@ -44,6 +44,9 @@ use recovery::{Phase, Recovery, Retained};
 use rls::client::{self, Client};
 use std::num::NonZeroU64;
 use std::sync::Arc;
+
+/// A rule that changes no weight, and that readers of 0.1.2 know.
+const NO_DECAY: Rounding = Rounding::Timed { decay_ms: NonZeroU64::MAX };
 
 component::config! {
     /// Configuration of a host.
@@ -77,9 +80,11 @@ component::hears! {
         Replied(component::Reply<Request>),
         /// From the manager.
         Order(component::Request<FullOrder>),
+        /// From a manager of 0.1.2, or one that waits for replies to [`Format`].
+        UpgradeOrder(component::Request<UpgradeOrder>),
         /// From a manager of 0.1.2 that still waits for replies to [`Format`].
         BareOrder(component::Request<Order>),
-        /// From such a manager.
+        /// From a manager, during an upgrade.
         Format(component::Request<Format>),
         /// From intakes.
         Feed(component::Request<Feed>),
@@ -136,10 +141,10 @@ struct OrderId {
 struct Seat {
     config: Arc<Config>,
 
-    /// The manager's newest order, which also set `duty` and `decay_ms`.
+    /// The manager's newest order, which also set `duty` and `rounding`.
     order: OrderId,
     duty: Duty,
-    decay_ms: NonZeroU64,
+    rounding: Rounding,
     /// The epoch of the last policy that was appended to the log. Its entry may not be committed yet.
     appended_policy: u64,
 
@@ -178,11 +183,11 @@ impl Service for Host {
 
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
-            Heard::Order(component::Request { call, question }) => call.reply(self.on_order(question, ctx), ctx),
-            Heard::BareOrder(component::Request { call, question: order }) => {
-                // Its outage has no length, so the time of decay has no effect.
-                call.reply(self.on_order(FullOrder { order, decay_ms: NonZeroU64::MAX }, ctx), ctx);
+            Heard::Order(component::Request { call, question: FullOrder { order, decay_ms } }) => {
+                call.reply(self.on_order(order, Rounding::KeepingEdges { decay_ms }, ctx), ctx);
             }
+            Heard::UpgradeOrder(ask) => ask.call.reply(self.on_order(ask.question.0.order, NO_DECAY, ctx), ctx),
+            Heard::BareOrder(ask) => ask.call.reply(self.on_order(ask.question, NO_DECAY, ctx), ctx),
             Heard::Format(ask) => ask.call.reply(FORMAT, ctx),
             Heard::Feed(ask) => match &mut self.seat {
                 Some(seat) => seat.on_feed(ask, ctx),
@@ -216,7 +221,12 @@ impl Host {
     fn hear_seated(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(seat) = &mut self.seat else { return Ok(()) };
         match heard {
-            Heard::Order(_) | Heard::BareOrder(_) | Heard::Format(_) | Heard::Feed(_) | Heard::Inspect(_) => {
+            Heard::Order(_)
+            | Heard::UpgradeOrder(_)
+            | Heard::BareOrder(_)
+            | Heard::Format(_)
+            | Heard::Feed(_)
+            | Heard::Inspect(_) => {
                 unreachable!("`hear` takes these")
             }
             Heard::Request(ask) => seat.on_request(ask, ctx),
@@ -278,7 +288,12 @@ impl Host {
     /// Handles a message while the host has no territory: sends clients elsewhere, and drops late replies.
     fn hear_idle(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) {
         match heard {
-            Heard::Order(_) | Heard::BareOrder(_) | Heard::Format(_) | Heard::Feed(_) | Heard::Inspect(_) => {
+            Heard::Order(_)
+            | Heard::UpgradeOrder(_)
+            | Heard::BareOrder(_)
+            | Heard::Format(_)
+            | Heard::Feed(_)
+            | Heard::Inspect(_) => {
                 unreachable!("`hear` takes these")
             }
             Heard::Request(component::Request { call, .. }) => call.reply(Reply::Elsewhere, ctx),
@@ -297,15 +312,15 @@ impl Host {
         }
     }
 
-    fn on_order(&mut self, FullOrder { order, decay_ms }: FullOrder, ctx: &mut Ctx<'_, Self>) -> Report {
-        self.obey(order, decay_ms, ctx);
+    fn on_order(&mut self, order: Order, rounding: Rounding, ctx: &mut Ctx<'_, Self>) -> Report {
+        self.obey(order, rounding, ctx);
         // Orders arrive regularly, also at idle hosts, so the refiller needs no timer.
         let served = self.seat.as_ref().filter(|seat| seat.is_up()).map(|seat| seat.duty.territory);
         self.refiller.poll(served, ctx);
         self.report(ctx.now())
     }
 
-    fn obey(&mut self, Order { token, number, duty }: Order, decay_ms: NonZeroU64, ctx: &mut Ctx<'_, Self>) {
+    fn obey(&mut self, Order { token, number, duty }: Order, rounding: Rounding, ctx: &mut Ctx<'_, Self>) {
         let order = OrderId { token, number };
         if order < self.newest_order {
             if self.config.planted.has(Defect::AdoptsOlderPolicy) {
@@ -319,7 +334,7 @@ impl Host {
             (Some(seat), Some(duty)) if seat.duty.territory == duty.territory && seat.duty.epoch == duty.epoch => {
                 seat.order = order;
                 seat.duty = duty;
-                seat.decay_ms = decay_ms;
+                seat.rounding = rounding;
                 seat.obey(ctx);
             }
             // A new epoch of the same territory needs a recovery too: another host may have written in between.
@@ -328,7 +343,7 @@ impl Host {
                 if let Some(duty) = duty
                     && let Some(access) = self.access.take()
                 {
-                    self.seat = Some(Seat::take(self, duty, decay_ms, access, ctx));
+                    self.seat = Some(Seat::take(self, duty, rounding, access, ctx));
                 }
             }
         }
@@ -388,7 +403,7 @@ impl Host {
 
 impl Seat {
     /// Starts the recovery of a territory by fencing its log.
-    fn take(host: &Host, duty: Duty, decay_ms: NonZeroU64, access: Access, ctx: &mut Ctx<'_, Host>) -> Self {
+    fn take(host: &Host, duty: Duty, rounding: Rounding, access: Access, ctx: &mut Ctx<'_, Host>) -> Self {
         let config = &host.config;
         Seat {
             log: Client::take_over(Arc::clone(&config.log), duty.territory, ctx),
@@ -396,7 +411,7 @@ impl Seat {
             config: Arc::clone(config),
             duty,
             order: host.newest_order,
-            decay_ms,
+            rounding,
             state: State::default(),
             appended_policy: 0,
             auditor: auditing::Auditor::new(Access::new(&config.access, ctx)),
@@ -415,8 +430,7 @@ impl Seat {
             return;
         }
         if let Some(outage) = self.duty.outage.filter(|outage| outage.epoch > self.state.outage) {
-            let rounding = Rounding::Timed { decay_ms: self.decay_ms };
-            self.log.append(Entry { rounding, ..Entry::recovered(outage) }.encode(), ctx);
+            self.log.append(Entry { rounding: self.rounding, ..Entry::recovered(outage) }.encode(), ctx);
         }
         for &subgraph in &self.duty.founds {
             if !self.state.knows(subgraph) {

@@ -17,17 +17,19 @@ mod outages;
 mod planted;
 mod relay;
 mod standby;
+mod upgrade;
 pub mod view;
 
 use crate::detour::Relayed;
 use crate::fact::Fact;
 use crate::hubs::message::Barrier;
 use crate::message::{
-    Duty, Feed, Fetch, FullOrder, Mandate, Ordain, Order, Read, Relocate, Relocated, Report, Request,
+    Duty, Feed, Fetch, Format, FullOrder, Mandate, Ordain, Order, Read, Relocate, Relocated, Report, Request,
+    UpgradeOrder,
 };
 use crate::observer::message::Survey;
 use crate::planted::{Defect, Planted};
-use component::{Call, Ctx, Reply, Service, To, once};
+use component::{Call, Ctx, Reply, Service, To};
 use consensus::rcs::client::{self, Client, Ended, Outcome};
 use consensus::rcs::message::{self, Done, Operation};
 use consensus::rcs::schema::migration::State;
@@ -36,8 +38,8 @@ use contract::{Duration, Halt, ProcessId, Time, mark};
 use dss::records::Listing;
 use standby::{Route, Standby};
 use std::collections::BTreeMap;
-use std::num::NonZeroU64;
 use std::sync::Arc;
+use upgrade::Readers;
 use view::{Known, Now, Record, View};
 
 /// The election's name.
@@ -54,6 +56,7 @@ component::config! {
         writers: Vec<To<Barrier>> = at("territory", "host"),
         managers: Vec<To<Relocate>> = at("manager", "manager"),
         service: Arc<client::Config> = part(),
+        readers: Readers = part(),
         territories: u32 = count(2, 1..=64, "territories; each needs a log (`logs` of the role `rls`)"),
         subgraphs: u32 = count(4, 1..=10_000, "subgraphs of a new graph; an existing graph keeps its number"),
         ttl: Duration = millis(2_000, 500..=600_000, "the leader's lease: how long a crashed manager delays its successor"),
@@ -87,6 +90,10 @@ component::hears! {
     pub enum Heard {
         /// From hosts.
         Reported(Reply<FullOrder>),
+        /// From hosts, during an upgrade.
+        ReportedInUpgrade(Reply<UpgradeOrder>),
+        /// From the readers of the logs, during an upgrade.
+        Format(Reply<Format>),
         /// From operators.
         Relocate(component::Request<Relocate>),
         /// From operators.
@@ -210,6 +217,8 @@ impl Service for Manager {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Reported(answer) => self.on_report(answer.to.process(), answer.answer, ctx),
+            Heard::ReportedInUpgrade(answer) => self.on_report(answer.to.process(), answer.answer, ctx),
+            Heard::Format(reply) => self.watch.upgrade.on_reply(&reply),
             Heard::Relocate(ask) if self.is_leading() => self.on_relocate(ask.call, ask.question, ctx),
             Heard::Relocate(ask) => self.relocations.refuse_or_relay(&ask, &self.config.route(), ctx),
             Heard::Relocated(reply) => self.relocations.on_reply(reply, ctx),
@@ -453,11 +462,9 @@ impl Manager {
         }
         self.keep_watch(ctx);
         self.orders += 1;
-        let decay_ms = NonZeroU64::new(downtime::millis(self.config.decay_time)).unwrap_or(NonZeroU64::MIN);
         for (host, to) in self.config.hosts.iter().enumerate() {
             let duty = self.view.duty(host as u32, &now).map(|duty| Duty { outage: self.measured(&duty), ..duty });
-            let order = Order { token, number: self.orders, duty };
-            ctx.request(*to, FullOrder { order, decay_ms }, once(self.config.host_timeout()));
+            self.send_order(*to, Order { token, number: self.orders, duty }, ctx);
         }
         ctx.set_timer_about(Timer::Next, self.config.tell_every);
     }

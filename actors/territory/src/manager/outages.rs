@@ -3,10 +3,11 @@
 //! Time in which no manager watched does not count: the hosts may have served, and only a date could say how long it was.
 
 use super::downtime::{Booked, Downtime, millis};
+use super::upgrade::Upgrade;
 use super::{ELECTION, Manager, Phase, valid};
 use crate::event::Outage;
 use crate::fact::OutageFact;
-use crate::message::{Duty, FORMAT, Report};
+use crate::message::{Duty, Report};
 use crate::planted::Defect;
 use component::Ctx;
 use consensus::rcs::message::{Answer, Operation, Row};
@@ -25,7 +26,7 @@ const STALL: Duration = Duration::from_secs(3);
 /// The record that one leader leaves for the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Handover {
-    /// The format that all nodes read. A manager of 0.1.2 polls them while it is lower than [`FORMAT`].
+    /// The format that all nodes read. See [`Upgrade`].
     format: u8,
     /// The election of its writer.
     token: u64,
@@ -42,6 +43,7 @@ impl schema::Record for Handover {
 pub(super) struct Watch {
     token: u64,
     pub has_resigned: bool,
+    pub upgrade: Upgrade,
     /// The downtime of each territory, up to `counted_at`.
     down: BTreeMap<u32, Downtime>,
     counted_at: Time,
@@ -97,7 +99,8 @@ impl Manager {
         // A manager that reaches too few hosts resigns again and again. If no other one took over, the outages went on.
         let pause = now.since(self.watch.saved_at);
         let went_on = self.watch.has_resigned && record.token == self.watch.token && pause <= self.config.resign_after;
-        self.watch = Watch { token, revision: modified, counted_at: now, ..Watch::default() };
+        let upgrade = Upgrade::from_format(record.format, &self.config.readers);
+        self.watch = Watch { token, upgrade, revision: modified, counted_at: now, ..Watch::default() };
         for (territory, post) in &self.view.posts {
             let Some(booked) = record.down_ms.get(territory) else { continue };
             let down = self.watch.down.entry(*territory).or_insert(Downtime::resume(booked));
@@ -148,6 +151,7 @@ impl Manager {
     pub(super) fn keep_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         self.count(now);
+        self.watch.upgrade.poll(ctx);
         if now.since(self.watch.marked_at) >= SAVE_EVERY {
             self.mark_watch(ctx);
         }
@@ -160,7 +164,7 @@ impl Manager {
 
     fn save_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let watch = &mut self.watch;
-        let mut record = Handover { format: FORMAT, token: watch.token, down_ms: BTreeMap::new() };
+        let mut record = Handover { format: watch.upgrade.format(), token: watch.token, down_ms: BTreeMap::new() };
         for (territory, down) in &watch.down {
             // The gaps between a healthy host's reports are not worth a write.
             if down.total() >= SAVE_EVERY.max(4 * self.config.tell_every) {

@@ -9,6 +9,8 @@ pub(super) struct Decay {
     pub is_stochastic: bool,
     /// Entries of version 3 have their own time constant. Earlier ones use a minute, and limit the outage.
     pub decay_ms: Option<u64>,
+    /// True for entries of version 4, after which every edge still exists.
+    pub keeps_edges: bool,
 }
 
 impl Decay {
@@ -21,7 +23,10 @@ impl Decay {
         let inputs = [self.epoch, lasted, (u64::from(from) << 32) + u64::from(to)];
         let draw = u128::from(inputs.iter().fold(0, |hash, input| splitmix64(hash ^ input))) % denominator;
         let rounds_up = self.is_stochastic && denominator - draw <= numerator % denominator;
-        (numerator / denominator) as u32 + u32::from(rounds_up)
+        match (numerator / denominator) as u32 + u32::from(rounds_up) {
+            0 if self.keeps_edges && before > 0 => 1,
+            after => after,
+        }
     }
 }
 

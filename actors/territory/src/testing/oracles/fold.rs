@@ -83,13 +83,23 @@ impl Line {
     }
 }
 
+/// The rule of a manager whose `decay_time` is one minute.
+const MINUTE: Decay = Decay { epoch: 0, lasted_ms: 0, is_stochastic: true, decay_ms: None, keeps_edges: true };
+
 impl Logs {
     /// Takes in an entry of a log. Ignores everything else.
     ///
     /// # Errors
     /// If no log can say that.
     pub fn observe(&mut self, fact: &Fact, seen: &Observed) -> Result<(), Fault> {
-        self.fold(fact, matches!(seen.mark.get("stochastic"), Some(Value::Flag(true))), seen.mark.number("decay_ms"))
+        let has = |flag| matches!(seen.mark.get(flag), Some(Value::Flag(true)));
+        let decay_ms = seen.mark.number("decay_ms");
+        // Hosts still replay the rule of version 3, but write it only without decay.
+        if matches!(fact, Fact::Recovered { .. }) && !has("keeps_edges") && decay_ms.is_some_and(|ms| ms < u64::MAX) {
+            return Err(("R2", "an outage can remove edges", format!("{fact:?}")));
+        }
+        let rule = Decay { is_stochastic: has("stochastic"), decay_ms, keeps_edges: has("keeps_edges"), ..MINUTE };
+        self.fold(fact, rule)
     }
 
     /// Like [`Logs::observe`], for runs in which the manager's `decay_time` is one minute.
@@ -97,7 +107,7 @@ impl Logs {
     /// # Errors
     /// If no log can say that.
     pub fn see(&mut self, fact: &Fact) -> Result<(), Fault> {
-        self.fold(fact, true, None)
+        self.fold(fact, MINUTE)
     }
 
     /// The last known entry of each territory's log.
@@ -105,7 +115,7 @@ impl Logs {
         self.lasts.iter().map(|(territory, (lsn, _))| (*territory, *lsn)).collect()
     }
 
-    fn fold(&mut self, fact: &Fact, is_stochastic: bool, decay_ms: Option<u64>) -> Result<(), Fault> {
+    fn fold(&mut self, fact: &Fact, rule: Decay) -> Result<(), Fault> {
         let Some((territory, lsn)) = fact.entry() else { return Ok(()) };
         if !self.is_next(territory, lsn)? {
             return Ok(());
@@ -124,7 +134,7 @@ impl Logs {
                 }
             }
             Fact::Recovered { epoch, lasted, .. } => {
-                self.recover(at, Decay { epoch, lasted_ms: lasted, is_stochastic, decay_ms });
+                self.recover(at, Decay { epoch, lasted_ms: lasted, ..rule });
             }
             Fact::Left { subgraph, epoch, .. } => {
                 let line = self.lines.get_mut(&subgraph).filter(|line| line.owner == Some(territory));
